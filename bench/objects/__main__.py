@@ -23,7 +23,7 @@ from bench.objects.stage import stage
 from sluice.kube.client import Kube
 
 RESULTS: Final = Path(__file__).parents[1] / "results" / "objects.json"
-PARTS: Final = ("topics", "users", "silence", "many")
+PARTS: Final = ("topics", "users", "many", "silence")
 MANY: Final = 10_000
 IDLE_SECONDS: Final = 600.0
 """As long as from one comparison of everything with the API server to the next."""
@@ -42,10 +42,10 @@ async def measure(
                 await bench.topics(count, idle, changes=True)
             if "users" in parts:
                 await bench.users(count)
-            if "silence" in parts:
-                await bench.silence()
             if "many" in parts:
                 await bench.topics(MANY, idle, changes=False)
+            if "silence" in parts:  # last, because its hundred clusters stay
+                await bench.silence()
         finally:
             await kube.close()
 
