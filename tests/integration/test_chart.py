@@ -133,6 +133,13 @@ class TestRendered:
             ]
             assert changeable == [[lease]] == [[f"{deployment['metadata']['name']}-operator"]]
 
+    def test_no_admission_policy_has_parameters_which_a_second_install_would_lose(
+        self, helm: Helm, values: Values
+    ) -> None:
+        bindings = of_kind(helm.render(values), "ValidatingAdmissionPolicyBinding")
+        assert bindings
+        assert not any("paramRef" in body["spec"] for body in bindings)
+
     def test_crds_are_kept(self, helm: Helm, values: Values) -> None:
         kept = of_kind(helm.render(values), "CustomResourceDefinition")
         assert len(kept) == len(KINDS)
@@ -201,6 +208,7 @@ def test_with_a_list_of_namespaces_nothing_is_allowed_everywhere(helm: Helm) -> 
     assert everywhere == {
         "validatingwebhookconfigurations": (["chart-sluice"], ["get", "patch"]),
         "mutatingwebhookconfigurations": (["chart-sluice"], ["get", "patch"]),
+        "validatingadmissionpolicies": (["chart-sluice-held"], ["create", "delete", "get", "patch"]),
         "subjectaccessreviews": (None, ["create"]),
         "namespaces": (["chart-a", "chart-b"], ["get"]),
     }

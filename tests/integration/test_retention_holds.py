@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import json
-import time
+import subprocess
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import pytest
+import yaml
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, Producer
 from confluent_kafka import TopicPartition as Place
 from confluent_kafka.admin import (
@@ -36,9 +38,11 @@ from sluice.engine.runtime.errors import WaitingError
 from sluice.journal.audit import Audit
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError, KubeError
+from sluice.manifests import hold_policy
 from sluice.plan.hold.release import RELEASED_BY
 from sluice.plan.kafka_types import AclBinding, NewTopic
 from tests.integration.support.admission import admission, people
+from tests.integration.support.release import as_service_account
 from tests.integration.support.replica import eventually, running_replica
 from tests.integration.support.world import World, world
 from tests.support.helm import Helm
@@ -78,6 +82,7 @@ async def here(kubeconfig: Path, kafka: KafkaCluster) -> AsyncIterator[World]:
             [AclBinding(kind, name, "Literal", "User:mallory", "*", "All", "Allow") for kind, name in kinds.items()]
         )
         yield made
+        await made.kube.delete(hold_policy.API_VERSION, hold_policy.KIND, None, "sluice-operator-held")
 
 
 @pytest.fixture
@@ -217,7 +222,7 @@ async def test_the_same_doors_are_open_without_a_hold(here: World, kafka: KafkaC
 
 
 async def test_what_a_hold_keeps_can_not_be_deleted_in_kubernetes_either(
-    here: World, kafka: KafkaCluster, policies: None
+    here: World, kafka: KafkaCluster, kubeconfig: Path, policies: None
 ) -> None:
     topic = await filled(here, kafka, "orders", **{"retention.ms": "-1"})
     found = (await here.admin.describe_topics([topic]))[topic]
@@ -225,6 +230,7 @@ async def test_what_a_hold_keeps_can_not_be_deleted_in_kubernetes_either(
     of_topic = await here.apply("Topic", "orders", removal)
     await here.settle(of_topic)
     key = await hold(here, topic)
+    await eventually(lambda: _protected(kubeconfig, here.namespace), "the policy is in effect")
     things = [
         ("v1", Key("Namespace", "", here.namespace)),
         (API_VERSION, Key("MessagingCluster", here.namespace, "demo")),
@@ -253,7 +259,7 @@ async def refused(here: World, version: str, thing: Key) -> str:
 
 
 async def _deleted(here: World, version: str, thing: Key) -> bool:
-    """Whether the API server takes the deletion; its policy reads the ConfigMap with a delay."""
+    """Whether the API server takes the deletion; it learns of a changed policy with a delay."""
     try:
         await here.kube.delete(version, thing.kind, thing.namespace or None, thing.name)
     except ForbiddenError:
@@ -267,43 +273,48 @@ def helm(tmp_path_factory: pytest.TempPathFactory) -> Helm:
 
 
 @pytest.fixture
-async def policies(here: World, helm: Helm, kubeconfig: Path) -> AsyncIterator[None]:
-    """The chart's admission policies, for the operator of this world."""
-    of_chart = helm.render()
-    policies = [body for body in of_chart if body["kind"] == "ValidatingAdmissionPolicy"]
-    bindings = [body for body in of_chart if body["kind"] == "ValidatingAdmissionPolicyBinding"]
-    for body in bindings:
-        if "paramRef" in body["spec"]:
-            body["spec"] = {**body["spec"], "paramRef": {**body["spec"]["paramRef"], "namespace": here.namespace}}
-    with config.new_client_from_config(str(kubeconfig)) as api_client:
-        api = client.AdmissionregistrationV1Api(api_client)
-        for body in policies:
-            api.create_validating_admission_policy(body)
-        for body in bindings:
-            api.create_validating_admission_policy_binding(body)
-        await _in_effect(here)
+async def policies(here: World, helm: Helm, kubeconfig: Path, tmp_path: Path) -> AsyncIterator[None]:
+    """The chart's admission policies, and a reconciler of holds that has only the rights of the chart's operator."""
+    chart, name = helm.render(), "chart-sluice"
+    [role] = [body for body in chart if body["kind"] == "ClusterRole" and body["metadata"]["name"] == name]
+    account = {"kind": "ServiceAccount", "name": "operator", "namespace": here.namespace}
+    binding = {
+        "apiVersion": role["apiVersion"],
+        "kind": "ClusterRoleBinding",
+        "metadata": {"name": name},
+        "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": name},
+        "subjects": [account],
+    }
+    bodies = [role, binding, *(body for body in chart if body["kind"].startswith("ValidatingAdmissionPolicy"))]
+    kubectl = [str(binaries.kubectl()), f"--kubeconfig={kubeconfig}"]
+
+    def all_of_them(verb: str) -> None:
+        subprocess.run([*kubectl, verb, "-f", "-"], input=yaml.safe_dump_all(bodies), text=True, check=True)
+
+    all_of_them("create")
+    try:
+        with config.new_client_from_config(str(kubeconfig)) as api:
+            client.CoreV1Api(api).create_namespaced_service_account(here.namespace, {"metadata": {"name": "operator"}})
+            own = as_service_account(api, kubeconfig, here.namespace, "operator", tmp_path)
+        kube = await Kube.connect(kubeconfig=str(own))
+        context = replace(here.context, kube=kube, settings=replace(here.context.settings, webhook_configuration=name))
+        here._reconcilers["RetentionHold"] = RetentionHoldReconciler(context)
         yield
-        for body in bindings:
-            api.delete_validating_admission_policy_binding(body["metadata"]["name"])
-        for body in policies:
-            api.delete_validating_admission_policy(body["metadata"]["name"])
+        await kube.close()
+    finally:
+        all_of_them("delete")
 
 
-async def _in_effect(here: World) -> None:
-    """Wait until the API server refuses to delete a cluster that is named only for that."""
-    name = "sluice-operator-holds"
-    line = f"MessagingCluster {here.namespace}/trial\tRetentionHold x/y"
-    body = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name, "namespace": here.namespace}}
-    await here.kube.apply({**body, "data": {"held": line}})
-    end = time.monotonic() + 60
-    while True:
-        trial = await here.apply("MessagingCluster", "trial", {"external": {"bootstrapServers": ["a:1"]}})
-        if not await _deleted(here, API_VERSION, trial):
-            break
-        assert time.monotonic() < end, "the policy has no effect"
-        await asyncio.sleep(0.5)
-    await here.kube.apply({**body, "data": {"held": ""}})
-    await eventually(lambda: _deleted(here, API_VERSION, trial), "the trial may go")
+async def _protected(kubeconfig: Path, namespace: str) -> bool:
+    """Whether the API server would refuse to delete the namespace: it reads a new policy within a second."""
+    with config.new_client_from_config(str(kubeconfig)) as api:
+        try:
+            await asyncio.to_thread(client.CoreV1Api(api).delete_namespace, namespace, dry_run="All")
+        except client.ApiException as error:
+            if error.status != 403:
+                raise
+            return True
+    return False
 
 
 async def test_only_those_with_the_verb_hold_and_release_and_the_audit_names_them(

@@ -22,9 +22,9 @@
 {{- printf "%s-operator" (include "sluice.fullname" .) -}}
 {{- end -}}
 
-{{/* ConfigMap in which the operator names what may not be deleted while topics are held. */}}
+{{/* Admission policy in which the operator names what may not be deleted while topics are held. */}}
 {{- define "sluice.holdsName" -}}
-{{- printf "%s-holds" (include "sluice.leaseName" .) -}}
+{{- printf "%s-held" (include "sluice.clusterName" .) -}}
 {{- end -}}
 
 {{- define "sluice.serviceAccountName" -}}

@@ -11,6 +11,11 @@ rules:
     resources: [validatingwebhookconfigurations, mutatingwebhookconfigurations]
     resourceNames: [{{ include "sluice.clusterName" . }}]
     verbs: [get, patch]
+  # The policy that names what may not be deleted while topics are held. An apply has a name when it creates, too.
+  - apiGroups: [admissionregistration.k8s.io]
+    resources: [validatingadmissionpolicies]
+    resourceNames: [{{ include "sluice.holdsName" . }}]
+    verbs: [create, delete, get, patch]
   # Whether the one who approves a replay may do so is for RBAC to say.
   - apiGroups: [authorization.k8s.io]
     resources: [subjectaccessreviews]
@@ -47,7 +52,7 @@ subjects:
     name: {{ include "sluice.serviceAccountName" $ }}
     namespace: {{ $.Release.Namespace }}
 ---
-# In its own namespace: leadership, the webhook's certificate, and what may not be deleted while topics are held.
+# In its own namespace: leadership, and the webhook's certificate.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -70,14 +75,6 @@ rules:
   - apiGroups: [""]
     resources: [secrets]
     resourceNames: [{{ include "sluice.fullname" . }}-webhook]
-    verbs: [get, patch]
-  # What the admission policy for held topics reads.
-  - apiGroups: [""]
-    resources: [configmaps]
-    verbs: [create]
-  - apiGroups: [""]
-    resources: [configmaps]
-    resourceNames: [{{ include "sluice.holdsName" . }}]
     verbs: [get, patch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1

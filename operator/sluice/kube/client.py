@@ -67,6 +67,7 @@ PLURALS: Final[dict[str, tuple[str, bool]]] = {
     "StorageClass": ("storageclasses", False),
     "SubjectAccessReview": ("subjectaccessreviews", False),
     "TokenReview": ("tokenreviews", False),
+    "ValidatingAdmissionPolicy": ("validatingadmissionpolicies", False),
     "ValidatingWebhookConfiguration": ("validatingwebhookconfigurations", False),
 }
 """Plural and scope of every kind that Sluice touches: a table costs no discovery."""

@@ -85,6 +85,17 @@ rules:
   - get
   - patch
 - apiGroups:
+  - admissionregistration.k8s.io
+  resources:
+  - validatingadmissionpolicies
+  resourceNames:
+  - chart-sluice-held
+  verbs:
+  - create
+  - delete
+  - get
+  - patch
+- apiGroups:
   - authorization.k8s.io
   resources:
   - subjectaccessreviews
@@ -312,21 +323,6 @@ rules:
   - secrets
   resourceNames:
   - sluice-webhook
-  verbs:
-  - get
-  - patch
-- apiGroups:
-  - ''
-  resources:
-  - configmaps
-  verbs:
-  - create
-- apiGroups:
-  - ''
-  resources:
-  - configmaps
-  resourceNames:
-  - sluice-operator-holds
   verbs:
   - get
   - patch
@@ -1393,54 +1389,6 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  name: chart-sluice-held
-  labels:
-    app.kubernetes.io/name: sluice
-    app.kubernetes.io/instance: sluice
-    app.kubernetes.io/component: operator
-    app.kubernetes.io/version: 0.1.0
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: sluice-0.1.0
-spec:
-  failurePolicy: Ignore
-  paramKind:
-    apiVersion: v1
-    kind: ConfigMap
-  matchConstraints:
-    matchPolicy: Equivalent
-    resourceRules:
-    - apiGroups:
-      - ''
-      apiVersions:
-      - v1
-      operations:
-      - DELETE
-      resources:
-      - namespaces
-    - apiGroups:
-      - sluice.dev
-      apiVersions:
-      - v1alpha1
-      operations:
-      - DELETE
-      resources:
-      - messagingclusters
-  variables:
-  - name: thing
-    expression: 'request.resource.resource == ''namespaces'' ? ''Namespace '' + oldObject.metadata.name : ''MessagingCluster
-      '' + oldObject.metadata.namespace + ''/'' + oldObject.metadata.name'
-  - name: holds
-    expression: '(has(params.data) && ''held'' in params.data ? params.data[''held''] : '''').split(''\n'') .filter(line,
-      line.startsWith(variables.thing + ''\t''))'
-  validations:
-  - expression: size(variables.holds) == 0
-    reason: Forbidden
-    messageExpression: 'variables.thing + '' can\''t be deleted, because '' + variables.holds[0].split(''\t'')[1] + '' keeps
-      the records of topics. Release it first: kubectl sluice hold release --help'''
----
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicy
-metadata:
   name: chart-sluice-holds
   labels:
     app.kubernetes.io/name: sluice
@@ -1489,10 +1437,6 @@ metadata:
     helm.sh/chart: sluice-0.1.0
 spec:
   policyName: chart-sluice-held
-  paramRef:
-    name: sluice-operator-holds
-    namespace: chart
-    parameterNotFoundAction: Allow
   validationActions:
   - Deny
 ---

@@ -56,9 +56,9 @@ class MemoryKube(FakeKube):
         return patched
 
     async def ensure(self, desired: dict[str, Any]) -> bool:
-        key = Key(desired["kind"], desired["metadata"]["namespace"], desired["metadata"]["name"])
+        key = Key(desired["kind"], desired["metadata"].get("namespace", ""), desired["metadata"]["name"])
         found = self.objects.get(key)
-        if found is not None and found["data"] == desired["data"]:
+        if found is not None and all(found.get(part) == desired.get(part) for part in ("data", "spec")):
             return False
         self.writes.append(("apply", key, desired))
         metadata = {"uid": f"uid-{key.name}", **desired["metadata"]}
@@ -68,9 +68,12 @@ class MemoryKube(FakeKube):
         self.objects[key] = {**copy.deepcopy(desired), "metadata": {**metadata, "resourceVersion": str(self.version)}}
         return True
 
-    async def delete(self, api_version: str, kind: str, namespace: str, name: str, *, uid: str | None = None) -> bool:
-        self.writes.append(("delete", Key(kind, namespace, name), uid))
-        return self.objects.pop(Key(kind, namespace, name), None) is not None
+    async def delete(
+        self, api_version: str, kind: str, namespace: str | None, name: str, *, uid: str | None = None
+    ) -> bool:
+        key = Key(kind, namespace or "", name)
+        self.writes.append(("delete", key, uid))
+        return self.objects.pop(key, None) is not None
 
 
 @dataclass

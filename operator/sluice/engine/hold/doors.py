@@ -1,7 +1,6 @@
-"""The ConfigMap by which the API server refuses to delete clusters and namespaces with held topics.
+"""The admission policy by which the API server refuses to delete clusters and namespaces with held topics.
 
-The chart's ValidatingAdmissionPolicy reads it, so deletions are refused while no operator runs, and no request of
-anybody else waits for the operator.
+Deletions are refused while no operator runs, and no request waits for the operator.
 """
 
 from __future__ import annotations
@@ -10,33 +9,25 @@ import asyncio
 from typing import Final
 
 from sluice.engine.runtime.reconciler import Context
-from sluice.manifests import labels
-from sluice.plan.hold.doors import DATA, closed, written
+from sluice.manifests.hold_policy import API_VERSION, KIND, hold_policy
+from sluice.plan.hold.doors import closed, refusals
 
-_SUFFIX: Final = "-holds"
+_SUFFIX: Final = "-held"
 
 
 class Doors:
-    """Keeps the ConfigMap as the holds of all clusters want it."""
+    """Keeps the policy as the holds of all clusters want it."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
         self._writing = asyncio.Lock()
 
     async def keep(self) -> None:
-        """Write it, if it differs."""
-        settings = self._context.settings
+        """Write the policy if it differs, or delete it if nothing is held."""
+        settings, kube = self._context.settings, self._context.kube
+        name = f"{settings.webhook_configuration or settings.lease}{_SUFFIX}"  # as the chart's binding names it
         async with self._writing:  # holds of another cluster may have changed since they were read
-            things = closed(self._context.index.list("RetentionHold"))
-            await self._context.kube.ensure(
-                {
-                    "apiVersion": "v1",
-                    "kind": "ConfigMap",
-                    "metadata": {
-                        "name": f"{settings.lease}{_SUFFIX}",
-                        "namespace": settings.namespace,
-                        "labels": {labels.MANAGED_BY: "sluice"},
-                    },
-                    "data": {DATA: written(things)},
-                }
-            )
+            if things := closed(self._context.index.list("RetentionHold")):
+                await kube.ensure(hold_policy(name, refusals(things)))
+            elif await kube.get(API_VERSION, KIND, None, name) is not None:
+                await kube.delete(API_VERSION, KIND, None, name)

@@ -1,14 +1,11 @@
-"""What may not be deleted in Kubernetes while topics are held, as the chart's admission policy reads it."""
+"""What may not be deleted in Kubernetes while topics are held."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import Any, Final
+from typing import Any
 
 from sluice.api.objects import Key, clusters_of, key_of
-
-DATA: Final = "held"
-"""Key of the ConfigMap that has a line for each thing: its kind and name, a tab, and the hold."""
 
 
 def closed(holds: Iterable[Mapping[str, Any]]) -> dict[Key, Key]:
@@ -28,10 +25,13 @@ def closed(holds: Iterable[Mapping[str, Any]]) -> dict[Key, Key]:
     return found
 
 
-def written(things: Mapping[Key, Key]) -> str:
-    """The ConfigMap's text."""
-    lines = [f"{_name(thing)}\t{hold}" for thing, hold in things.items()]
-    return "\n".join(sorted(lines))
+def refusals(things: Mapping[Key, Key]) -> dict[Key, str]:
+    """The message for whoever deletes one of the things."""
+    return {
+        thing: f"{_name(thing)} can't be deleted, because {hold} keeps the records of topics. Release it first: "
+        f"kubectl sluice hold release {hold.name} -n {hold.namespace}"
+        for thing, hold in things.items()
+    }
 
 
 def _name(thing: Key) -> str:

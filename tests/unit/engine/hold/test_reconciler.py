@@ -89,7 +89,8 @@ def policy(world: World, topic: str = "orders") -> str | None:
 
 def closed(world: World) -> str:
     """What the admission policy refuses to delete."""
-    return str(world.kube.objects[Key("ConfigMap", "sluice", "sluice-operator-holds")]["data"]["held"])
+    found = world.kube.objects.get(Key("ValidatingAdmissionPolicy", "", "sluice-operator-held"))
+    return "\n".join(rule["message"] for rule in found["spec"]["validations"]) if found else ""
 
 
 async def test_a_held_topic_loses_nothing_until_its_release_puts_back_what_it_had(
@@ -101,7 +102,7 @@ async def test_a_held_topic_loses_nothing_until_its_release_puts_back_what_it_ha
     assert world.kafka.acls == RULES
     assert world.condition(key) == ("True", "Enforced")
     assert "older than 7 days" in world.message(key)
-    assert "MessagingCluster kafka/demo\tRetentionHold legal/case" in closed(world)
+    assert "MessagingCluster kafka/demo can't be deleted, because RetentionHold legal/case" in closed(world)
     release(world, key)
     await world.settle(key)
     assert policy(world) == "compact,delete"
