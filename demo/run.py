@@ -9,7 +9,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from functools import partial
 from typing import Final
 
-from demo import check, cost, data, flights, quickstart
+from demo import check, data, flights, quickstart
 from demo.progress import Command, Step, Steps, begin
 from demo.quickstart import CLUSTER, GROUP, NAMESPACE, REPLAY, REPLAY_NAME, SOURCE, TARGET
 from e2e.support import environment, kafka
@@ -21,9 +21,6 @@ REPLAY_TIMEOUT: Final = 300.0
 LAG_METRIC: Final = "sluice_consumer_group_lag_records"
 CONSUMED: Final = 10_000
 """Records that the group consumes, so that there is a lag to be seen."""
-IDLE_SECONDS: Final = 30.0
-MOST_IDLE_SECONDS: Final = 120.0
-"""Every object is looked at again now and then: what a short while shows may be mostly that."""
 MONTH_START: Final = datetime.datetime(2013, 2, 1, tzinfo=flights.NEW_YORK)
 MONTH_END: Final = datetime.datetime(2013, 3, 1, tzinfo=flights.NEW_YORK)
 """The range of ``examples/quickstart/replay/february.yaml``."""
@@ -195,9 +192,7 @@ class Demo:
 
     def what_now_runs(self) -> None:
         """Say what there is to look at, and what to try next."""
-        with self._steps.step("Look at what runs") as step:
-            step.say(f"watching the operator for {IDLE_SECONDS:g} s")
-            tell(step, cost.judge(*self._operators_cost()))
+        with self._steps.step("Look at what runs"):
             there = self._kubectl.run("get", f"{quickstart.KINDS},replayjobs,pods")
             shell = environment.shell_setup()
         console = self._steps.console
@@ -206,19 +201,6 @@ class Demo:
         console.print("Next, try:", highlight=False)
         for line in (*shell, *next_commands()):
             console.print(f"  {line}", markup=False, highlight=False)
-
-    def _operators_cost(self) -> tuple[float, float]:
-        """Resident bytes, and the share of a core over a while in which nothing is asked of it."""
-        before, began = self._operators_cpu(), time.monotonic()
-        share, passed = 1.0, 0.0
-        while share > cost.MOST_CPU and passed < MOST_IDLE_SECONDS:
-            time.sleep(IDLE_SECONDS)  # the measurement itself
-            spent, passed = self._operators_cpu() - before, time.monotonic() - began
-            share = spent / passed
-        return self._environment.wait_for_metric("process_resident_memory_bytes", {}, bool), share
-
-    def _operators_cpu(self) -> float:
-        return self._environment.wait_for_metric("process_cpu_seconds_total", {}, bool)
 
     def _cluster(self) -> Body:
         body = self._kubectl.get("messagingcluster", CLUSTER)
@@ -244,6 +226,7 @@ def next_commands() -> list[str]:
         f"kubectl -n {NAMESPACE} get topics,users.sluice.dev,consumergroups",
         f"kubectl sluice -n {NAMESPACE} status",
         f"kubectl sluice -n {NAMESPACE} replay plan {REPLAY_NAME}",
+        f"kubectl apply -k {quickstart.OVERLAY.relative_to(quickstart.ROOT)}   # after you edit examples/quickstart",
         f"kubectl -n {NAMESPACE} delete pod {CLUSTER}-nodes-1-0   # a broker goes, clients don't notice",
         f"kubectl delete namespace {NAMESPACE}   # everything of the quickstart",
         "make demo-down   # everything",

@@ -61,6 +61,9 @@ class Builder(Protocol):
     def sweep(self) -> None:
         """Remove what a killed build left; no other build may run meanwhile."""
 
+    def prepare(self, base: Base) -> None:
+        """Fetch what a build on this base will need; another build may run meanwhile."""
+
     def build(self, tag: str, base: Base, dockerfile: Path, context: Path, arguments: Mapping[str, str]) -> None: ...
 
     def save(self, tag: str, archive: Path) -> None: ...
@@ -73,6 +76,9 @@ class Docker:
 
     def sweep(self) -> None:
         pass  # its daemon does that
+
+    def prepare(self, base: Base) -> None:
+        pass  # the build pulls it
 
     def build(self, tag: str, base: Base, dockerfile: Path, context: Path, arguments: Mapping[str, str]) -> None:
         command = ["docker", "build", "-q", "-t", tag, "-f", str(dockerfile)]
@@ -112,6 +118,10 @@ class Buildah:
     def sweep(self) -> None:
         # One that can't be removed takes space, and nothing else: no reason not to build.
         subprocess.run([*self._command, "rm", "--all"], capture_output=True)
+
+    def prepare(self, base: Base) -> None:
+        with locked(f"base-{base.name}"):
+            self._bootstrap(base)
 
     def build(self, tag: str, base: Base, dockerfile: Path, context: Path, arguments: Mapping[str, str]) -> None:
         before = self._id(tag)

@@ -16,6 +16,7 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Iterable
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -185,13 +186,18 @@ def main(arguments: list[str]) -> int:
         return 2
     OUTPUT.mkdir(parents=True, exist_ok=True)
     try:
-        with locked("images"):
+        with locked("images"), ThreadPoolExecutor(2) as beside:
             builder = find_builder()
             _sweep(builder)
-            images = [operator_image()] if "operator" in wanted else []
-            images += [broker_image(version) for name, version in brokers.items() if wanted & {"broker", name}]
-            built = {line["name"]: line for line in (ensure(image, builder) for image in images)}
-            _write_list(built)
+            # What brokers are made of is fetched while the operator is built. Builds take turns: they share a store.
+            versions = [version for name, version in brokers.items() if wanted & {"broker", name}]
+            base = beside.submit(builder.prepare, JAVA) if versions else None
+            of_brokers = beside.submit(lambda: [broker_image(version) for version in versions])
+            lines = [ensure(operator_image(), builder)] if "operator" in wanted else []
+            if base is not None:
+                base.result()
+            lines += [ensure(image, builder) for image in of_brokers.result()]
+            _write_list({line["name"]: line for line in lines})
     except RuntimeError as error:
         print(f"images: {error}", file=sys.stderr)
         return 1
