@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 import base64
 import logging
+import math
+from collections import deque
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, replace
@@ -33,6 +35,8 @@ _LOG = logging.getLogger(__name__)
 
 _TRUST_FOR: Final = 60.0
 """Seconds for which credentials that were read are taken to be the current ones."""
+_HELD_FOR: Final = 1000.0
+"""Seconds after which no reconciliation still has a client that it was given: each is ended before."""
 _REPLICATION_PORT: Final = 9091
 _NEED_TLS: Final = (ExternalAuthenticationType.TLS, ExternalAuthenticationType.PLAIN)
 """Credentials that mean nothing, or that everybody can read, without encryption."""
@@ -71,6 +75,8 @@ class Clusters:
         self._connections: dict[Key, _Connection] = {}
         self._locks: dict[Key, asyncio.Lock] = {}
         self._throttling: dict[Key, asyncio.Lock] = {}
+        self._retired: deque[tuple[float, KafkaAdmin]] = deque()
+        """Clients that were replaced, and when. A reconciliation that still has one connects with it again."""
 
     def resolve(self, reference: ClusterReference, namespace: str) -> Cluster:
         """The MessagingCluster that an object in ``namespace`` refers to.
@@ -158,12 +164,21 @@ class Clusters:
         self._locks.pop(key, None)
         self._throttling.pop(key, None)
         if (connection := self._connections.pop(key, None)) is not None:
-            await connection.admin.close()
+            await self._retire(connection.admin)
 
     async def close(self) -> None:
         """Close every client."""
         for key in list(self._connections):
             await self.forget(key)
+        await self._close_retired(before=math.inf)
+
+    async def _retire(self, admin: KafkaAdmin) -> None:
+        self._retired.append((self._monotonic(), admin))
+        await admin.close()
+
+    async def _close_retired(self, before: float) -> None:
+        while self._retired and self._retired[0][0] < before:
+            await self._retired.popleft()[1].close()
 
     def _known(self, key: Key) -> Cluster:
         try:
@@ -193,6 +208,7 @@ class Clusters:
         return admin
 
     async def _admin(self, cluster: Cluster) -> KafkaAdmin:
+        await self._close_retired(before=self._monotonic() - _HELD_FOR)
         async with self._locks.setdefault(cluster.key, asyncio.Lock()):
             known = self._connections.get(cluster.key)
             now = self._monotonic()
@@ -210,7 +226,7 @@ class Clusters:
             made = _Connection(settings, self._make(settings), now)
             self._connections[cluster.key] = made
             if known is not None:
-                await known.admin.close()
+                await self._retire(known.admin)
             return made.admin
 
     async def _own(self, cluster: Cluster) -> ConnectionSettings:

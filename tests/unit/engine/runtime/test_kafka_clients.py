@@ -192,6 +192,19 @@ async def test_new_credentials_mean_a_new_client_and_the_old_one_is_closed() -> 
     assert rig.made[1].closed
 
 
+async def test_a_replaced_client_that_a_reconciliation_has_used_again_is_closed_again() -> None:
+    rig = Rig()
+    rig.own()
+    await rig.clusters.connect(REF, "kafka")
+    rig.secrets["demo-operator"]["tls.crt"] = "renewed"
+    rig.clusters.changed(KEY)
+    await rig.clusters.connect(REF, "kafka")
+    rig.made[0].closed = False
+    rig.now += 3600
+    await rig.clusters.connect(REF, "kafka")
+    assert [admin.closed for admin in rig.made] == [True, False]
+
+
 async def test_a_cluster_that_is_being_deleted_takes_nothing_new() -> None:
     rig = Rig()
     rig.own()
