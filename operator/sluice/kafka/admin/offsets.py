@@ -211,6 +211,8 @@ class OffsetAdmin(TopicAdmin):
         if answered is None or (answered.error_code and code_name(answered.error_code) == "OFFSET_OUT_OF_RANGE"):
             return None
         check(answered.error_code, f"record at {place}")
+        if not answered.records and not wait_ms and position < answered.high_watermark:  # it is in tiered storage
+            return await self._fetch_one(place, position, leader, size, _REMOTE_WAIT_MS)
         records: bytes | None = answered.records
         return records
 
