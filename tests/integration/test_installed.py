@@ -27,34 +27,44 @@ def packages() -> dict[str, str]:
     return {"UV_CACHE_DIR": str(cache_folder() / "uv")} | ({"UV_DEFAULT_INDEX": index} if index else {})
 
 
-@pytest.fixture(scope="module")
-def programs(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
+@pytest.fixture(scope="module", params=["git", "wheel"])
+def programs(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
     """Folder of the programs in an environment that has what `pip install` brings, and nothing else."""
     folder = tmp_path_factory.mktemp("installed")
+    uv = str(Path(sys.executable).parent / "uv")
+    source = folder / "source"
+    source.mkdir()
     for name in PACKAGED:
         if (ROOT / name).is_dir():
             shutil.copytree(
-                ROOT / name, folder / name, ignore=shutil.ignore_patterns("*.so", "*.egg-info", "__pycache__")
+                ROOT / name, source / name, ignore=shutil.ignore_patterns("*.so", "*.egg-info", "__pycache__")
             )
         else:
-            shutil.copy(ROOT / name, folder / name)
+            shutil.copy(ROOT / name, source / name)
+    if request.param == "git":
+        for words in ("init -q", "add .", "-c user.name=test -c user.email=test@example.com commit -q -m all"):
+            run("git", *words.split(), folder=source)
+        package, path = f"git+file://{source}", os.environ["PATH"]
+    else:
+        run(uv, "build", "-q", "--wheel", "--python", sys.executable, folder=source, **packages())
+        [wheel] = (source / "dist").glob("*.whl")
+        package, path = str(wheel), ""  # no compiler can be found
     subprocess.run([sys.executable, "-m", "venv", "--without-pip", str(folder / "venv")], check=True)
     # The versions that are locked: what others bring tomorrow isn't tested here.
     locked = folder / "locked.txt"
     lines = (ROOT / "requirements.lock").read_text().splitlines()
     locked.write_text("\n".join(line.split(" ")[0] for line in lines if "==" in line))
-    command = [str(Path(sys.executable).parent / "uv"), "pip", "install", "-q", "--python", str(folder / "venv")]
-    done = subprocess.run(
-        [*command, "-c", str(locked), str(folder)], env=os.environ | packages(), capture_output=True, text=True
-    )
-    assert done.returncode == 0, done.stdout + done.stderr
+    install = (uv, "pip", "install", "-q", "--python", folder / "venv", "-c", locked, package)
+    run(*install, folder=folder, PATH=path, **packages())
+    shutil.rmtree(source)
     yield folder / "venv" / "bin"
     shutil.rmtree(folder)
 
 
-def run(*command: object, folder: Path) -> str:
+def run(*command: object, folder: Path, **more: str) -> str:
     """Without anything of the checkout in its way."""
     environment = {name: value for name, value in os.environ.items() if name not in ("PYTHONPATH", "VIRTUAL_ENV")}
+    environment |= more
     done = subprocess.run([str(part) for part in command], cwd=folder, env=environment, capture_output=True, text=True)
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
