@@ -16,6 +16,7 @@ from sluice.engine.runtime.served_crds import missing
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.admission import ClusterView, judge
 from tests.integration.support.replay_midway import annotate, begun, stopped
+from tests.integration.support.replica import running_replica
 from tests.integration.support.world import CLUSTER, World, eventually
 from tests.support.kafka import KafkaCluster
 
@@ -121,7 +122,9 @@ async def rights_of(admin: KafkaAdmin, name: str) -> list[str]:
     return [acl.operation for acl in await admin.describe_acls() if acl.principal == f"User:{name}"]
 
 
-async def test_crds_that_lack_a_field_of_this_release_are_noticed(outside: World) -> None:
+async def test_the_operator_waits_for_crds_that_lack_none_of_its_fields(
+    outside: World, kubeconfig: Path, tmp_path: Path
+) -> None:
     """What is written there would be dropped without a word."""
     assert missing(await outside.kube.schemas(API_VERSION)) == []
     earlier = copy.deepcopy(crds()["messagingclusters.sluice.dev.yaml"])
@@ -132,7 +135,16 @@ async def test_crds_that_lack_a_field_of_this_release_are_noticed(outside: World
         async def noticed() -> bool:
             return missing(await outside.kube.schemas(API_VERSION)) == ["MessagingCluster.status.finalize"]
 
+        async def told() -> bool:
+            return "would drop MessagingCluster.status.finalize" in (tmp_path / "one.log").read_text()
+
         await eventually(noticed)
+        with running_replica(kubeconfig, outside.namespace, tmp_path) as replica:
+            await eventually(told, 120)
+            assert not await replica.ready()
+            assert await outside.status(Key("MessagingCluster", outside.namespace, CLUSTER)) == {}
+            await put_back(outside)
+            await eventually(replica.ready, 120)
     finally:
         await put_back(outside)
 

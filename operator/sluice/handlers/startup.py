@@ -8,12 +8,10 @@ import os
 from collections.abc import Coroutine
 from datetime import UTC, datetime
 from functools import partial
-from typing import Any, Final
+from typing import Any
 
 import kopf
 
-from sluice.api.base import API_VERSION
-from sluice.api.objects import KINDS
 from sluice.engine.cluster.failover.broker_fencing import LastWills
 from sluice.engine.cluster.reconciler import ClusterReconciler
 from sluice.engine.group.reconciler import ConsumerGroupReconciler
@@ -30,7 +28,7 @@ from sluice.engine.runtime.namespaces import watch_for_return
 from sluice.engine.runtime.other_releases import OtherReleases
 from sluice.engine.runtime.reconciler import Context, Reconciler
 from sluice.engine.runtime.resync import Resync
-from sluice.engine.runtime.served_crds import warn_of_earlier
+from sluice.engine.runtime.served_crds import await_crds
 from sluice.engine.runtime.settings import Settings
 from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.engine.user.reconciler import UserReconciler
@@ -47,8 +45,6 @@ from sluice.observability.metrics import Metrics
 from sluice.observability.probe_metrics import ProbeMetrics
 
 _LOG = logging.getLogger(__name__)
-
-_CRD_WAIT: Final = 2.0
 
 
 class Operator:
@@ -144,10 +140,7 @@ class Operator:
         """Start every part; returns the admission server, which kopf runs, and which gives ``memo`` to handlers."""
         self.workers.equip(self.context, self.reconcilers())
         await self.health.start()
-        while missing := sorted(set(KINDS) - await self.own.served_kinds(API_VERSION)):
-            _LOG.warning("the API server doesn't know %s: waiting for the CRDs", ", ".join(missing))
-            await asyncio.sleep(_CRD_WAIT)
-        await warn_of_earlier(self.own)
+        await await_crds(self.own)
         await self.certificate.ensure()
         path = str(self.certificate.path)
         self.admission = ReviewServer(memo, port=self.settings.webhook_port, certfile=path, pkeyfile=path)

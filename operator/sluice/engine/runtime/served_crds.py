@@ -2,33 +2,40 @@
 
 from __future__ import annotations
 
+import asyncio
 import logging
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from sluice.api.base import API_VERSION
 from sluice.api.crd import crds
+from sluice.api.objects import KINDS
 from sluice.kube.client import Kube
 from sluice.kube.errors import KubeError
 
 _LOG: Final = logging.getLogger(__name__)
+_PAUSE: Final = 2.0
 
 Schema = Mapping[str, Any]
 
 
-async def warn_of_earlier(kube: Kube) -> None:
-    """Say in the log which fields get lost, if some do."""
+async def await_crds(kube: Kube) -> None:
+    """Wait until the CRDs are those of this release or a later one: the operator that runs so far goes on meanwhile."""
+    while why := await _why_older(kube):
+        _LOG.warning("the CRDs are older than this operator, which waits: apply the CRDs of this release. %s", why)
+        await asyncio.sleep(_PAUSE)
+
+
+async def _why_older(kube: Kube) -> str:
+    if kinds := sorted(set(KINDS) - await kube.served_kinds(API_VERSION)):
+        return f"The API server doesn't know {', '.join(kinds)}"
     try:
         served = await kube.schemas(API_VERSION)
     except KubeError as error:
         _LOG.warning("can't tell whether the CRDs are those of this release: %s", error)
-        return
-    if fields := missing(served):
-        _LOG.warning(
-            "the CRDs are older than this operator: apply the CRDs of this release. Until then the API server drops"
-            " these fields, from specs and from what the operator writes: %s",
-            ", ".join(fields),
-        )
+        return ""
+    fields = missing(served)
+    return f"The API server would drop {', '.join(fields)}" if fields else ""
 
 
 def missing(served: Mapping[str, Schema]) -> list[str]:
