@@ -215,6 +215,23 @@ async def test_the_first_quorum_is_not_recorded_while_a_controller_has_not_been_
     assert await recorded() == "true"
 
 
+async def test_a_conflict_that_admission_would_refuse_today_is_told_by_a_cluster_that_goes_on(world: World) -> None:
+    pool = {"name": "nodes", "roles": ["controller", "broker"], "replicas": 3, "storage": {"size": "1Gi"}}
+    await world.apply(nodePools=[{**pool, "jvm": {"heap": "2g"}, "resources": {"limits": {"memory": "2Gi"}}}])
+    await world.settle()
+    ready = await world.ready()
+    assert ready["status"] == "True"
+    assert "Set the heap to half of the limit" in ready["message"]
+
+
+async def test_a_node_whose_pod_is_never_created_says_where_the_reason_is(world: World) -> None:
+    await world.apply()
+    for _ in range(3):  # and nobody plays the kubelet
+        world.context.index.put(await world.body())
+        await world.reconciler.reconcile([world.key])
+    assert "the Events of StatefulSet demo-nodes-0 say why" in (await world.ready())["message"]
+
+
 async def test_it_is_ready_when_its_brokers_serve_and_not_when_their_pods_are(world: World) -> None:
     world.kafka.fenced = {2}
     await world.apply()

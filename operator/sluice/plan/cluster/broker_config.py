@@ -320,6 +320,7 @@ def server_properties(
         "ssl.principal.mapping.rules": "RULE:^CN=([^,]+).*$/$1/,DEFAULT",
         "ssl.endpoint.identification.algorithm": "https",
         "sasl.enabled.mechanisms": AuthenticationType.SCRAM_SHA_512.value,
+        # Kafka 4 ignores this key. It stays because another configuration would restart every node.
         "auto.include.jmx.reporter": "true",
         "metric.reporters": "io.strimzi.kafka.metrics.KafkaPrometheusMetricsReporter",
         "kafka.metrics.reporters": "io.strimzi.kafka.metrics.YammerPrometheusMetricsReporter",
