@@ -1,7 +1,7 @@
 apiVersion: sluice.dev/v1alpha1
 kind: Topic
 metadata:
-  name: orders
+  name: shop-orders
 spec:
   clusterRef:
     name: shared

@@ -37,7 +37,7 @@ def page(kind: Kind) -> str:
         "",
         schema["description"],
         "",
-        f"`apiVersion: {API_VERSION}`, `kind: {kind.kind}`, namespaced; `kubectl get {kind.plural}` or `{kind.short}`.",
+        f"`apiVersion: {API_VERSION}`, `kind: {kind.kind}`, namespaced; `kubectl get {kind.plural}.sluice.dev` or `{kind.short}`.",
         "",
         "## spec",
         "",
