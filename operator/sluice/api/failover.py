@@ -2,16 +2,14 @@
 
 from __future__ import annotations
 
-import re
 from datetime import timedelta
 from enum import StrEnum
-from typing import Annotated, Final
+from typing import Annotated
 
 from pydantic import Field
 
 from sluice.api.base import Model, worded
-
-_UNITS: Final = {"s": "seconds", "m": "minutes", "h": "hours", "d": "days"}
+from sluice.api.duration import milliseconds
 
 _TopicName = Annotated[str, Field(min_length=1, max_length=249)]
 _Brokers = Annotated[list[Annotated[int, Field(ge=0)]], Field(max_length=100)]
@@ -59,10 +57,12 @@ class Failover(Model):
 
     replace_after: str = Field(
         default="1h",
-        pattern=r"^([1-9][0-9]{0,5}[smhd]|Never)$",
-        max_length=7,
-        json_schema_extra=worded("replaceAfter has to be a whole number and s, m, h or d, such as 30m, or Never"),
-        description="Time without a broker (`30m`, `1h`, `2d`) after which Sluice creates its replicas on other "
+        pattern=r"^([1-9][0-9]{0,5}[smhd]([0-9]{1,6}[smh]){0,3}|Never)$",
+        max_length=28,
+        json_schema_extra=worded(
+            "replaceAfter has to be whole numbers with s, m, h or d, such as 30m or 1d12h, or Never"
+        ),
+        description="Time without a broker (`30m`, `1h30m`, `2d`) after which Sluice creates its replicas on other "
         "brokers, spread over as many racks as are left. The broker gets them back when it returns. "
         "`Never`: its replicas wait for it.",
     )
@@ -83,8 +83,7 @@ class Failover(Model):
     @property
     def patience(self) -> timedelta | None:
         """How long a broker is waited for; None: for ever."""
-        match = re.fullmatch(r"([0-9]+)([smhd])", self.replace_after)
-        return None if match is None else timedelta(**{_UNITS[match[2]]: int(match[1])})
+        return None if self.replace_after == "Never" else timedelta(milliseconds=milliseconds(self.replace_after))
 
 
 class UncleanElectionRecord(Model):

@@ -13,6 +13,7 @@ from typing import Annotated
 
 import typer
 
+from sluice.cli.durations import seconds
 from sluice.cli.kubectl_flags import Command, Group, with_kubeconfig
 
 Namespace = Annotated[
@@ -220,7 +221,12 @@ def create(
         bool, typer.Option("--read-to-end", help="With an end by time: read each partition to its end.")
     ] = False,
     wait: Annotated[
-        int | None, typer.Option(min=0, help="With --rewind: seconds to wait until the group has no members.")
+        int | None,
+        typer.Option(
+            parser=seconds,
+            metavar="DURATION",
+            help="With --rewind: how long to wait until the group has no members: 10m, or seconds.",
+        ),
     ] = None,
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Only make a plan: nothing is copied or moved.")] = False,
     accept_reordering: Annotated[

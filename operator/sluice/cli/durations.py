@@ -1,0 +1,22 @@
+"""Options that take a length of time."""
+
+from __future__ import annotations
+
+import re
+
+import typer
+
+
+def seconds(text: str) -> int:
+    """Whole seconds of a duration such as ``10m`` or ``1d12h``, or of a bare number.
+
+    Raises:
+        typer.BadParameter: it is neither.
+    """
+    from sluice.api.duration import DURATION, milliseconds
+
+    if re.fullmatch(r"\+?[0-9]+", text.strip()):
+        return int(text)
+    if not re.fullmatch(DURATION, text):
+        raise typer.BadParameter(f"{text} is neither a duration (90s, 10m, 1d12h) nor a number of seconds")
+    return -(-milliseconds(text) // 1000)

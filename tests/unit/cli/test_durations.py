@@ -1,0 +1,27 @@
+"""Durations as people write them, where only one number was taken before."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+
+import pytest
+import typer
+
+from sluice.api.failover import Failover
+from sluice.cli.durations import seconds
+
+
+@pytest.mark.parametrize(("text", "length"), [("600", 600), ("0", 0), ("10m", 600), ("1d1h", 90_000), ("500ms", 1)])
+def test_an_option_takes_a_duration_or_seconds(text: str, length: int) -> None:
+    assert seconds(text) == length
+
+
+@pytest.mark.parametrize("text", ["-1", "ten minutes", "1w", ""])
+def test_other_text_gets_examples(text: str) -> None:
+    with pytest.raises(typer.BadParameter, match="10m"):
+        seconds(text)
+
+
+@pytest.mark.parametrize(("text", "hours"), [("2d", 48), ("1d12h", 36), ("1h30m0s", 1.5)])
+def test_the_wait_for_a_broker_can_have_several_units(text: str, hours: float) -> None:
+    assert Failover(replace_after=text).patience == timedelta(hours=hours)
