@@ -2405,14 +2405,14 @@ spec:
                 properties:
                   replaceAfter:
                     default: 1h
-                    description: 'Time without a broker (`30m`, `1h`, `2d`) after which Sluice creates its replicas on other
-                      brokers, spread over as many racks as are left. The broker gets them back when it returns. `Never`:
+                    description: 'Time without a broker (`30m`, `1h30m`, `2d`) after which Sluice creates its replicas on
+                      other brokers, spread over as many racks as are left. The broker gets them back when it returns. `Never`:
                       its replicas wait for it.'
-                    maxLength: 7
+                    maxLength: 28
                     type: string
                     x-kubernetes-validations:
-                    - rule: self.matches('^([1-9][0-9]{0,5}[smhd]|Never)$')
-                      message: replaceAfter has to be a whole number and s, m, h or d, such as 30m, or Never
+                    - rule: self.matches('^([1-9][0-9]{0,5}[smhd]([0-9]{1,6}[smh]){0,3}|Never)$')
+                      message: replaceAfter has to be whole numbers with s, m, h or d, such as 30m or 1d12h, or Never
                   lostVolume:
                     description: 'What happens when the volume of a node is on a machine that doesn''t come back (its Node
                       object is deleted, or has the taint `node.kubernetes.io/out-of-service`). `Retain`: the node waits for
@@ -2541,7 +2541,8 @@ spec:
                         lateRecords:
                           description: 'What Kafka does with records whose timestamps are older than `keep` minus `atLeast`.
                             `Refuse`, the default with `atLeast`: the producer gets an error for the whole batch. `Accept`:
-                            Kafka takes them, and they may be gone before `atLeast` is over.'
+                            Kafka takes them, and the Topic''s condition `FloorKept` reports those that may be gone before
+                            `atLeast` is over.'
                           enum:
                           - Refuse
                           - Accept
@@ -2550,8 +2551,8 @@ spec:
                           maxLength: 32
                           type: string
                           description: 'Consent to lowering `keep` to this value, and to no other: Kafka deletes older records
-                            of topics that have this class already. A topic that gets this class later needs a consent of
-                            its own (`allowShorterRetention`).'
+                            of topics that have this class already. It counts once, if it is set with the change or after
+                            it. A topic that gets this class later needs a consent of its own (`allowShorterRetention`).'
                           x-kubernetes-validations:
                           - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
                             message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h

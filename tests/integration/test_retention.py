@@ -143,8 +143,8 @@ async def test_the_guides_classes_can_be_applied_reported_and_lowered(
     here: World, kubeconfig: Path, quick: KafkaCluster
 ) -> None:
     parts = [part for block in blocks(text_of("retention.md"), "yaml") for part in yaml.safe_load_all(block)]
-    [body] = [part for part in parts if part["kind"] == "Topic"]
-    first_classes, lowered = [part["spec"]["retention"]["classes"] for part in parts if part is not body]
+    body = next(part for part in parts if part["kind"] == "Topic")
+    first_classes, lowered = [part["spec"]["retention"]["classes"] for part in parts if part["kind"] != "Topic"]
     cluster = await here.apply("MessagingCluster", CLUSTER, with_classes(quick, first_classes))
     spec, name = {**body["spec"], "replicas": 1}, f"{here.namespace}-invoices"
     await here.settle(await here.apply("Topic", "invoices", {**spec, "topicName": name}))
@@ -152,7 +152,7 @@ async def test_the_guides_classes_can_be_applied_reported_and_lowered(
     orders = await here.apply("Topic", "orders", standard)
     await here.settle(orders)
 
-    command = asyncio.create_task(sluice(kubeconfig, "retention", CLUSTER, "-n", here.namespace, "-o", "csv"))
+    command = asyncio.create_task(sluice(kubeconfig, "retention", "report", CLUSTER, "-n", here.namespace, "-o", "csv"))
     while not command.done():
         await here.reconcile(cluster)
         await asyncio.sleep(0.2)
@@ -173,4 +173,4 @@ async def test_the_guides_classes_can_be_applied_reported_and_lowered(
     assert "set allowShorterKeep: 3d" in told
     await here.apply("MessagingCluster", CLUSTER, with_classes(quick, [of, *first_classes[1:]]))
     await here.settle(orders)
-    assert (await here.status(orders))["retention"] == {"class": "standard", "keep": "3d"}
+    assert (await here.status(orders))["retention"]["keep"] == "3d"

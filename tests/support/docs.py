@@ -77,6 +77,8 @@ def understood(command: str) -> None:
     words = shlex.split(command)[2:]
     context = click.Context(parser, info_name="sluice")
     while hasattr(parser, "resolve_command"):
+        if not words:  # a group of commands, which prints its help
+            return
         _, parser, words = parser.resolve_command(context, words)
         context = click.Context(parser, parent=context)
     parser.parse_args(context, words)

@@ -146,6 +146,8 @@ class ConditionType(StrEnum):
     RECONCILING = "Reconciling"
     STALLED = "Stalled"
     LAG_WITHIN_OBJECTIVE = "LagWithinObjective"
+    KEPT_UNTIL_CONSUMED = "KeptUntilConsumed"
+    FLOOR_KEPT = "FloorKept"
     PLANNED = "Planned"
     SUSPENDED = "Suspended"
     COMPLETE = "Complete"

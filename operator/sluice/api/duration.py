@@ -39,6 +39,11 @@ def in_short(length_ms: int) -> str:
     return "".join(parts) or "0s"
 
 
+def normal(duration: str) -> str:
+    """One way to write each length: ``7d`` for ``168h``. Text that is no duration stays as it is."""
+    return in_short(milliseconds(duration)) if re.fullmatch(DURATION, duration) else duration
+
+
 def length_in_cel(field: str) -> str:
     """CEL for the milliseconds of a duration in a field. CEL's own durations have no days."""
     days = f"({field}.contains('d') ? int({field}.substring(0, {field}.indexOf('d'))) * 86400000 : 0)"

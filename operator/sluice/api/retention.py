@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from enum import StrEnum
-from typing import Final
+from typing import Annotated, Final
 
 from pydantic import Field
 
@@ -11,6 +11,11 @@ from sluice.api.base import Model, cel, rules, worded
 from sluice.api.duration import DURATION, Duration, length_in_cel
 
 MAX_CLASSES: Final = 30
+KEEP: Final = "keep"
+GROUPS: Final = "groups"
+DISK: Final = "whileDiskBelow"
+TRIMMING_KEYS: Final = frozenset({KEEP, GROUPS, DISK})
+"""Keys of consents to what Sluice itself deletes with ``untilConsumedBy``: no setting of Kafka shows these changes."""
 _CLASS_NAME: Final = r"^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$"
 _PATTERN: Final = DURATION.replace("\\", "\\\\")
 _READABLE: Final = f"[self.keep, has(self.atLeast) ? self.atLeast : '1s', has(self.atMost) ? self.atMost : '1s'].all(d, d.matches('{_PATTERN}'))"
@@ -70,13 +75,13 @@ class RetentionClass(Model):
     late_records: LateRecords | None = Field(
         default=None,
         description="What Kafka does with records whose timestamps are older than `keep` minus `atLeast`. `Refuse`, the "
-        "default with `atLeast`: the producer gets an error for the whole batch. `Accept`: Kafka takes them, and they "
-        "may be gone before `atLeast` is over.",
+        "default with `atLeast`: the producer gets an error for the whole batch. `Accept`: Kafka takes them, and the "
+        "Topic's condition `FloorKept` reports those that may be gone before `atLeast` is over.",
     )
     allow_shorter_keep: Duration | None = Field(
         default=None,
         description="Consent to lowering `keep` to this value, and to no other: Kafka deletes older records of topics "
-        "that have this class already. A topic that gets this class later needs a consent of its own "
+        "that have this class already. It counts once, if it is set with the change or after it. A topic that gets this class later needs a consent of its own "
         "(`allowShorterRetention`).",
     )
 
@@ -92,6 +97,34 @@ class Retention(Model):
     )
 
 
+class UntilConsumedBy(Model):
+    """Keeps records for longer than `keep` of the class, until consumer groups have committed them."""
+
+    groups: list[Annotated[str, Field(min_length=1, max_length=1000)]] = Field(
+        min_length=1,
+        max_length=20,
+        description="Ids in Kafka of the groups. A group without a committed offset in a partition needs all its records.",
+        json_schema_extra={"x-kubernetes-list-type": "set"},
+    )
+    at_most: Duration = Field(
+        description="Age at which Kafka may delete a record that is still unconsumed: `14d`. It has to be above `keep` "
+        "of the class, and below its `atMost`. Sets `retention.ms`."
+    )
+    while_disk_below: str | None = Field(
+        default=None,
+        max_length=8,
+        pattern=r"^[1-9][0-9]?%$",
+        json_schema_extra=worded("whileDiskBelow has to be a whole percentage from 1% to 99%, such as 80%"),
+        description="When a disk with a replica of a partition is this full (`80%`), Sluice deletes the partition's "
+        "records that are older than `keep`, consumed or not. If this isn't set, disks don't count.",
+    )
+
+    @property
+    def disk_percent(self) -> int | None:
+        """``whileDiskBelow`` as a number."""
+        return None if self.while_disk_below is None else int(self.while_disk_below.removesuffix("%"))
+
+
 class TopicRetention(Model):
     """How long a topic keeps records."""
 
@@ -102,6 +135,9 @@ class TopicRetention(Model):
         description="Retention class, one of `spec.retention.classes` of the MessagingCluster. `spec.config` can't set "
         "what the class sets.",
     )
+    until_consumed_by: UntilConsumedBy | None = Field(
+        default=None, description="Consumer groups for which records stay longer than `keep` of the class."
+    )
 
 
 class AppliedRetention(Model):
@@ -109,3 +145,13 @@ class AppliedRetention(Model):
 
     class_: str = Field(alias="class", description="Name of the class.")
     keep: str = Field(description="Its `keep` when it was last applied.")
+    at_least: str | None = Field(default=None, description="Its `atLeast` at that time.")
+    late_records: LateRecords | None = Field(default=None, description="Its `lateRecords` at that time.")
+    until_consumed_by: UntilConsumedBy | None = Field(
+        default=None, description="`spec.retention.untilConsumedBy` at that time."
+    )
+    earlier_consents: dict[str, str] | None = Field(
+        default=None,
+        description="Consents of the Topic and of the class that were set at that time. They don't count for later "
+        "changes, until they are removed and set again.",
+    )

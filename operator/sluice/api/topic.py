@@ -21,7 +21,8 @@ from sluice.api.base import (
     worded,
 )
 from sluice.api.replay_policy import ReplayPolicy
-from sluice.api.retention import AppliedRetention, TopicRetention
+from sluice.api.retention import TRIMMING_KEYS, AppliedRetention, TopicRetention
+from sluice.api.retention_status import RetentionWatch, Shortening
 from sluice.api.schema import TopicSchema
 
 TOPIC_NAME: Final = r"^(\.{0,2}[a-zA-Z0-9_-]|\.{3})[a-zA-Z0-9._-]*$"
@@ -157,14 +158,14 @@ class TopicSpec(Model):
     )
     allow_shorter_retention: dict[str, ConfigValue] = Field(
         default_factory=dict,
-        max_length=len(RETENTION_KEYS),
-        description="Consent to values of `retention.ms`, `retention.bytes` and `cleanup.policy` that make Kafka delete records at once and permanently. Needed only if the topic was ever written to. The consent is for exactly these values, and for no later ones.",
+        max_length=len(RETENTION_KEYS | TRIMMING_KEYS),
+        description="Consent to values of `retention.ms`, `retention.bytes` and `cleanup.policy` that make Kafka delete records at once and permanently. Needed only if the topic was ever written to. The consent is for exactly these values, and for no later ones. With `retention.untilConsumedBy` also for `keep`, `groups` and `whileDiskBelow`, as the condition names them. With a retention class, a consent counts once.",
         json_schema_extra={
             "x-kubernetes-validations": [
                 cel(
-                    f"self.all(k, k in {sorted(RETENTION_KEYS)})",
-                    "allowShorterRetention is for retention.ms, retention.bytes and cleanup.policy only: other"
-                    " configuration needs no consent",
+                    f"self.all(k, k in {sorted(RETENTION_KEYS | TRIMMING_KEYS)})",
+                    "allowShorterRetention is for retention.ms, retention.bytes and cleanup.policy, and for keep, groups"
+                    " and whileDiskBelow of spec.retention: other configuration needs no consent",
                 )
             ]
         },
@@ -215,6 +216,12 @@ class TopicStatus(Status):
     replicas: int | None = Field(default=None, description="Replicas of a partition in Kafka.")
     retention: AppliedRetention | None = Field(
         default=None, description="The retention class that the topic has in Kafka."
+    )
+    shortening: Shortening | None = Field(
+        default=None, description="What a shorter retention would delete, while it waits for consent."
+    )
+    retention_watch: RetentionWatch | None = Field(
+        default=None, description="With `untilConsumedBy`, or `lateRecords: Accept` in the class: an earlier look."
     )
     config_keys: list[str] = Field(
         default_factory=list,

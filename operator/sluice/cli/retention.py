@@ -1,4 +1,4 @@
-"""The command ``kubectl sluice retention``."""
+"""The commands ``kubectl sluice retention …``."""
 
 from __future__ import annotations
 
@@ -7,31 +7,37 @@ from typing import Annotated
 
 import typer
 
-from sluice.cli.kubectl_flags import Command, with_kubeconfig
+from sluice.cli.kubectl_flags import Command, Group, with_kubeconfig
 from sluice.cli.user_commands import ClusterName, Context, Namespace
 
 
 class Output(StrEnum):
-    """How the report is printed for programs."""
+    """How a report is printed for programs."""
 
     JSON = "json"
     CSV = "csv"
 
 
+Format = Annotated[Output | None, typer.Option("--output", "-o", help="Print the report for programs or spreadsheets.")]
+
+
 def register(app: typer.Typer) -> None:
-    """Add the command to ``app``."""
-    app.command("retention", cls=Command)(with_kubeconfig(retention))
+    """Add the commands to ``app``."""
+    retention = typer.Typer(cls=Group, no_args_is_help=True, help="Show how long topics keep records.")
+    retention.command(cls=Command)(with_kubeconfig(report))
+    retention.command(cls=Command)(with_kubeconfig(changes))
+    app.add_typer(retention, name="retention")
 
 
-def retention(
-    cluster: ClusterName,
-    output: Annotated[
-        Output | None, typer.Option("--output", "-o", help="Print the report for programs or spreadsheets.")
-    ] = None,
-    namespace: Namespace = None,
-    context: Context = None,
-) -> None:
-    """Show how long each topic keeps records: its class, its oldest record, and when a record written now is gone."""
-    from sluice.cli.retention_report import run_retention
+def report(cluster: ClusterName, output: Format = None, namespace: Namespace = None, context: Context = None) -> None:
+    """Show each topic's class, oldest record and holds, and how long a record stays that is written now."""
+    from sluice.cli.retention_report import run_report
 
-    raise typer.Exit(run_retention(cluster, output.value if output else None, namespace, context))
+    raise typer.Exit(run_report(cluster, output.value if output else None, namespace, context))
+
+
+def changes(cluster: ClusterName, output: Format = None, namespace: Namespace = None, context: Context = None) -> None:
+    """Show shorter retentions that wait for consent: the records and bytes that would go, and who needs them."""
+    from sluice.cli.retention_report import run_changes
+
+    raise typer.Exit(run_changes(cluster, output.value if output else None, namespace, context))

@@ -1,4 +1,4 @@
-"""The report of ``sluice retention``: the operator reads Kafka, so that a kubeconfig is enough."""
+"""The reports of ``sluice retention``: the operator reads Kafka, so that a kubeconfig is enough."""
 
 from __future__ import annotations
 
@@ -10,32 +10,26 @@ from datetime import UTC, datetime
 from typing import Final
 
 import typer
-from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
+from sluice.api.base import Model
 from sluice.api.objects import Cluster
 from sluice.cli.inventory import inventory_of
 from sluice.cli.kubernetes import current_namespace, kubernetes, list_visible, one
-from sluice.cli.printing import printed
+from sluice.cli.printing import printed, show
 from sluice.plan.importing.inventory import RETENTION_ONLY
+from sluice.plan.topic.retention_effect import ChangeRow, change_rows
 from sluice.plan.topic.retention_report import Row, rows
 
 _FORMULA: Final = ("=", "+", "-", "@", "\t", "\r")
 """A spreadsheet takes a cell that starts with one of these for a formula."""
 
 
-def run_retention(name: str, output: str | None, namespace: str | None, context: str | None) -> int:
+def run_report(name: str, output: str | None, namespace: str | None, context: str | None) -> int:
     """Print how long the topics of a MessagingCluster keep records."""
     found = asyncio.run(_rows(name, namespace or current_namespace(context), context))
-    if output == "json":
-        print(printed([row.manifest() for row in found], "json"))
-    elif output == "csv":
-        print(as_csv(found), end="")
-    elif not found:
-        print(f"{name} has no topics")
-    else:
-        Console(markup=False, emoji=False).print(table(found))
+    _print(Row, found, output, f"{name} has no topics")
     return 0
 
 
@@ -53,20 +47,54 @@ async def _rows(name: str, namespace: str, context: str | None) -> list[Row]:
     return rows(facts, (namespace, name), topics, datetime.now(UTC))
 
 
-def table(found: Sequence[Row]) -> Table:
-    """The report for people."""
-    made = Table("TOPIC", "CLASS", "KEEPS", "OLDEST RECORD", "PROMISED UNTIL", "GONE BY", box=None)
+def run_changes(name: str, output: str | None, namespace: str | None, context: str | None) -> int:
+    """Print what the shorter retentions would delete that wait for consent."""
+    found = asyncio.run(_changes(name, namespace or current_namespace(context), context))
+    _print(ChangeRow, found, output, f"no Topic of {name} waits for consent to a shorter retention")
+    if any(row.records is None for row in found):
+        typer.echo("Sluice couldn't count the records of some Topics: their condition Ready says why", err=True)
+        return 1
+    return 0
+
+
+async def _changes(name: str, namespace: str, context: str | None) -> list[ChangeRow]:
+    async with kubernetes(context) as kube:
+        cluster: Cluster = await one(kube, "MessagingCluster", namespace, name)
+        missing = f"Topics of other namespaces than {namespace} are missing, because you may not list them"
+        return change_rows(cluster.key, await list_visible(kube, ["Topic"], namespace, missing))
+
+
+def _print(kind: type[Model], found: Sequence[Model], output: str | None, if_none: str) -> None:
+    if output == "json":
+        print(printed([row.manifest() for row in found], "json"))
+    elif output == "csv":
+        print(as_csv(kind, found), end="")
+    elif found:
+        show(table(kind, found))
+    else:
+        print(if_none)
+
+
+def table(kind: type[Model], found: Sequence[Model]) -> Table:
+    """A report for people, with a column for each field of its rows."""
+    made = Table(*(name.replace("_", " ").strip().upper() for name in kind.model_fields), box=None, pad_edge=False)
+    for column in made.columns:
+        column.overflow = "fold"
     for row in found:
-        cells = (row.topic, row.class_, row.keeps, row.oldest_record, row.promised_until, row.gone_by)
-        made.add_row(*map(Text, cells))
+        made.add_row(*map(Text, _cells(row)))
     return made
 
 
-def as_csv(found: Sequence[Row]) -> str:
-    """The report for spreadsheets, in which all of it stays text."""
+def as_csv(kind: type[Model], found: Sequence[Model]) -> str:
+    """A report for spreadsheets, in which all text stays text."""
     file = io.StringIO()
     writer = csv.writer(file, lineterminator="\n")
-    writer.writerow(field.alias or name for name, field in Row.model_fields.items())
+    writer.writerow(field.alias or name for name, field in kind.model_fields.items())
     for row in found:
-        writer.writerow(f"'{cell}" if cell.startswith(_FORMULA) else cell for cell in row.manifest().values())
+        writer.writerow(f"'{cell}" if cell.startswith(_FORMULA) else cell for cell in _cells(row))
     return file.getvalue()
+
+
+def _cells(row: Model) -> list[str]:
+    values = row.model_dump().values()
+    return [", ".join(value) if isinstance(value, list) else "" if value is None else str(value) for value in values]

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections import defaultdict
 from collections.abc import Awaitable, Mapping
 from typing import Final, TypeVar
 
-from kafka.protocol.admin import DescribeClientQuotasRequest, ListGroupsRequest
+from kafka.protocol.admin import DescribeClientQuotasRequest
 
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.requests import chunks
@@ -83,14 +82,7 @@ async def _quotas(admin: KafkaAdmin) -> tuple[QuotaFacts, ...]:
 
 async def _groups(admin: KafkaAdmin) -> dict[str, GroupFacts]:
     """Groups of every coordinator that we may see."""
-    types: dict[str, str] = {}
-    brokers = await admin.broker_ids()
-    answers = await asyncio.gather(*(admin.read(ListGroupsRequest(), "groups", node=broker) for broker in brokers))
-    for response in answers:
-        check(response.error_code, "groups")
-        for group in response.groups:
-            # Older brokers tell the protocol's type alone: "consumer" for classic groups, too.
-            types[group.group_id] = (getattr(group, "group_type", "") or group.protocol_type or "classic").lower()
+    types = await admin.list_groups()
     having = [name for name, type_ in types.items() if type_ != SHARE]
     committed = await admin.list_group_offsets(dict.fromkeys(having)) if having else {}
     topics: dict[str, set[str]] = defaultdict(set)

@@ -45,7 +45,7 @@ def test_a_class_that_promises_what_can_not_be_gets_one_sentence(api: Api, of: d
     assert "error" not in str(refusal.value).lower()
 
 
-def test_nobody_is_told_of_late_records_without_their_being_refused(api: Api) -> None:
+def test_late_records_are_refused_or_accepted(api: Api) -> None:
     with pytest.raises(RefusedError, match='supported values: "Refuse", "Accept"'):
         api.create(
             "MessagingCluster", "wrong", cluster({"name": "a", "keep": "7d", "atLeast": "1d", "lateRecords": "Report"})
@@ -64,3 +64,18 @@ def test_a_cluster_can_have_many_classes(api: Api) -> None:
 
 def test_a_topic_names_its_class(api: Api) -> None:
     api.create("Topic", "orders", {"clusterRef": REF, "retention": {"class": "standard"}})
+
+
+@pytest.mark.parametrize(
+    ("wrong", "sentence"),
+    [
+        ({"atMost": "2 weeks"}, "a duration has to be numbers with units, such as 7d"),
+        ({"whileDiskBelow": "0.8"}, "whileDiskBelow has to be a whole percentage from 1% to 99%, such as 80%"),
+        ({"whileDiskBelow": "100%"}, "whileDiskBelow has to be a whole percentage"),
+        ({"groups": []}, "should have at least 1 items"),
+    ],
+)
+def test_until_consumed_takes_durations_and_percentages(api: Api, wrong: dict[str, Any], sentence: str) -> None:
+    rule = {"groups": ["billing"], "atMost": "14d", "whileDiskBelow": "80%"} | wrong
+    with pytest.raises(RefusedError, match=sentence):
+        api.create("Topic", "wrong", {"clusterRef": REF, "retention": {"class": "standard", "untilConsumedBy": rule}})

@@ -7,9 +7,10 @@ import io
 from datetime import UTC, datetime
 from typing import Any
 
+from sluice.api.objects import Key
 from sluice.cli.retention_report import as_csv
 from sluice.plan.topic.lifetime import Brokers
-from sluice.plan.topic.retention_report import KeptTopic, RetentionFacts, Row, rows
+from sluice.plan.topic.retention_report import KeptTopic, RetentionFacts, Row, rows, with_holds
 
 NOW = datetime(2026, 12, 24, tzinfo=UTC)
 DAY = 86_400_000
@@ -50,6 +51,7 @@ def test_a_topic_without_class_is_shown_with_what_kafka_does() -> None:
         "oldestRecord": "2026-12-24T00:00:00Z",
         "promisedUntil": "",
         "goneBy": "2027-01-07T01:06:00Z",
+        "holds": [],
     }
 
 
@@ -69,8 +71,24 @@ def test_a_class_counts_once_the_topic_has_it() -> None:
     assert report(topic(wanted="standard", has="standard", cluster="other"))["class"] == ""
 
 
+def test_a_held_topic_has_all_its_holds_and_no_promise_beyond_them() -> None:
+    def hold(name: str, *, keeps: bool = True, cluster: str = "demo", **spec: str) -> dict[str, Any]:
+        return {
+            "kind": "RetentionHold",
+            "metadata": {"name": name, "namespace": "kafka"},
+            "spec": {"clusterRef": {"name": cluster}, "topics": ["orders"], **spec},
+            "status": {"topics": [{"name": "orders"}] if keeps else []},
+        }
+
+    holds = [hold("tax", until="2027-12-31"), hold("case"), hold("over", keeps=False), hold("far", cluster="other")]
+    facts = RetentionFacts(topics={"orders": KeptTopic.of({**CONFIG, "cleanup.policy": ""}, Brokers(), None)})
+    [row] = rows(with_holds(facts, Key("MessagingCluster", "kafka", "demo"), holds), ("kafka", "demo"), [], NOW)
+    assert row.holds == ["kafka/case", "kafka/tax until 2027-12-31"]
+    assert (row.promised_until, row.gone_by) == ("while held", "")
+
+
 def test_text_stays_text_in_a_spreadsheet() -> None:
     names = ["=1+1", "+1", "-1", "@sum", "orders"]
-    cells = list(csv.reader(io.StringIO(as_csv([Row(topic=name, keeps="7d") for name in names]))))
-    assert cells[0] == ["topic", "class", "keeps", "oldestRecord", "promisedUntil", "goneBy"]
+    cells = list(csv.reader(io.StringIO(as_csv(Row, [Row(topic=name, keeps="7d") for name in names]))))
+    assert cells[0] == ["topic", "class", "keeps", "oldestRecord", "promisedUntil", "goneBy", "holds"]
     assert [row[0] for row in cells[1:]] == ["'=1+1", "'+1", "'-1", "'@sum", "orders"]

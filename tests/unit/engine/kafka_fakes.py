@@ -87,6 +87,8 @@ class MemoryKafka:
     ends: dict[TopicPartition, int] = field(default_factory=dict)
     starts: dict[TopicPartition, int] = field(default_factory=dict)
     batches: dict[TopicPartition, BatchTime] = field(default_factory=dict)
+    times: dict[TopicPartition, list[int]] = field(default_factory=dict)
+    """Timestamps of records by their offsets, where a test needs them."""
     moving: dict[TopicPartition, Reassignment] = field(default_factory=dict)
     acls: set[AclBinding] = field(default_factory=set)
     super_user: bool = True
@@ -301,6 +303,26 @@ class MemoryKafka:
     async def each_batch_time(self, positions: Mapping[TopicPartition, int], topics: Any = None) -> Any:
         self.asked.update(f"batch {place}" for place in positions)
         return Answers({place: self.batches[place] for place in positions if place in self.batches})
+
+    async def each_end_of_older(self, times_ms: Mapping[TopicPartition, int], ends: Any, topics: Any) -> Any:
+        self._count("older")
+
+        def first(place: TopicPartition) -> int:
+            start, end = ends[place]
+            times = dict(enumerate(self.times.get(place, ())))
+            return int(next((at for at in range(start, end) if times.get(at, times_ms[place]) >= times_ms[place]), end))
+
+        return Answers({place: first(place) for place in times_ms})
+
+    async def trim(self, before: Mapping[TopicPartition, int], topics: Any) -> dict[TopicPartition, KafkaError]:
+        self._count("trim")
+        errors = {place: self.refused[key] for place in before if (key := f"trim {place.topic}") in self.refused}
+        self.starts |= {place: offset for place, offset in before.items() if place not in errors}
+        return errors
+
+    async def list_groups(self) -> dict[str, str]:
+        self._count("list_groups")
+        return dict.fromkeys(self.offsets, "classic")
 
     async def each_group_offsets(self, groups: Mapping[str, None]) -> Any:
         self._count("group_offsets")

@@ -27,13 +27,14 @@ from sluice.kafka.errors import Answers, KafkaRefusedError
 from sluice.kafka.probe_client import ProbeClient
 from sluice.kafka.read_only import READS
 from sluice.kafka.settings import ConnectionSettings
-from sluice.plan.kafka_types import AclBinding, NewTopic, TopicPartition
+from sluice.plan.kafka_types import AclBinding, NewTopic, PartitionDescription, TopicDescription, TopicPartition
 from sluice.plan.probe_topic import ProbePlan
 from sluice.worker.protocol.connection import Connection
 from sluice.worker.protocol.fetch_produce import FETCH, PRODUCE
 
 GUARDED: Final = ConnectionSettings(("nowhere:9092",), read_only=True)
 PLACE: Final = TopicPartition("orders", 0)
+ORDERS: Final = TopicDescription("orders", "id", (PartitionDescription(0, 0, 0, (0,), (0,)),))
 DIRECTORY: Final = "AAAAAAAAAAAAAAAAAAAAAQ"
 ACL: Final = AclBinding("Topic", "orders", "Literal", "User:shop", "*", "Read", "Allow")
 
@@ -58,6 +59,7 @@ WRITES: Final[dict[str, Callable[[Any], Awaitable[Any]]]] = {
     "raise_feature": lambda kafka: kafka.raise_feature("share.version", 1),
     "reassign": lambda kafka: kafka.reassign({PLACE: [0]}),
     "remove_voter": lambda kafka: kafka.remove_voter(1, DIRECTORY),
+    "trim": lambda kafka: kafka.trim({PLACE: 1}, {"orders": ORDERS}),
     "unregister_broker": lambda kafka: kafka.unregister_broker(0),
     "unregister_controller": lambda kafka: kafka.unregister_controller(1),
     "upsert_scram": lambda kafka: kafka.upsert_scram("shop", "secret"),

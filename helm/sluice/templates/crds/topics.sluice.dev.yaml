@@ -117,6 +117,40 @@ spec:
                     maxLength: 63
                     minLength: 1
                     type: string
+                  untilConsumedBy:
+                    description: Consumer groups for which records stay longer than `keep` of the class.
+                    properties:
+                      groups:
+                        description: Ids in Kafka of the groups. A group without a committed offset in a partition needs all
+                          its records.
+                        items:
+                          maxLength: 1000
+                          minLength: 1
+                          type: string
+                        maxItems: 20
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: set
+                      atMost:
+                        description: 'Age at which Kafka may delete a record that is still unconsumed: `14d`. It has to be
+                          above `keep` of the class, and below its `atMost`. Sets `retention.ms`.'
+                        maxLength: 32
+                        type: string
+                        x-kubernetes-validations:
+                        - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
+                          message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
+                      whileDiskBelow:
+                        maxLength: 8
+                        type: string
+                        description: When a disk with a replica of a partition is this full (`80%`), Sluice deletes the partition's
+                          records that are older than `keep`, consumed or not. If this isn't set, disks don't count.
+                        x-kubernetes-validations:
+                        - rule: self.matches('^[1-9][0-9]?%$')
+                          message: whileDiskBelow has to be a whole percentage from 1% to 99%, such as 80%
+                    required:
+                    - groups
+                    - atMost
+                    type: object
                 required:
                 - class
                 type: object
@@ -126,13 +160,14 @@ spec:
                   x-kubernetes-int-or-string: true
                 description: Consent to values of `retention.ms`, `retention.bytes` and `cleanup.policy` that make Kafka delete
                   records at once and permanently. Needed only if the topic was ever written to. The consent is for exactly
-                  these values, and for no later ones.
-                maxProperties: 3
+                  these values, and for no later ones. With `retention.untilConsumedBy` also for `keep`, `groups` and `whileDiskBelow`,
+                  as the condition names them. With a retention class, a consent counts once.
+                maxProperties: 6
                 type: object
                 x-kubernetes-validations:
-                - message: 'allowShorterRetention is for retention.ms, retention.bytes and cleanup.policy only: other configuration
-                    needs no consent'
-                  rule: self.all(k, k in ['cleanup.policy', 'retention.bytes', 'retention.ms'])
+                - message: 'allowShorterRetention is for retention.ms, retention.bytes and cleanup.policy, and for keep, groups
+                    and whileDiskBelow of spec.retention: other configuration needs no consent'
+                  rule: self.all(k, k in ['cleanup.policy', 'groups', 'keep', 'retention.bytes', 'retention.ms', 'whileDiskBelow'])
               deletionPolicy:
                 description: What happens to the topic in Kafka, and to all its records, when this object is deleted.
                 enum:
@@ -310,9 +345,153 @@ spec:
                   keep:
                     description: Its `keep` when it was last applied.
                     type: string
+                  atLeast:
+                    type: string
+                    description: Its `atLeast` at that time.
+                  lateRecords:
+                    description: Its `lateRecords` at that time.
+                    enum:
+                    - Refuse
+                    - Accept
+                    type: string
+                  untilConsumedBy:
+                    description: '`spec.retention.untilConsumedBy` at that time.'
+                    properties:
+                      groups:
+                        description: Ids in Kafka of the groups. A group without a committed offset in a partition needs all
+                          its records.
+                        items:
+                          maxLength: 1000
+                          minLength: 1
+                          type: string
+                        maxItems: 20
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: set
+                      atMost:
+                        description: 'Age at which Kafka may delete a record that is still unconsumed: `14d`. It has to be
+                          above `keep` of the class, and below its `atMost`. Sets `retention.ms`.'
+                        maxLength: 32
+                        type: string
+                        x-kubernetes-validations:
+                        - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
+                          message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
+                      whileDiskBelow:
+                        maxLength: 8
+                        type: string
+                        description: When a disk with a replica of a partition is this full (`80%`), Sluice deletes the partition's
+                          records that are older than `keep`, consumed or not. If this isn't set, disks don't count.
+                        x-kubernetes-validations:
+                        - rule: self.matches('^[1-9][0-9]?%$')
+                          message: whileDiskBelow has to be a whole percentage from 1% to 99%, such as 80%
+                    required:
+                    - groups
+                    - atMost
+                    type: object
+                  earlierConsents:
+                    additionalProperties:
+                      type: string
+                    type: object
+                    description: Consents of the Topic and of the class that were set at that time. They don't count for later
+                      changes, until they are removed and set again.
                 required:
                 - class
                 - keep
+                type: object
+              shortening:
+                description: What a shorter retention would delete, while it waits for consent.
+                properties:
+                  changes:
+                    description: The changes that wait for consent.
+                    items:
+                      type: string
+                    type: array
+                  records:
+                    type: integer
+                    description: Records that would go now, at most. Missing if Sluice can't count them.
+                    format: int64
+                  bytes:
+                    type: integer
+                    description: Estimate of their size in one replica. Missing if brokers don't tell sizes.
+                    format: int64
+                  groups:
+                    description: Consumer groups whose committed offsets are before some of these records.
+                    items:
+                      type: string
+                    type: array
+                  replays:
+                    description: ReplayJobs that have yet to copy some of them.
+                    items:
+                      type: string
+                    type: array
+                required:
+                - changes
+                type: object
+              retentionWatch:
+                description: 'With `untilConsumedBy`, or `lateRecords: Accept` in the class: an earlier look.'
+                properties:
+                  topicId:
+                    description: Kafka's id of the topic.
+                    type: string
+                  seenAt:
+                    description: When Sluice looked.
+                    format: date-time
+                    type: string
+                  ends:
+                    description: End offset of each partition.
+                    items:
+                      type: integer
+                      format: int64
+                    type: array
+                  needed:
+                    items:
+                      type: integer
+                      format: int64
+                    type: array
+                    description: 'With `untilConsumedBy`: first offset of each partition that a group still needed.'
+                  dueAt:
+                    format: date-time
+                    type: string
+                    description: When the oldest record that is kept for a group reaches `untilConsumedBy.atMost`.
+                  lost:
+                    description: Records that were deleted before they were consumed.
+                    properties:
+                      at:
+                        description: When Sluice last found such records.
+                        format: date-time
+                        type: string
+                      records:
+                        description: How many it has found, at most, since the last day without any.
+                        type: integer
+                        format: int64
+                      message:
+                        description: What happened to them.
+                        type: string
+                    required: &id001
+                    - at
+                    - records
+                    - message
+                    type: object
+                  late:
+                    description: Records whose old timestamps break `atLeast`.
+                    properties:
+                      at:
+                        description: When Sluice last found such records.
+                        format: date-time
+                        type: string
+                      records:
+                        description: How many it has found, at most, since the last day without any.
+                        type: integer
+                        format: int64
+                      message:
+                        description: What happened to them.
+                        type: string
+                    required: *id001
+                    type: object
+                required:
+                - topicId
+                - seenAt
+                - ends
                 type: object
               configKeys:
                 description: Configuration keys that Sluice has set. If you remove one of them from the spec, Sluice resets

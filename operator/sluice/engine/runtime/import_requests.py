@@ -23,6 +23,7 @@ from sluice.plan.importing.inventory import (
     RETENTION_ONLY,
     inventory_name,
 )
+from sluice.plan.topic.retention_report import with_holds, with_trimming
 
 logger = logging.getLogger(__name__)
 
@@ -72,6 +73,10 @@ class Inventories:
             inventory = await take(await self._context.clusters.admin_of(cluster.key))
         except (KafkaError, WaitingError) as error:
             return {"data": {ERROR_KEY: error.message}}
+        if inventory.retention is not None:  # here, as people who ask may not see the objects of all namespaces
+            facts = with_trimming(inventory.retention, self._context.index.of_cluster(cluster.key, "Topic"))
+            held = with_holds(facts, cluster.key, self._context.index.list("RetentionHold"))
+            inventory = inventory.model_copy(update={"retention": held})
         packed = base64.b64encode(gzip.compress(inventory.model_dump_json().encode(), mtime=0)).decode()
         if len(packed) > _LARGEST:
             logger.warning("%s: its inventory has %d bytes, too many for a ConfigMap", cluster.key, len(packed))

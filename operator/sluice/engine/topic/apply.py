@@ -141,7 +141,11 @@ async def _written(
             described[name]
             for topic in topics
             if depends_on_records(
-                topic.spec, topic.status.config_keys, described[name := kafka_name(topic)], configs.get(name, {})
+                topic.spec,
+                topic.status.config_keys,
+                described[name := kafka_name(topic)],
+                configs.get(name, {}),
+                had_class=topic.status.retention is not None,
             )
         ],
     )

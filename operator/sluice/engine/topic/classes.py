@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from datetime import datetime, timedelta
+from typing import Final
 
 from sluice.api.objects import Cluster, Key, Topic
 from sluice.api.reasons import Reason
@@ -14,9 +16,34 @@ from sluice.kafka.retention import read_brokers
 from sluice.plan.topic.classes import class_of, keeping_longer, refusal, with_class
 from sluice.plan.topic.lifetime import Brokers
 
+_TIMES_AGAIN: Final = timedelta(minutes=30)
+"""Brokers get other times with a restart only."""
+
+
+class BrokerTimes:
+    """Times of the brokers of each cluster. They are read when its spec has changed, and twice an hour."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self._known: dict[tuple[str, int], tuple[datetime, Brokers]] = {}
+        """By UID and generation of the cluster."""
+
+    async def of(self, cluster: Cluster, admin: KafkaAdmin) -> Brokers:
+        """Times of the brokers, also those that they will have after their next restart.
+
+        Raises:
+            KafkaError: they can't be read.
+        """
+        now, key = self._context.clock(), (cluster.uid, cluster.generation)
+        self._known = {key: known for key, known in self._known.items() if now - known[0] < _TIMES_AGAIN}
+        known = self._known.get(key)
+        if known is None:
+            known = self._known[key] = now, await read_brokers(admin)
+        return known[1] if cluster.spec.external is not None else known[1].or_slower(Brokers.of(cluster.spec.config))
+
 
 async def with_classes(
-    cluster: Cluster, admin: KafkaAdmin, topics: Sequence[Topic]
+    cluster: Cluster, admin: KafkaAdmin, times: BrokerTimes, topics: Sequence[Topic]
 ) -> tuple[list[Topic], dict[Key, Exception]]:
     """Topics with the settings of their classes, and the errors of those that can't have theirs.
 
@@ -28,7 +55,7 @@ async def with_classes(
     classes = [class_of(topic.spec, cluster.spec) for topic in named]
     try:
         limited = any(of is not None and of.at_most is not None for of in classes)
-        brokers = await _brokers(cluster, admin) if limited else Brokers()
+        brokers = await times.of(cluster, admin) if limited else Brokers()
     except KafkaError as error:
         return ready, {topic.key: error for topic in named}
     for topic, of in zip(named, classes, strict=True):
@@ -45,9 +72,3 @@ def longer_than_class(context: Context, cluster: Cluster) -> list[str]:
     if cluster.spec.retention is None:
         return []
     return keeping_longer(cluster.spec.retention, context.index.of_cluster(cluster.key, "Topic"))
-
-
-async def _brokers(cluster: Cluster, admin: KafkaAdmin) -> Brokers:
-    """Times of the brokers, also those that they will have after their next restart."""
-    now = await read_brokers(admin)
-    return now if cluster.spec.external is not None else now.or_slower(Brokers.of(cluster.spec.config))

@@ -13,12 +13,14 @@ from sluice.engine.runtime.holds import all_held
 from sluice.engine.runtime.queue import LARGEST_BATCH
 from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.engine.topic.apply import Observation, apply, await_visible, observe
-from sluice.engine.topic.classes import with_classes
+from sluice.engine.topic.classes import BrokerTimes, with_classes
 from sluice.engine.topic.configs import ConfigRefusedError
 from sluice.engine.topic.deletion import key_of_topic, leave
 from sluice.engine.topic.drift_scan import Scan
 from sluice.engine.topic.replication_factor import slots, takers
-from sluice.engine.topic.status import forget, report
+from sluice.engine.topic.retention_effect import with_effects
+from sluice.engine.topic.retention_watch import Watch, Watched
+from sluice.engine.topic.status import forget, report, with_error
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.requests import chunks
 from sluice.kafka.errors import KafkaRefusedError
@@ -26,6 +28,8 @@ from sluice.plan.hold.held_topics import HeldTopics, before_hold, waiting
 from sluice.plan.ownership import former_owners, name_in_kafka, owners
 from sluice.plan.read_only import is_read_only, topic_withheld
 from sluice.plan.topic.changes import TopicPlan, kafka_name, plan_topic
+from sluice.plan.topic.classes import class_of
+from sluice.plan.topic.retention_change import RetentionChange
 
 Results = dict[Key, Outcome | Exception]
 
@@ -39,6 +43,8 @@ class TopicReconciler:
         self._context = context
         self._scans: dict[Key, Scan] = {}
         self._claims = Claims(context, self.kind)
+        self._times = BrokerTimes(context)
+        self._watch = Watch(context)
         self._well: dict[Key, str] = {}
         """Resource version of each object whose topic was last found to match the spec."""
 
@@ -92,6 +98,7 @@ class TopicReconciler:
                 topics.append(topic)
             else:
                 self._well.pop(key, None)
+                self._watch.forget(key)
         return topics
 
     async def _connect(self, topics: Iterable[Topic]) -> tuple[list[Topic], KafkaAdmin | None, Results]:
@@ -144,7 +151,7 @@ class TopicReconciler:
         if not owned:
             return results, True
         cluster = self._context.clusters.resolve(owned[0].spec.cluster_ref, owned[0].namespace)
-        owned, unclassed = await with_classes(cluster, admin, owned)
+        owned, unclassed = await with_classes(cluster, admin, self._times, owned)
         results.update(unclassed)
         if not owned:
             return results, True
@@ -152,17 +159,21 @@ class TopicReconciler:
         results.update(seen.errors)
         owned = [topic for topic in owned if topic.key in seen.topics]
         plans = _plans(cluster, owned, seen, all_held(self._context.index))
+        plans = await with_effects(self._context, admin, plans, seen)
         todo = [(topic, plans[topic.key]) for topic in owned if plans[topic.key].due]
         errors = await apply(self._context, admin, cluster, todo)
         made = [kafka_name(topic) for topic, plan in todo if plan.create and topic.key not in errors]
         new = await await_visible(admin, made)
+        found = {topic.key: seen.topics[topic.key].topic or new.get(kafka_name(topic)) for topic in owned}
+        done = [(topic, with_error(plans[topic.key], errors.get(topic.key)), found[topic.key]) for topic in owned]
+        watched = await self._watch.look(admin, cluster, done)
 
         async def tell(topic: Topic) -> Outcome:
             error = errors.get(topic.key)
             if error is not None and not isinstance(error, ConfigRefusedError):
                 raise error
-            found = seen.topics[topic.key].topic or new.get(kafka_name(topic))
-            return await report(self._context, topic, plans[topic.key], found, error)
+            looked = watched.get(topic.key, Watched())
+            return await report(self._context, topic, plans[topic.key], found[topic.key], looked, error)
 
         for topic, outcome in zip(owned, await each(owned, tell), strict=True):
             results[topic.key] = outcome
@@ -207,10 +218,12 @@ def _plans(cluster: Cluster, topics: Iterable[Topic], seen: Observation, holds: 
         kept = frozenset[str]()
         if held is not None:
             observed, kept = before_hold(topic.spec, managed, observed, held)
-        plan = plan_topic(name, topic.spec, managed, observed, brokers, resizes=resizes)
+        change = RetentionChange.of(topic, class_of(topic.spec, cluster.spec))
+        observed = change.observed(observed)
+        plan = plan_topic(name, change.spec, managed, observed, brokers, resizes=resizes)
         if held is not None:
             plan = waiting(name, plan, kept, held)
-        plans[topic.key] = topic_withheld(plan, observed) if is_read_only(cluster) else plan
+        plans[topic.key] = change.explained(topic_withheld(plan, observed) if is_read_only(cluster) else plan, observed)
     return plans
 
 

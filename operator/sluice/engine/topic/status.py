@@ -8,7 +8,7 @@ from typing import Final
 
 from sluice.api.objects import Key, Topic
 from sluice.api.reasons import Reason
-from sluice.api.topic import DeletionPolicy, TopicOrigin, TopicStatus
+from sluice.api.topic import RETENTION_KEYS, DeletionPolicy, TopicOrigin, TopicStatus
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.bulk import each
 from sluice.engine.runtime.errors import ChangedError, UserError, WaitingError
@@ -16,14 +16,15 @@ from sluice.engine.runtime.finalizers import hold, let_go
 from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.engine.topic.configs import ConfigRefusedError
 from sluice.engine.topic.creation import withdraw
+from sluice.engine.topic.retention_watch import WATCH_SECONDS, Watched
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.kube.errors import ConflictError
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.problem import Problem
 from sluice.plan.topic.changes import TopicPlan, kafka_name
-from sluice.plan.topic.classes import applied
 from sluice.plan.topic.config import managed_keys
 from sluice.plan.topic.origin import consent, origin_of, protection
+from sluice.plan.topic.retention_change import applied, floor_lowered
 
 REASSIGNMENT_SECONDS: Final = 5.0
 """How often a running reassignment is looked at."""
@@ -36,6 +37,7 @@ async def report(
     topic: Topic,
     plan: TopicPlan,
     found: TopicDescription | None,
+    watched: Watched,
     error: ConfigRefusedError | None = None,
 ) -> Outcome:
     """Write the status, if it says anything new.
@@ -45,10 +47,7 @@ async def report(
         UserError, WaitingError: the plan's problem.
         KafkaUnreachableError: a topic that was made can't be seen.
     """
-    if error is not None:
-        told = Problem(error.reason, error.message)
-        refused, ignored = plan.refused | error.refused, plan.ignored | error.ignored
-        plan = dataclasses.replace(plan, problem=told, refused=refused, ignored=ignored)
+    plan = with_error(plan, error)
     problem = plan.problem
     if problem is not None and problem.reason is Reason.INVALID_SPEC:
         raise error_of(problem)  # the topic isn't this object's: its status has nothing to say about it
@@ -69,6 +68,8 @@ async def report(
         own = conditions.reconciling(topic, now, Reason.REASSIGNING, message)
     else:
         own = conditions.ready(topic, now, _warnings(topic, None if plan.create else found))
+    judged = [conditions.condition(one.type, one.holds, one.reason, one.message) for one in watched.verdicts]
+    own += conditions.settle(topic, now, judged)
     written = topic.status.model_copy(update={"conditions": own})
     if found is not None:
         written = TopicStatus(
@@ -78,17 +79,32 @@ async def report(
             origin=TopicOrigin.CREATED if plan.create else origin_of(topic, found),
             partitions=plan.partitions or len(found.partitions),
             replicas=found.replication_factor,
-            retention=applied(topic, plan.refused),
+            retention=applied(topic, plan.retention, plan.refused),
+            shortening=plan.shortening,
+            retention_watch=watched.look,
             config_keys=managed_keys(topic.spec, topic.status.config_keys, plan.refused),
             ignored_config=sorted(plan.ignored),
         )
     await conditions.write_status(context, topic, written)
     _tell(context, topic, plan, written)
+    _tell_retention(context, topic, watched, written)
     if error is not None:
         raise error
+    again = WATCH_SECONDS if watched.verdicts else None
     if problem is not None:
-        raise error_of(problem)
-    return Outcome(requeue_after=REASSIGNMENT_SECONDS) if moving else Outcome()
+        raise error_of(problem, again)
+    return Outcome(requeue_after=REASSIGNMENT_SECONDS if moving else again)
+
+
+def with_error(plan: TopicPlan, error: Exception | None) -> TopicPlan:
+    """The plan as far as it was applied."""
+    if error is None:
+        return plan
+    if not isinstance(error, ConfigRefusedError):
+        return dataclasses.replace(plan, refused=plan.refused | RETENTION_KEYS)
+    told = Problem(error.reason, error.message)
+    refused, ignored = plan.refused | error.refused, plan.ignored | error.ignored
+    return dataclasses.replace(plan, problem=told, refused=refused, ignored=ignored)
 
 
 async def forget(context: Context, keys: Sequence[Key]) -> dict[Key, Exception]:
@@ -98,7 +114,7 @@ async def forget(context: Context, keys: Sequence[Key]) -> dict[Key, Exception]:
     """
     topic = dict.fromkeys(
         ("topicName", "topicId", "origin", "partitions", "replicas", "retention", "configKeys", "ignoredConfig")
-    )
+    ) | dict.fromkeys(("shortening", "retentionWatch"))
 
     async def write(key: Key) -> None:
         body = context.index.get(key)
@@ -128,18 +144,27 @@ def _warnings(topic: Topic, adopted: TopicDescription | None) -> str:
     return ". ".join(found)
 
 
-def error_of(problem: Problem) -> Exception:
-    """A plan's problem as the engine knows it."""
+def error_of(problem: Problem, again: float | None = None) -> Exception:
+    """A plan's problem as the engine knows it; ``again``: seconds until a look that is due in any case."""
     if problem.waiting:
         return WaitingError(problem.reason, problem.message, retry_after=CALM_SECONDS)
-    return UserError(problem.reason, problem.message)
+    return UserError(problem.reason, problem.message, again)
+
+
+def _tell_retention(context: Context, topic: Topic, watched: Watched, written: TopicStatus) -> None:
+    before = {(one.type, one.reason) for one in topic.status.conditions}
+    for one in watched.verdicts:
+        if one.news or (one.reason is not Reason.KEPT and (one.type, one.reason) not in before):
+            context.events.publish(topic, "Warning", one.reason, one.message)
+    if (lowered := floor_lowered(topic.status.retention, written.retention)) is not None:
+        context.events.publish(topic, "Warning", "FloorLowered", lowered)
 
 
 def _tell(context: Context, topic: Topic, plan: TopicPlan, written: TopicStatus) -> None:
     before, problem = topic.status, plan.problem
     if plan.cuts:
         message = f"Kafka removes records, as spec.allowShorterRetention allows: {', '.join(plan.cuts)}"
-        context.events.publish(topic, "Warning", "RetentionShortened", message)
+        context.events.publish(topic, "Warning", "RetentionShortened", ". ".join(filter(None, (message, plan.effect))))
     if (
         problem is not None
         and not problem.waiting

@@ -8,9 +8,10 @@ from sluice.kafka.admin.features import FeatureAdmin
 from sluice.kafka.admin.groups import GroupAdmin
 from sluice.kafka.admin.security import SecurityAdmin
 from sluice.kafka.admin.transactions import TransactionAdmin
+from sluice.kafka.admin.trimming import TrimmingAdmin
 
 
-class KafkaAdmin(ClusterAdmin, TransactionAdmin, ConfigAdmin, SecurityAdmin, GroupAdmin, FeatureAdmin):
+class KafkaAdmin(ClusterAdmin, TransactionAdmin, TrimmingAdmin, ConfigAdmin, SecurityAdmin, GroupAdmin, FeatureAdmin):
     """Asynchronous administration of one cluster; `sluice.kafka.admin.requests.Channel` says how requests travel.
 
     Methods take and return the values of `sluice.plan.kafka_types`, put up to a thousand things in one request, and

@@ -60,6 +60,18 @@ class GroupAdmin(Channel):
 
         return await self._at_coordinators(groups, describe)
 
+    async def list_groups(self) -> dict[str, str]:
+        """Types of the groups that we may see, by their ids."""
+        types: dict[str, str] = {}
+        brokers = await self.broker_ids()
+        answers = await asyncio.gather(*(self.read(ListGroupsRequest(), "groups", node=broker) for broker in brokers))
+        for response in answers:
+            check(response.error_code, "groups")
+            for group in response.groups:
+                # Older brokers tell the protocol's type alone: "consumer" for classic groups, too.
+                types[group.group_id] = (getattr(group, "group_type", "") or group.protocol_type or "classic").lower()
+        return types
+
     async def _newer_groups(self, coordinator: int) -> dict[str, GroupDescription]:
         """Groups at a coordinator that don't use the classic protocol; their ``protocol_type`` is the group's type."""
         if await self.version_of(ListGroupsRequest) < 5:  # Kafka 3.8

@@ -91,7 +91,7 @@ class OffsetAdmin(TopicAdmin):
         Raises:
             KafkaUnreachableError: a partition doesn't exist (yet) or has no leader.
         """
-        return _by_leader((await self._leaders(partitions, topics)).all())
+        return by_leader((await self._leaders(partitions, topics)).all())
 
     async def _leaders(
         self, partitions: Sequence[TopicPartition], topics: Topics | None
@@ -261,11 +261,12 @@ class OffsetAdmin(TopicAdmin):
                     else:
                         answers.found[place] = _offset(partition)
 
-        await asyncio.gather(*(ask(leader, places) for leader, places in _by_leader(leaders.found).items()))
+        await asyncio.gather(*(ask(leader, places) for leader, places in by_leader(leaders.found).items()))
         return answers
 
 
-def _by_leader(leaders: Mapping[TopicPartition, int]) -> dict[int, list[TopicPartition]]:
+def by_leader(leaders: Mapping[TopicPartition, int]) -> dict[int, list[TopicPartition]]:
+    """Partitions by their leaders."""
     result: dict[int, list[TopicPartition]] = defaultdict(list)
     for place, leader in leaders.items():
         result[leader].append(place)

@@ -9,6 +9,8 @@ from typing import Final
 
 from sluice.api.objects import Topic
 from sluice.api.reasons import Reason
+from sluice.api.retention import AppliedRetention
+from sluice.api.retention_status import Shortening
 from sluice.api.topic import DEFAULT_PARTITIONS, DEFAULT_REPLICAS, NO_UNCLEAN_ELECTION, TopicSpec
 from sluice.plan.kafka_types import Broker, ConfigValue, NewTopic, PartitionDescription, Reassignment, TopicDescription
 from sluice.plan.problem import Problem
@@ -17,7 +19,7 @@ from sluice.plan.schema import schema
 from sluice.plan.text import count
 from sluice.plan.topic.config import asked, config_changes, ignored
 from sluice.plan.topic.origin import TopicSize, consent
-from sluice.plan.topic.retention import Cut, choice, cuts, held_back, refused_cuts
+from sluice.plan.topic.retention import Cut, Shorter, choice, cuts, held_back, shorter, without_consent
 
 RESERVED: Final = ("__", "sluice-")
 """What names of topics start with that are Kafka's own (and its tools'), or Sluice's."""
@@ -35,6 +37,8 @@ class ObservedTopic:
         written: whether any record was ever written to it; None if that isn't known.
         ignored: configuration keys whose changes Kafka accepts and doesn't make.
         protection: why nothing of it may be removed (`sluice.plan.topic.origin`); None if it may be.
+        classed: whether it has a retention class, or had one until now.
+        trimming: changes by which Sluice itself deletes more records (`sluice.plan.topic.retention_change`).
     """
 
     topic: TopicDescription | None = None
@@ -44,6 +48,8 @@ class ObservedTopic:
     ignored: frozenset[str] = frozenset()
     protection: str | None = None
     former: TopicSize | None = None
+    classed: bool = False
+    trimming: tuple[Cut, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -54,6 +60,8 @@ class TopicPlan:
     of which a few are changed at a time (`sluice.engine.topic.replication_factor`).
     ``refused`` are configuration keys that are left as they are, since the topic would lose records, and ``ignored``
     those that Kafka doesn't change; ``cuts`` are changes by which records go, and to which the spec consents.
+    ``shorter`` is there if records go, with consent or without: then ``effect`` has the former in words, and
+    ``shortening`` the latter. ``retention`` is the class that the topic is to have.
     """
 
     create: NewTopic | None = None
@@ -66,6 +74,10 @@ class TopicPlan:
     refused: frozenset[str] = frozenset()
     ignored: frozenset[str] = frozenset()
     cuts: tuple[str, ...] = ()
+    shorter: Shorter | None = field(default=None, compare=False)
+    effect: str | None = None
+    shortening: Shortening | None = None
+    retention: AppliedRetention | None = None
 
     @property
     def due(self) -> bool:
@@ -129,11 +141,21 @@ def was_written(ends: Iterable[int | None]) -> bool | None:
 
 
 def depends_on_records(
-    spec: TopicSpec, managed: Sequence[str], topic: TopicDescription, config: Mapping[str, ConfigValue]
+    spec: TopicSpec,
+    managed: Sequence[str],
+    topic: TopicDescription,
+    config: Mapping[str, ConfigValue],
+    *,
+    had_class: bool = False,
 ) -> bool:
-    """Whether it must be known if the topic was written to: without consent, its records aren't to be harmed."""
+    """Whether it must be known if the topic was written to: without consent, its records aren't to be harmed.
+
+    The consents of a topic that had a class may be earlier ones, which don't count.
+    """
     grows = (spec.partitions or 0) > len(topic.partitions) and not _may_grow(spec)
-    return grows or bool(refused_cuts(spec, config_changes(spec, managed, config), config))
+    trims = spec.retention is not None and spec.retention.until_consumed_by is not None
+    found = cuts(config_changes(spec, managed, config), config)
+    return grows or trims or bool(without_consent(found, {} if had_class else spec.allow_shorter_retention))
 
 
 def plan_topic(
@@ -160,13 +182,16 @@ def plan_topic(
     if observed.topic is None:
         return _create(name, spec, brokers, observed.former)
     config = config_changes(spec, managed, observed.config)
-    refused = refused_cuts(spec, config, observed.config) if observed.written is not False else []
+    wanted = [*cuts(config, observed.config), *observed.trimming] if observed.written is not False else []
+    refused = without_consent(wanted, spec.allow_shorter_retention)
+    limits = shorter(refused, config, observed.config) if wanted else None
+    trimming = [] if refused or not wanted else [str(cut) for cut in observed.trimming]
     unchanged = observed.ignored & config.keys()
-    held = held_back(spec, config, refused)
+    held = held_back(config, refused, of_class=observed.classed)
     config = {key: value for key, value in config.items() if key not in unchanged | held}
     reasons = [f"{key}: {_said(observed.config.get(key))} → {_new(value)}" for key, value in config.items()]
     problem, partitions = _partition_increase(name, spec, observed)
-    problem = problem or _cuts_problem(name, spec, refused, observed.written) or _spec_problem(spec)
+    problem = problem or _cuts_problem(name, refused, observed) or _spec_problem(spec)
     problem = problem or _ignored_problem(name, unchanged, observed.config)
     if partitions is not None:
         reasons.append(f"partitions: {len(observed.topic.partitions)} → {partitions}")
@@ -189,10 +214,11 @@ def plan_topic(
         placements=placements,
         reassigning=bool(observed.reassigning) or waits,
         problem=problem,
-        reasons=tuple(reasons),
+        reasons=(*reasons, *trimming),
         refused=held,
         ignored=unchanged,
-        cuts=tuple(map(str, cuts(config, observed.config))) if observed.written is not False else (),
+        cuts=(*map(str, cuts(config, observed.config)), *trimming) if wanted else (),
+        shorter=limits,
     )
 
 
@@ -293,12 +319,12 @@ def _partition_increase(name: str, spec: TopicSpec, observed: ObservedTopic) -> 
     ), None
 
 
-def _cuts_problem(name: str, spec: TopicSpec, refused: Sequence[Cut], written: bool | None) -> Problem | None:
+def _cuts_problem(name: str, refused: Sequence[Cut], observed: ObservedTopic) -> Problem | None:
     """Why some configuration isn't changed, and how it could be."""
     if not refused:
         return None
     changes = ", ".join(map(str, refused))
-    if written is None:
+    if observed.written is None:
         return Problem(
             Reason.SHORTER_RETENTION_REFUSED,
             f"the retention of topic {name} isn't shortened for now ({changes}): some partitions have no "
@@ -309,7 +335,7 @@ def _cuts_problem(name: str, spec: TopicSpec, refused: Sequence[Cut], written: b
     return Problem(
         Reason.SHORTER_RETENTION_REFUSED,
         f"the retention of topic {name} isn't shortened, because Kafka would delete records permanently: "
-        f"{changes}. {choice(refused, of_class=spec.retention is not None)}",
+        f"{changes}. {choice(refused, of_class=observed.classed)}",
     )
 
 

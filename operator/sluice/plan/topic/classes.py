@@ -3,18 +3,20 @@
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
 from sluice.api.cluster import MessagingClusterSpec
 from sluice.api.duration import in_short, milliseconds
 from sluice.api.objects import Cluster, Topic, key_of
-from sluice.api.reasons import Reason
-from sluice.api.retention import AppliedRetention, LateRecords, Retention, RetentionClass
-from sluice.api.topic import CLEANUP_POLICY, RETENTION_BYTES, RETENTION_KEYS, RETENTION_MS, TopicSpec
+from sluice.api.reading import read_what_is_known
+from sluice.api.retention import LateRecords, Retention, RetentionClass
+from sluice.api.topic import CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS, TopicSpec
 from sluice.plan.text import named, some
 from sluice.plan.topic.lifetime import AFTER_MAX_MS, BEFORE_MAX_MS, DELETE_DELAY_MS, REMOTE_STORAGE, SEGMENT_MS, Brokers
+from sluice.plan.topic.retention_change import is_spent, spent
+from sluice.plan.topic.retention_effect import in_all, is_refused
 
 Body = Mapping[str, Any]
 
@@ -33,13 +35,19 @@ class Setting:
     why: str
 
 
-def settings(of: RetentionClass, brokers: Brokers) -> dict[str, Setting]:
-    """Settings with which a topic keeps records as its class promises (`sluice.plan.topic.lifetime`)."""
+def settings(of: RetentionClass, brokers: Brokers, cap: str | None = None) -> dict[str, Setting]:
+    """Settings with which a topic keeps records as its class promises (`sluice.plan.topic.lifetime`).
+
+    ``cap`` is the topic's ``untilConsumedBy.atMost``: Kafka keeps records for that long, and Sluice deletes earlier.
+    """
     keep = milliseconds(of.keep)
     found = {
         CLEANUP_POLICY: Setting("delete", "a class deletes records by their age"),
         RETENTION_MS: Setting(str(keep), f"it is keep: {of.keep}"),
     }
+    if cap is not None:
+        found[RETENTION_MS] = Setting(str(milliseconds(cap)), f"it is untilConsumedBy.atMost: {cap}")
+        found[RETENTION_BYTES] = Setting("-1", "a limit by size could delete unconsumed records")
     if of.at_least is not None:
         found[RETENTION_BYTES] = Setting("-1", f"a limit by size could delete records before atLeast: {of.at_least}")
         if of.late_records is not LateRecords.ACCEPT:
@@ -47,7 +55,7 @@ def settings(of: RetentionClass, brokers: Brokers) -> dict[str, Setting]:
             found[BEFORE_MAX_MS] = Setting(str(keep - milliseconds(of.at_least)), why)
     if of.at_most is not None:
         why = f"records have to be gone after atMost: {of.at_most}"
-        spare = _spare(of, brokers)
+        spare = _spare(of, brokers, cap)
         ahead = min(_HOUR, spare // 4)
         found |= {
             AFTER_MAX_MS: Setting(str(ahead), why),
@@ -57,9 +65,9 @@ def settings(of: RetentionClass, brokers: Brokers) -> dict[str, Setting]:
     return found
 
 
-def _spare(of: RetentionClass, brokers: Brokers) -> int:
-    """Milliseconds that are left between ``keep`` and ``atMost``, in which segments are filled."""
-    return milliseconds(of.at_most or of.keep) - milliseconds(of.keep) - brokers.check_ms - brokers.delete_ms
+def _spare(of: RetentionClass, brokers: Brokers, cap: str | None = None) -> int:
+    """Milliseconds that are left between ``keep``, or the cap, and ``atMost``, in which segments are filled."""
+    return milliseconds(of.at_most or of.keep) - milliseconds(cap or of.keep) - brokers.check_ms - brokers.delete_ms
 
 
 def too_tight(of: RetentionClass, brokers: Brokers) -> str | None:
@@ -97,12 +105,19 @@ def refusal(spec: TopicSpec, cluster: Cluster, brokers: Brokers | None) -> str |
         )
     if brokers is not None and (why := too_tight(of, brokers)) is not None:
         return why
+    return _conflict(spec, of, brokers)
+
+
+def _conflict(spec: TopicSpec, of: RetentionClass, brokers: Brokers | None) -> str | None:
+    """What a Topic sets that contradicts a class, if anything."""
+    if (cap := _cap(spec)) is not None and (why := _wrong_cap(cap, of, brokers)) is not None:
+        return why
     if of.at_most is not None and spec.config.get(REMOTE_STORAGE) == "true":
         return (
             f"retention class {of.name} has atMost, which can't be held with tiered storage. Remove {REMOTE_STORAGE} "
             "from spec.config, or set another class"
         )
-    wanted = settings(of, brokers or Brokers())
+    wanted = settings(of, brokers or Brokers(), cap)
     if not (twice := sorted(wanted.keys() & spec.config.keys())):
         return None
     reasons = "; ".join(f"{key}, because {wanted[key].why}" for key in twice)
@@ -112,31 +127,33 @@ def refusal(spec: TopicSpec, cluster: Cluster, brokers: Brokers | None) -> str |
     )
 
 
-def with_class(topic: Topic, of: RetentionClass, brokers: Brokers) -> Topic:
-    """The Topic as if its spec had the settings of its class, and the consent that the class gives."""
-    config = {key: setting.value for key, setting in settings(of, brokers).items()}
-    consent = {RETENTION_MS: config[RETENTION_MS]} if _consents(of, topic.status.retention) else {}
-    changes = {
-        "config": {**topic.spec.config, **config},
-        "allow_shorter_retention": {**topic.spec.allow_shorter_retention, **consent},
-    }
-    return dataclasses.replace(topic, spec=topic.spec.model_copy(update=changes))
+def _cap(spec: TopicSpec) -> str | None:
+    return spec.retention.until_consumed_by.at_most if spec.retention and spec.retention.until_consumed_by else None
 
 
-def _consents(of: RetentionClass, had: AppliedRetention | None) -> bool:
-    """Whether the class consents to what a topic loses: only for topics that have had it with a longer ``keep``."""
-    if of.allow_shorter_keep is None or had is None or had.class_ != of.name:
-        return False
-    return milliseconds(of.allow_shorter_keep) == milliseconds(of.keep) < milliseconds(had.keep)
-
-
-def applied(topic: Topic, refused: frozenset[str]) -> AppliedRetention | None:
-    """The class that a topic `with_class` has in Kafka; ``refused`` are keys that weren't changed."""
-    if topic.spec.retention is None:
+def _wrong_cap(cap: str, of: RetentionClass, brokers: Brokers | None) -> str | None:
+    if milliseconds(cap) <= milliseconds(of.keep):
+        return (
+            f"untilConsumedBy.atMost: {cap} has to be above keep: {of.keep} of retention class {of.name}, because it "
+            "is the age up to which unconsumed records stay. Raise it, or remove untilConsumedBy"
+        )
+    if of.at_most is None:
         return None
-    if refused & RETENTION_KEYS:
-        return topic.status.retention
-    return AppliedRetention(class_=topic.spec.retention.class_, keep=in_short(int(topic.spec.config[RETENTION_MS])))
+    room = _spare(of, brokers or Brokers(0, 0), "0s")
+    highest = room - max(room // (_SEGMENTS + 1) + 1, 4)
+    if milliseconds(cap) <= highest:
+        return None
+    unit = next((unit for unit in (_HOUR, _MINUTE) if highest - highest % unit > milliseconds(of.keep)), 1)
+    return (
+        f"untilConsumedBy.atMost: {cap} is too long for retention class {of.name}, whose records have to be gone after "
+        f"atMost: {of.at_most}. Set {in_short(highest - highest % unit)} or less, or set another class"
+    )
+
+
+def with_class(topic: Topic, of: RetentionClass, brokers: Brokers) -> Topic:
+    """The Topic as if its spec had the settings of its class."""
+    config = {key: setting.value for key, setting in settings(of, brokers, _cap(topic.spec)).items()}
+    return dataclasses.replace(topic, spec=topic.spec.model_copy(update={"config": {**topic.spec.config, **config}}))
 
 
 # Admission
@@ -149,8 +166,8 @@ def refused_in_topic(old: Body | None, body: Body, spec: TopicSpec, cluster: Clu
     return refusal(spec, cluster, _known_times(cluster.spec))
 
 
-def refused_in_cluster(old: Body | None, spec: MessagingClusterSpec, topics: Iterable[Body]) -> Iterator[str]:
-    """Sentences about classes that can't hold what they say, and about missing ones that Topics still have."""
+def refused_in_cluster(old: Body | None, spec: MessagingClusterSpec, topics: Sequence[Body]) -> Iterator[str]:
+    """Sentences about classes that can't hold what they say, that contradict their Topics, or that these still have."""
     classes = spec.retention.classes if spec.retention else []
     if (brokers := _known_times(spec)) is not None:
         yield from filter(None, (too_tight(of, brokers) for of in classes))
@@ -160,6 +177,32 @@ def refused_in_cluster(old: Body | None, spec: MessagingClusterSpec, topics: Ite
         yield (
             f"retention class {name} can't be removed, because {named('Topic', having, 'have')} it. Set another "
             "class in their spec.retention first"
+        )
+    former = (read_what_is_known(RetentionClass, one) for one in before.get("classes") or ())
+    had = {one.name: one for one in former if one is not None}
+    for of in classes:
+        if of.name in had and of != had[of.name]:
+            yield from _contradicted(had[of.name], of, brokers, topics)
+
+
+def _contradicted(
+    old: RetentionClass, new: RetentionClass, brokers: Brokers | None, topics: Iterable[Body]
+) -> Iterator[str]:
+    """A sentence if Topics that fit a class don't fit it after a change: they wouldn't get its new promises."""
+    found = {}
+    for body in topics:
+        if _class_name(body) != new.name or "deletionTimestamp" in body["metadata"]:
+            continue
+        if not body["spec"].get("config") and "untilConsumedBy" not in body["spec"]["retention"]:
+            continue  # reading thousands of specs would take longer than admission may
+        spec = read_what_is_known(TopicSpec, body["spec"])
+        if spec is not None and (why := _conflict(spec, new, brokers)) and _conflict(spec, old, brokers) is None:
+            found["/".join(key_of(body)[1:])] = why
+    if found:
+        names = sorted(found)
+        yield (
+            f"retention class {new.name} can't be changed like this before {named('Topic', names, 'are')} changed. In "
+            f"{names[0]}, {found[names[0]]}"
         )
 
 
@@ -173,21 +216,29 @@ def _known_times(spec: MessagingClusterSpec) -> Brokers | None:
 
 def keeping_longer(retention: Retention, topics: Iterable[Body]) -> list[str]:
     """Sentences about topics that keep records for longer than their class says, until somebody consents."""
-    classes = {of.name: of for of in retention.classes}
-    held = (body for body in topics if _is_held(body))
-    return [
-        f"{named('Topic', having, 'keep')} records for longer than {classes[name].keep}, although retention "
-        f"class {name} doesn't: Kafka would delete the older ones. To delete them, set "
-        f"allowShorterKeep: {classes[name].keep} in the class"
-        for name, having in _by_class(held, classes.keys()).items()
-    ]
+    waiting = [body for body in topics if is_refused(body.get("status") or {})]
+    found = []
+    for of in sorted(retention.classes, key=lambda one: one.name):
+        bodies = [body for body in waiting if _is_lowered(body, of)]
+        if not (having := _by_class(bodies, [of.name]).get(of.name)):
+            continue
+        again = any(is_spent(body["status"]["retention"], of.keep) for body in bodies)
+        found.append(
+            f"{named('Topic', having, 'keep')} records for longer than {of.keep}, because the lower keep of retention "
+            f"class {of.name} needs consent. {in_all(bodies)}. "
+            + (
+                f"In the class, {spent(of.keep)}"
+                if again
+                else f"To consent, set allowShorterKeep: {of.keep} in the class"
+            )
+        )
+    return found
 
 
-def _is_held(body: Body) -> bool:
-    """Whether a topic has had its class, and doesn't follow a change that would delete records."""
-    status = body.get("status") or {}
-    refused = any(one.get("reason") == Reason.SHORTER_RETENTION_REFUSED for one in status.get("conditions") or ())
-    return refused and (status.get("retention") or {}).get("class") == _class_name(body)
+def _is_lowered(body: Body, of: RetentionClass) -> bool:
+    """Whether a topic has had this class with a longer ``keep``, and still names it."""
+    had = body["status"].get("retention") or {}
+    return had.get("class") == _class_name(body) == of.name and milliseconds(had["keep"]) > milliseconds(of.keep)
 
 
 def _by_class(topics: Iterable[Body], classes: Iterable[str | None]) -> dict[str, list[str]]:

@@ -24,6 +24,42 @@ class Cut:
         return f"{self.key} {self.old} → {self.new or 'an unknown default'}"
 
 
+@dataclass(frozen=True)
+class Shorter:
+    """Changes after which a topic keeps less.
+
+    Attributes:
+        refused: those without consent.
+        limit_ms: age beyond which records go then; None if age doesn't count.
+        limit_bytes: size of a partition beyond which they go.
+        compacts: whether compaction begins.
+        trim_ms: age beyond which Sluice itself deletes records, if it deletes more of them than before.
+        kept_for: groups whose unconsumed records Sluice leaves then.
+    """
+
+    refused: tuple[Cut, ...]
+    limit_ms: int | None
+    limit_bytes: int | None
+    compacts: bool
+    trim_ms: int | None = None
+    kept_for: tuple[str, ...] = ()
+
+
+def shorter(refused: Iterable[Cut], changes: Mapping[str, str | None], current: Mapping[str, ConfigValue]) -> Shorter:
+    """The limits of a topic after changes of its configuration."""
+    before, after = _before_and_after(changes, current)
+    policies = _policies(after.get(CLEANUP_POLICY))
+    age, size = (
+        _limit(after.get(key)) if "delete" in policies else math.inf for key in (RETENTION_MS, RETENTION_BYTES)
+    )
+    return Shorter(
+        tuple(refused),
+        None if age == math.inf else int(age),
+        None if size == math.inf else int(size),
+        compacts="compact" in policies - _policies(before.get(CLEANUP_POLICY)),
+    )
+
+
 def resets_retention(spec: TopicSpec, managed: Iterable[str]) -> bool:
     """Whether the cluster's defaults must be known: the topic is to keep its records by them from now on."""
     return bool((set(managed) - asked(spec).keys()) & RETENTION_KEYS)
@@ -31,16 +67,18 @@ def resets_retention(spec: TopicSpec, managed: Iterable[str]) -> bool:
 
 def cuts(changes: Mapping[str, str | None], current: Mapping[str, ConfigValue]) -> list[Cut]:
     """Those changes by which Kafka removes records that it would have kept."""
+    before, after = _before_and_after(changes, current)
+    return [Cut(key, before[key], after[key]) for key in sorted(before) if _keeps_less(key, before, after)]
+
+
+def _before_and_after(
+    changes: Mapping[str, str | None], current: Mapping[str, ConfigValue]
+) -> tuple[dict[str, str], dict[str, str | None]]:
     before = {key: found.value for key in RETENTION_KEYS if (found := current.get(key)) and found.value is not None}
     after: dict[str, str | None] = dict(before)
     for key in before.keys() & changes.keys():
         after[key] = changes[key] if changes[key] is not None else current[key].default
-    return [Cut(key, before[key], after[key]) for key in sorted(before) if _keeps_less(key, before, after)]
-
-
-def refused_cuts(spec: TopicSpec, changes: Mapping[str, str | None], current: Mapping[str, ConfigValue]) -> list[Cut]:
-    """Those `cuts` that the spec doesn't allow by their very value."""
-    return without_consent(cuts(changes, current), spec.allow_shorter_retention)
+    return before, after
 
 
 def without_consent(found: Iterable[Cut], allowed: Mapping[str, str]) -> list[Cut]:
@@ -50,10 +88,10 @@ def without_consent(found: Iterable[Cut], allowed: Mapping[str, str]) -> list[Cu
     ]
 
 
-def held_back(spec: TopicSpec, changes: Iterable[str], refused: Iterable[Cut]) -> frozenset[str]:
-    """Keys that stay as they are for now. A retention class is applied as a whole or not at all."""
+def held_back(changes: Iterable[str], refused: Iterable[Cut], *, of_class: bool) -> frozenset[str]:
+    """Keys that stay as they are for now. A retention class is applied, or left, as a whole or not at all."""
     keys = frozenset(cut.key for cut in refused)
-    return keys | (CLASS_KEYS & set(changes)) if keys and spec.retention is not None else keys
+    return keys | (CLASS_KEYS & set(changes)) if keys and of_class else keys
 
 
 def choice(refused: Sequence[Cut], *, of_class: bool = False) -> str:
@@ -61,7 +99,8 @@ def choice(refused: Sequence[Cut], *, of_class: bool = False) -> str:
     consent = ", ".join(f'{cut.key}: "{cut.new}"' for cut in refused if cut.new is not None)
     keep = ", ".join(f'{cut.key}: "{cut.old}"' for cut in refused)
     let_go = f". To delete them, set {consent} in spec.allowShorterRetention" if consent else ", or set another value"
-    return f"To keep them, set {'another class in spec.retention' if of_class else f'{keep} in spec.config'}{let_go}"
+    undo = "undo the change of spec.retention or of its class" if of_class else f"set {keep} in spec.config"
+    return f"To keep them, {undo}{let_go}"
 
 
 def _keeps_less(key: str, before: Mapping[str, str | None], after: Mapping[str, str | None]) -> bool:

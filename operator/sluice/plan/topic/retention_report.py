@@ -10,14 +10,15 @@ from typing import Any, Final
 from pydantic import BaseModel, ConfigDict, Field
 
 from sluice.api.base import Model
-from sluice.api.duration import in_short
-from sluice.api.objects import Key, clusters_of
+from sluice.api.duration import in_short, milliseconds
+from sluice.api.objects import Key, clusters_of, key_of
 from sluice.api.topic import CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS
 from sluice.plan.ownership import name_in_kafka
 from sluice.plan.text import written
 from sluice.plan.topic.lifetime import Brokers, lifetime
 
 FOR_EVER: Final = "for ever"
+WHILE_HELD: Final = "while held"
 
 
 class _Part(BaseModel):
@@ -35,6 +36,8 @@ class KeptTopic(_Part):
     """Time after which it is gone for certain."""
     oldest_ms: int | None
     """Timestamp of the first record, if there is any."""
+    holds: tuple[str, ...] = ()
+    """RetentionHolds that keep it, each with its end."""
 
     @classmethod
     def of(cls, config: Mapping[str, str | None], brokers: Brokers, oldest_ms: int | None) -> KeptTopic:
@@ -65,6 +68,32 @@ class Row(Model):
     """Until when a record stays that is written now; empty if nothing is promised."""
     gone_by: str = ""
     """When it is gone at the latest; empty if there is no limit."""
+    holds: list[str] = Field(default_factory=list)
+
+
+def with_trimming(facts: RetentionFacts, topics: Iterable[Mapping[str, Any]]) -> RetentionFacts:
+    """The facts with what Sluice deletes earlier than Kafka (``untilConsumedBy``), by the bodies of Topics."""
+    found = dict(facts.topics)
+    for body in topics:
+        has, kept = (body.get("status") or {}).get("retention") or {}, found.get(name := name_in_kafka(body))
+        if kept is None or kept.shortest_ms is None or (rule := has.get("untilConsumedBy")) is None:
+            continue
+        earlier = milliseconds(rule["atMost"]) - milliseconds(has["keep"])
+        keeps = f"{has['keep']}, unconsumed {kept.keeps}"
+        found[name] = kept.model_copy(update={"keeps": keeps, "shortest_ms": max(0, kept.shortest_ms - earlier)})
+    return RetentionFacts(topics=found)
+
+
+def with_holds(facts: RetentionFacts, cluster: Key, holds: Iterable[Mapping[str, Any]]) -> RetentionFacts:
+    """The facts with the holds of each topic, by the bodies of RetentionHolds of all clusters."""
+    topics = dict(facts.topics)
+    for body in sorted(holds, key=key_of):
+        until = body["spec"].get("until")
+        said = "/".join(key_of(body)[1:]) + (f" until {until}" if until else "")
+        held = {topic["name"] for topic in (body.get("status") or {}).get("topics") or ()}
+        for name in held & topics.keys() if cluster in clusters_of(body) else ():
+            topics[name] = topics[name].model_copy(update={"holds": (*topics[name].holds, said)})
+    return RetentionFacts(topics=topics)
 
 
 def rows(
@@ -84,13 +113,24 @@ def rows(
         Row(
             topic=name,
             class_=classes.get(name, ""),
-            keeps=kept.keeps,
+            keeps="all records" if _is_held(kept) else kept.keeps,
             oldest_record="" if kept.oldest_ms is None else _at(datetime.fromtimestamp(0, UTC), kept.oldest_ms),
-            promised_until="" if kept.shortest_ms == 0 else _at(now, kept.shortest_ms),
+            promised_until=_promised(kept, now),
             gone_by="" if kept.longest_ms is None else _at(now, kept.longest_ms),
+            holds=list(kept.holds),
         )
         for name, kept in sorted(facts.topics.items())
     ]
+
+
+def _is_held(kept: KeptTopic) -> bool:
+    return bool(kept.holds) and kept.shortest_ms is None
+
+
+def _promised(kept: KeptTopic, now: datetime) -> str:
+    if _is_held(kept):
+        return WHILE_HELD
+    return "" if kept.shortest_ms == 0 else _at(now, kept.shortest_ms)
 
 
 def _applied(body: Mapping[str, Any]) -> str:

@@ -12,8 +12,9 @@ from sluice.api.duration import in_short, milliseconds
 from sluice.api.objects import Cluster, Topic, parse
 from sluice.api.retention import Retention, RetentionClass
 from sluice.plan.admission import ClusterView, judge
-from sluice.plan.topic.classes import keeping_longer, settings, too_tight, with_class
+from sluice.plan.topic.classes import keeping_longer, settings, too_tight
 from sluice.plan.topic.lifetime import Brokers, lifetime
+from sluice.plan.topic.retention_change import RetentionChange
 
 DAY = 86_400_000
 BROKERS = Brokers()
@@ -124,6 +125,54 @@ def test_a_topic_that_contradicts_its_class_gets_a_sentence(wrong: dict[str, Any
     assert judge({**wrong, "spec": {**wrong["spec"], "partitions": 3}}, wrong, ClusterView(cluster(*CLASSES))) == []
 
 
+def consumed(of: str, cap: str, **spec: Any) -> dict[str, Any]:
+    return topic(retention={"class": of, "untilConsumedBy": {"groups": ["billing"], "atMost": cap}}, **spec)
+
+
+@pytest.mark.parametrize(
+    ("wrong", "sentence"),
+    [
+        (consumed("standard", "3d"), "untilConsumedBy.atMost: 3d has to be above keep: 7d"),
+        (consumed("standard", "168h"), "has to be above keep: 7d"),
+        (consumed("personal", "31d"), "have to be gone after atMost: 30d. Set 29d16h or less"),
+        (consumed("personal", "30d"), "Set 29d16h or less"),
+        (consumed("standard", "14d", config={"retention.bytes": "1"}), "could delete unconsumed records"),
+        (consumed("standard", "14d", config={"cleanup.policy": "compact"}), "a class deletes records by their age"),
+    ],
+)
+def test_a_cap_that_contradicts_the_class_gets_a_sentence(wrong: dict[str, Any], sentence: str) -> None:
+    [told] = judge(wrong, None, ClusterView(cluster(*CLASSES)))
+    assert sentence in told
+
+
+@given(st.integers(20 * DAY + 1, 31 * DAY))
+def test_every_cap_that_is_let_in_holds_the_ceiling_and_the_floor(cap: int) -> None:
+    of = {"name": "both", "keep": "20d", "atLeast": "15d", "atMost": "30d"}
+    assume(not judge(consumed("both", in_short(cap)), None, ClusterView(cluster(of))))
+    config = {key: one.value for key, one in settings(made(**of), BROKERS, in_short(cap)).items()}
+    assert lifetime({**DEFAULTS, **config}, BROKERS).longest <= 30 * DAY
+    # Sluice deletes from keep on, so the limit for late records counts from there.
+    assert config["message.timestamp.before.max.ms"] == str(5 * DAY)
+
+
+@pytest.mark.parametrize(
+    ("change", "having", "sentence"),
+    [
+        ({"atLeast": "5d"}, topic(config={"retention.bytes": "1"}), "a limit by size could delete records before"),
+        ({"keep": "20d"}, consumed("standard", "14d"), "has to be above keep: 20d"),
+        ({"atMost": "10d"}, consumed("standard", "14d"), "have to be gone after atMost: 10d"),
+    ],
+)
+def test_a_class_gets_no_promise_that_one_of_its_topics_would_break(
+    change: dict[str, str], having: dict[str, Any], sentence: str
+) -> None:
+    before, after = cluster_body(CLASSES[0]), cluster_body(CLASSES[0] | change)
+    [told] = judge(after, before, ClusterView(topics=[having]))
+    assert "before Topic shop/orders is changed" in told
+    assert sentence in told
+    assert judge(after, before, ClusterView(topics=[topic()])) == []
+
+
 def test_a_limit_by_size_is_fine_in_a_class_without_floor() -> None:
     assert judge(topic(config={"retention.bytes": "1"}), None, ClusterView(cluster(*CLASSES))) == []
 
@@ -146,11 +195,11 @@ def test_a_ceiling_below_what_brokers_need_is_refused_with_the_cluster() -> None
 # Consent
 
 
-def lowered(*, had: str, keep: str, consent: str | None, name: str = "standard") -> Topic:
+def lowered(*, had: str, keep: str, consent: str | None, name: str = "standard") -> RetentionChange:
     """A topic that had a class with one ``keep``, while the class has another one now."""
     of = made(keep=keep, **({"allowShorterKeep": consent} if consent else {}))
     found: Topic = parse(topic(status={"retention": {"class": name, "keep": had}}))
-    return with_class(found, of, BROKERS)
+    return RetentionChange.of(found, of)
 
 
 def test_a_class_consents_once_to_the_value_that_it_names() -> None:

@@ -1,0 +1,47 @@
+"""What the status of a Topic says of records that are about to go, or went too early."""
+
+from __future__ import annotations
+
+from pydantic import Field
+
+from sluice.api.base import Model, Timestamp
+
+
+class Shortening(Model):
+    """What a shorter retention would delete. Sluice counts again about every ten minutes."""
+
+    changes: list[str] = Field(description="The changes that wait for consent.")
+    records: int | None = Field(
+        default=None, description="Records that would go now, at most. Missing if Sluice can't count them."
+    )
+    bytes: int | None = Field(
+        default=None, description="Estimate of their size in one replica. Missing if brokers don't tell sizes."
+    )
+    groups: list[str] = Field(
+        default_factory=list, description="Consumer groups whose committed offsets are before some of these records."
+    )
+    replays: list[str] = Field(default_factory=list, description="ReplayJobs that have yet to copy some of them.")
+
+
+class Finding(Model):
+    """Records that didn't get the retention that they were promised. The condition has this for a day."""
+
+    at: Timestamp = Field(description="When Sluice last found such records.")
+    records: int = Field(description="How many it has found, at most, since the last day without any.")
+    message: str = Field(description="What happened to them.")
+
+
+class RetentionWatch(Model):
+    """An earlier look at the topic, with which Sluice compares, also after a restart."""
+
+    topic_id: str = Field(description="Kafka's id of the topic.")
+    seen_at: Timestamp = Field(description="When Sluice looked.")
+    ends: list[int] = Field(description="End offset of each partition.")
+    needed: list[int] | None = Field(
+        default=None, description="With `untilConsumedBy`: first offset of each partition that a group still needed."
+    )
+    due_at: Timestamp | None = Field(
+        default=None, description="When the oldest record that is kept for a group reaches `untilConsumedBy.atMost`."
+    )
+    lost: Finding | None = Field(default=None, description="Records that were deleted before they were consumed.")
+    late: Finding | None = Field(default=None, description="Records whose old timestamps break `atLeast`.")

@@ -1,0 +1,44 @@
+"""Reads where the partitions of many topics begin and end, each topic with its own error."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TypeVar
+
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.admin.offsets import Topics
+from sluice.kafka.errors import Answers
+from sluice.plan.group.lag import Ends
+from sluice.plan.kafka_types import TopicPartition
+
+T = TypeVar("T")
+EndsOfTopics = Mapping[str, Mapping[TopicPartition, Ends]]
+
+
+async def read_ends(admin: KafkaAdmin, topics: Topics) -> Answers[str, dict[TopicPartition, Ends]]:
+    """First and end offsets of all partitions."""
+    places = [TopicPartition(name, part.id) for name, topic in topics.items() for part in topic.partitions]
+    starts, ends = await admin.each_earliest_offset(places, topics), await admin.each_latest_offset(places, topics)
+    both = {place: Ends(start, ends.found[place]) for place, start in starts.found.items() if place in ends.found}
+    return by_topic(Answers(both, starts.errors | ends.errors))
+
+
+async def read_older(
+    admin: KafkaAdmin, times_ms: Mapping[str, int], ends: EndsOfTopics, topics: Topics
+) -> Answers[str, dict[TopicPartition, int]]:
+    """Offsets before which all records are older than a time of each topic."""
+    known = {place: one for name in times_ms for place, one in ends[name].items()}
+    if not known:
+        return Answers()
+    return by_topic(await admin.each_end_of_older({place: times_ms[place.topic] for place in known}, known, topics))
+
+
+def by_topic(answers: Answers[TopicPartition, T]) -> Answers[str, dict[TopicPartition, T]]:
+    """Answers by topic; a topic has the error of any of its partitions."""
+    found: Answers[str, dict[TopicPartition, T]] = Answers(
+        errors={place.topic: error for place, error in answers.errors.items()}
+    )
+    for place, value in answers.found.items():
+        if place.topic not in found.errors:
+            found.found.setdefault(place.topic, {})[place] = value
+    return found

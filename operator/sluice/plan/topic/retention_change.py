@@ -1,0 +1,190 @@
+"""A change of the retention of a topic that has a class, or had one: what it deletes, and which consents count.
+
+A consent counts once. The status remembers those that were set when the retention was last applied, and these don't
+count for a later change.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from typing import Any, Final
+
+from sluice.api.duration import in_short, milliseconds, normal
+from sluice.api.objects import Topic
+from sluice.api.reasons import Reason
+from sluice.api.retention import DISK, GROUPS, KEEP, TRIMMING_KEYS, AppliedRetention, RetentionClass
+from sluice.api.topic import RETENTION_KEYS, RETENTION_MS, TopicSpec
+from sluice.plan.topic.changes import ObservedTopic, TopicPlan
+from sluice.plan.topic.config import same_value
+from sluice.plan.topic.retention import Cut
+
+_OF_CLASS: Final = "allowShorterKeep"
+_NO_LIMIT: Final = "100%"
+
+
+@dataclass(frozen=True)
+class RetentionChange:
+    """From what a topic had to what its spec and its class want; None is no class."""
+
+    topic: Topic
+    had: AppliedRetention | None
+    wanted: AppliedRetention | None
+
+    @classmethod
+    def of(cls, topic: Topic, of: RetentionClass | None) -> RetentionChange:
+        """The change of a Topic whose class is ``of``."""
+        if of is None or topic.spec.retention is None:
+            return cls(topic, topic.status.retention, None)
+        consents = _own_consents(topic.spec) | (
+            {_OF_CLASS: normal(of.allow_shorter_keep)} if of.allow_shorter_keep else {}
+        )
+        wanted = AppliedRetention(
+            class_=of.name,
+            keep=normal(of.keep),
+            at_least=normal(of.at_least) if of.at_least else None,
+            late_records=of.late_records,
+            until_consumed_by=topic.spec.retention.until_consumed_by,
+            earlier_consents=consents or None,
+        )
+        return cls(topic, topic.status.retention, wanted)
+
+    @property
+    def spec(self) -> TopicSpec:
+        """The Topic's spec with the consents that count: its own new ones, and a new one of its class."""
+        if self.had is None and self.wanted is None:
+            return self.topic.spec
+        consents = {key: value for key, value in self._consents.items() if not self._is_earlier(key)}
+        if self._is_lowered and self.had and self.wanted and consents.get(_OF_CLASS) == self.wanted.keep:
+            if self.wanted.until_consumed_by is not None:
+                consents[KEEP] = self.wanted.keep
+            elif self.had.until_consumed_by is None:  # else the Topic gives up more than the class asks for
+                consents[RETENTION_MS] = str(milliseconds(self.wanted.keep))
+        consents.pop(_OF_CLASS, None)
+        return self.topic.spec.model_copy(update={"allow_shorter_retention": consents})
+
+    def observed(self, seen: ObservedTopic) -> ObservedTopic:
+        """The topic with the cuts that none of Kafka's settings shows, because Sluice itself deletes the records."""
+        if self.had is None and self.wanted is None:
+            return seen
+        kept = seen.config.get(RETENTION_MS)
+        found = tuple(self._trimming(int(kept.value) if kept and kept.value else None))
+        return dataclasses.replace(seen, classed=True, trimming=found)
+
+    def explained(self, plan: TopicPlan, seen: ObservedTopic) -> TopicPlan:
+        """The plan with the retention that is wanted, and with all that there is to know of a refusal."""
+        problem, wanted = plan.problem, self.wanted
+        if plan.shorter is not None and seen.trimming and wanted and wanted.until_consumed_by:
+            groups = () if any(cut.key == DISK for cut in seen.trimming) else tuple(wanted.until_consumed_by.groups)
+            shorter = dataclasses.replace(plan.shorter, trim_ms=milliseconds(wanted.keep), kept_for=groups)
+            plan = dataclasses.replace(plan, shorter=shorter)
+        if plan.shorter is not None and problem is not None and problem.reason is Reason.SHORTER_RETENTION_REFUSED:
+            notes = () if problem.waiting else self._notes(plan.shorter.refused)
+            problem = dataclasses.replace(problem, message=". ".join([problem.message, *notes]))
+        return dataclasses.replace(plan, problem=problem, retention=self.wanted) if self.had or self.wanted else plan
+
+    @property
+    def _consents(self) -> Mapping[str, str]:
+        return _consents(self.topic.spec, self.wanted)
+
+    def _is_earlier(self, key: str) -> bool:
+        earlier = (self.had.earlier_consents if self.had else None) or {}
+        return key in earlier and earlier[key] == self._consents.get(key)
+
+    @property
+    def _is_lowered(self) -> bool:
+        """Whether the topic stays in its class, and the class has a lower ``keep`` now."""
+        had, wanted = self.had, self.wanted
+        if had is None or wanted is None:
+            return False
+        return had.class_ == wanted.class_ and milliseconds(wanted.keep) < milliseconds(had.keep)
+
+    def _trimming(self, in_kafka_ms: int | None) -> Iterator[Cut]:
+        if self.wanted is None or (new := self.wanted.until_consumed_by) is None:
+            return
+        old = self.had.until_consumed_by if self.had else None
+        # Kafka has the cap before the status has it, if the operator stops between the two.
+        if self.had is not None and (old is not None or in_kafka_ms == milliseconds(new.at_most)):
+            in_kafka_ms = milliseconds(self.had.keep)
+        if in_kafka_ms is None or in_kafka_ms < 0:
+            yield Cut(KEEP, "unlimited", self.wanted.keep)
+        elif milliseconds(self.wanted.keep) < in_kafka_ms:
+            yield Cut(KEEP, in_short(in_kafka_ms), self.wanted.keep)
+        if old is None:
+            return
+        if set(old.groups) - set(new.groups):
+            yield Cut(GROUPS, ",".join(sorted(old.groups)), ",".join(sorted(new.groups)))
+        if (new.disk_percent or 100) < (old.disk_percent or 100):
+            yield Cut(DISK, old.while_disk_below or _NO_LIMIT, new.while_disk_below)
+
+    def _notes(self, refused: tuple[Cut, ...]) -> Iterator[str]:
+        had, wanted = self.had, self.wanted
+        for cut in refused:
+            if cut.new is not None and self._is_earlier(cut.key) and same_value(self._consents[cut.key], cut.new):
+                yield (
+                    f"The consent to {cut.key} was set before this change, and doesn't count for it: remove it, apply"
+                    " the Topic, and set it again"
+                )
+        if self._is_lowered and had and wanted and (wanted.until_consumed_by or not had.until_consumed_by):
+            if self._consents.get(_OF_CLASS) != wanted.keep:
+                yield f"To consent for all its Topics, set {_OF_CLASS}: {wanted.keep} in retention class {had.class_}"
+            elif self._is_earlier(_OF_CLASS):
+                yield f"In retention class {had.class_}, {spent(wanted.keep)}"
+        if had and had.at_least and (floor_lowered(had, wanted) or _keep(wanted) < _keep(had)):
+            yield (
+                f"Retention class {had.class_} promised atLeast: {had.at_least} for the records that the topic has, and"
+                " this change can delete them earlier"
+            )
+
+
+def spent(keep: str) -> str:
+    """Why the consent of a class doesn't count, and how to give it again."""
+    return (
+        f"{_OF_CLASS}: {keep} was set before this change, and doesn't count for it: remove it, apply the cluster, and"
+        " set it again"
+    )
+
+
+def is_spent(had: Mapping[str, Any], keep: str) -> bool:
+    """Whether the ``status.retention`` of a Topic has its class's consent to this ``keep`` as an earlier one."""
+    return bool((had.get("earlierConsents") or {}).get(_OF_CLASS) == normal(keep))
+
+
+def is_waiting(refused: frozenset[str]) -> bool:
+    """Whether a topic keeps the retention that it had; ``refused`` are keys that weren't changed."""
+    return bool(refused & (RETENTION_KEYS | TRIMMING_KEYS))
+
+
+def applied(topic: Topic, wanted: AppliedRetention | None, refused: frozenset[str]) -> AppliedRetention | None:
+    """The retention that a topic has in Kafka; ``refused`` are keys that weren't changed."""
+    if not is_waiting(refused):
+        return wanted
+    if (had := topic.status.retention) is None:
+        return None
+    still = dict((had.earlier_consents or {}).items() & _consents(topic.spec, wanted).items())
+    return had.model_copy(update={"earlier_consents": still or None})
+
+
+def floor_lowered(had: AppliedRetention | None, has: AppliedRetention | None) -> str | None:
+    """What to know of a topic whose ``atLeast`` is lower than before, or gone; None if it isn't."""
+    if had is None or had.at_least is None:
+        return None
+    now = has.at_least if has else None
+    if now is not None and milliseconds(now) >= milliseconds(had.at_least):
+        return None
+    promise = f"atLeast: {now} of retention class {has.class_}" if has and now else "no atLeast"
+    return f"the topic had atLeast: {had.at_least} of retention class {had.class_}, and has {promise} now"
+
+
+def _keep(retention: AppliedRetention | None) -> int:
+    return milliseconds(retention.keep) if retention else 0
+
+
+def _consents(spec: TopicSpec, wanted: AppliedRetention | None) -> Mapping[str, str]:
+    """Consents that are set now, in the Topic and in its class."""
+    return _own_consents(spec) if wanted is None else wanted.earlier_consents or {}
+
+
+def _own_consents(spec: TopicSpec) -> dict[str, str]:
+    return {key: normal(value) if key == KEEP else value for key, value in spec.allow_shorter_retention.items()}

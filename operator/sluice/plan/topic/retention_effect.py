@@ -1,0 +1,125 @@
+"""The effect of a shorter retention: how many records and bytes go, and who still needs them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from pydantic import Field
+
+from sluice.api.base import ConditionType, Model
+from sluice.api.objects import Key, clusters_of, key_of
+from sluice.api.reasons import Reason
+from sluice.api.retention_status import Shortening
+from sluice.plan.group.lag import Ends
+from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.ownership import name_in_kafka
+from sluice.plan.text import count, named, written
+from sluice.plan.topic.retention import Shorter
+from sluice.plan.topic.retention_readers import Positions, Readers, needing
+
+
+@dataclass(frozen=True)
+class Contents:
+    """What the partitions of a topic have.
+
+    Attributes:
+        ends: first and end offsets.
+        older: offsets before which records are older than the new limit in time.
+        sizes: bytes of a replica, of those partitions whose brokers tell them.
+        trimmable: offsets before which records are older than `Shorter.trim_ms`.
+    """
+
+    ends: Mapping[TopicPartition, Ends]
+    older: Positions
+    sizes: Mapping[TopicPartition, int]
+    trimmable: Positions
+
+
+def effect(shorter: Shorter, contents: Contents, groups: Readers, replays: Readers) -> Shortening:
+    """What goes if the topic gets the limits of ``shorter`` now. Records of a partition are taken to be of one size."""
+    before = {place: _first_left(shorter, contents, place) for place in contents.ends}
+    for place, offset in contents.trimmable.items():
+        consumed = [groups.get(group, {}).get(place, 0) for group in shorter.kept_for]
+        before[place] = max(before[place], min([offset, *consumed]))
+    going = {place: before[place] - ends.start for place, ends in contents.ends.items() if before[place] > ends.start}
+    sizes = [
+        contents.sizes[place] * records // (contents.ends[place].end - contents.ends[place].start)
+        for place, records in going.items()
+        if place in contents.sizes
+    ]
+    return Shortening(
+        changes=[str(cut) for cut in shorter.refused],
+        records=sum(going.values()),
+        bytes=sum(sizes) if len(sizes) == len(going) else None,
+        groups=needing(groups, contents.ends, before),
+        replays=needing(replays, contents.ends, before),
+    )
+
+
+def _first_left(shorter: Shorter, contents: Contents, place: TopicPartition) -> int:
+    start, end = contents.ends[place]
+    size = contents.sizes.get(place)
+    if shorter.compacts or (shorter.limit_bytes is not None and size is None):
+        return end  # any record may go
+    surplus = 0
+    if shorter.limit_bytes is not None and size:
+        surplus = -(-(end - start) * max(0, size - shorter.limit_bytes) // size)
+    return max(contents.older.get(place, start), start + surplus)
+
+
+def in_words(records: int, size: int | None, groups: Iterable[str], replays: Iterable[str]) -> str:
+    """An effect as a sentence."""
+    if records == 0:
+        return "No record would go right now"
+    about = "" if size is None else f" (about {written(size)}{'' if size >= 1024 else ' bytes'})"
+    readers = [named(noun, names) for noun, names in (("group", sorted(groups)), ("replay", sorted(replays))) if names]
+    needed = f"Still needed by {' and by '.join(readers)}" if readers else "No group or replay still needs them"
+    return f"This deletes up to {count(records, 'record')}{about}. {needed}"
+
+
+def in_all(topics: Iterable[Mapping[str, Any]]) -> str:
+    """The effects that the bodies of Topics have in their statuses, as one sentence."""
+    found = [(body.get("status") or {}).get("shortening") or {} for body in topics]
+    if any("records" not in one for one in found):
+        return "Sluice hasn't counted the records of all these Topics"
+    return in_words(
+        sum(one["records"] for one in found),
+        sum(one["bytes"] for one in found) if all("bytes" in one for one in found) else None,
+        {name for one in found for name in one.get("groups") or ()},
+        {name for one in found for name in one.get("replays") or ()},
+    )
+
+
+class ChangeRow(Model):
+    """A line of the report on changes that wait for consent. Numbers are None where they aren't known."""
+
+    topic: str
+    object: str
+    changes: list[str] = Field(default_factory=list)
+    records: int | None = None
+    bytes: int | None = None
+    groups: list[str] = Field(default_factory=list)
+    replays: list[str] = Field(default_factory=list)
+
+
+def change_rows(cluster: Key, topics: Iterable[Mapping[str, Any]]) -> list[ChangeRow]:
+    """Lines for the Topics of a cluster whose shorter retention waits, by the bodies of Topics of all clusters."""
+    found = []
+    for body in topics:
+        status = body.get("status") or {}
+        if cluster in clusters_of(body) and (status.get("shortening") or is_refused(status)):
+            known = {
+                key: value for key, value in (status.get("shortening") or {}).items() if key in ChangeRow.model_fields
+            }
+            found.append(ChangeRow(topic=name_in_kafka(body), object="/".join(key_of(body)[1:]), **known))
+    return sorted(found, key=lambda row: (row.topic, row.object))
+
+
+def is_refused(status: Mapping[str, Any]) -> bool:
+    """Whether the status of a Topic says that its shorter retention waits."""
+    return any(
+        (one.get("type"), one.get("reason")) == (ConditionType.READY, Reason.SHORTER_RETENTION_REFUSED)
+        for one in status.get("conditions") or ()
+    )

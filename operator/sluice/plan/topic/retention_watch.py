@@ -1,0 +1,80 @@
+"""What a look at a watched topic finds: the part that `until_consumed` and `late_records` share."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from typing import Any, Final
+
+from sluice.api.base import ConditionType
+from sluice.api.reasons import Reason
+from sluice.api.retention import AppliedRetention, LateRecords
+from sluice.api.retention_status import Finding, RetentionWatch
+from sluice.plan.kafka_types import TopicPartition
+
+TOLD_FOR: Final = timedelta(days=1)
+"""How long a condition has a finding."""
+_WRITTEN_EVERY: Final = timedelta(hours=1)
+
+
+@dataclass(frozen=True)
+class Verdict:
+    """A condition. ``holds`` is None if that isn't known; ``news``: it gets an Event even with its former reason."""
+
+    type: ConditionType
+    holds: bool | None
+    reason: Reason
+    message: str
+    news: bool = False
+
+
+def reports_late(retention: AppliedRetention) -> bool:
+    """Whether Kafka takes records that break the floor."""
+    return retention.late_records is LateRecords.ACCEPT
+
+
+def watched(retention: AppliedRetention | None) -> list[ConditionType]:
+    """Conditions for which Sluice has to look at a topic's records; none for most topics."""
+    if retention is None:
+        return []
+    return [
+        *([ConditionType.KEPT_UNTIL_CONSUMED] if retention.until_consumed_by else []),
+        *([ConditionType.FLOOR_KEPT] if reports_late(retention) else []),
+    ]
+
+
+def about_to_be_held(holds: Iterable[Mapping[str, Any]]) -> set[str]:
+    """Topics that the bodies of RetentionHolds name, unless these are over or refused: a new one has no status yet."""
+    names: set[str] = set()
+    for body in holds:
+        reasons = {one.get("reason") for one in (body.get("status") or {}).get("conditions") or ()}
+        if reasons.isdisjoint({Reason.RELEASED, Reason.EXPIRED, Reason.INVALID_SPEC, Reason.CLUSTER_REFUSES_NAMESPACE}):
+            names.update(body["spec"].get("topics") or ())
+    return names
+
+
+def found(before: Finding | None, records: int, message: str, now: datetime) -> Finding | None:
+    """The finding after a look that has found so many more records."""
+    if before is not None and now - before.at >= TOLD_FOR:
+        before = None
+    if not records:
+        return before
+    return Finding(at=now.replace(microsecond=0), records=records + (before.records if before else 0), message=message)
+
+
+def to_write(written: RetentionWatch | None, seen: RetentionWatch) -> RetentionWatch:
+    """The look that the status is to have. Offsets move all the time, so most looks aren't worth a write."""
+    if written is None or seen.seen_at - written.seen_at >= _WRITTEN_EVERY:
+        return seen
+    return written if _essence(written) == _essence(seen) else seen
+
+
+def _essence(look: RetentionWatch) -> object:
+    needed = look.needed if look.due_at else look.needed is None
+    return look.topic_id, len(look.ends), needed, look.due_at, look.lost, look.late
+
+
+def by_partition(topic: str, offsets: Sequence[int]) -> Mapping[TopicPartition, int]:
+    """Offsets of a status by their partitions."""
+    return {TopicPartition(topic, number): offset for number, offset in enumerate(offsets)}

@@ -1,0 +1,217 @@
+"""Records that are kept until groups have consumed them (``spec.retention.untilConsumedBy``).
+
+Kafka's own retention is the cap, and Sluice deletes what is older than ``keep`` and consumed. So an operator that is
+away, slow or mistaken about a partition costs disk space, and no record.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+from datetime import datetime, timedelta
+from functools import cached_property
+from typing import Final, NamedTuple
+
+from sluice.api.base import ConditionType
+from sluice.api.duration import milliseconds
+from sluice.api.reasons import Reason
+from sluice.api.retention import UntilConsumedBy
+from sluice.api.retention_status import Finding, RetentionWatch
+from sluice.plan.group.lag import BatchTime, Ends
+from sluice.plan.kafka_types import LogDir, TopicPartition
+from sluice.plan.text import count, named
+from sluice.plan.times import FIRST_TIME, stamp
+from sluice.plan.topic.retention_readers import Positions, Readers, needing
+from sluice.plan.topic.retention_watch import Verdict, by_partition, found
+
+_DISK_WARNING: Final = 5
+"""Percentage points below ``whileDiskBelow`` from which Sluice warns."""
+_LATEST_MS: Final = 253_402_300_799_000
+"""The last second that Python can tell."""
+
+
+class Disk(NamedTuple):
+    """The disk of a broker, and the percentage of it that is used."""
+
+    percent: int
+    broker: int
+
+
+def fullest_disks(folders: Iterable[LogDir], topics: Iterable[str]) -> dict[TopicPartition, Disk]:
+    """The fullest disk with a replica of each partition of some topics, where brokers tell that."""
+    wanted, disks = set(topics), dict[TopicPartition, Disk]()
+    for folder in folders:
+        if not folder.volume_bytes or folder.free_bytes is None:
+            continue
+        disk = Disk(100 * (folder.volume_bytes - folder.free_bytes) // folder.volume_bytes, folder.broker)
+        for replica in folder.replicas:
+            if replica.topic in wanted:
+                place = TopicPartition(replica.topic, replica.partition)
+                disks[place] = max(disk, disks.get(place, disk))
+    return disks
+
+
+@dataclass(frozen=True)
+class Backlog:
+    """A topic, and how far its groups are.
+
+    Attributes:
+        rule: what the Topic asks for.
+        keep: of its class.
+        ends: first and end offsets of all its partitions.
+        older: offsets before which all records are older than ``keep``.
+        committed: offsets of the groups, also in other topics.
+        replays: positions of the replays that copy from it.
+        disks: the fullest disk of each partition, as far as that is known.
+        batches: the first batch with records at each of the `waiting` positions.
+    """
+
+    rule: UntilConsumedBy
+    keep: str
+    ends: Mapping[TopicPartition, Ends]
+    older: Positions
+    committed: Readers
+    replays: Readers = field(default_factory=dict)
+    disks: Mapping[TopicPartition, Disk] = field(default_factory=dict)
+    batches: Mapping[TopicPartition, BatchTime] = field(default_factory=dict)
+
+    @cached_property
+    def groups(self) -> Readers:
+        """Positions of the groups. Without an offset, or with one beyond the end, a group needs all of a partition."""
+
+        def position(group: str, place: TopicPartition) -> int:
+            offset = self.committed.get(group, {}).get(place, 0)
+            return offset if offset <= self.ends[place].end else 0
+
+        return {group: {place: position(group, place) for place in self.ends} for group in self.rule.groups}
+
+    def slowest(self, place: TopicPartition) -> int:
+        """Position of the group that is furthest behind, or the start of the partition."""
+        return max(self.ends[place].start, min(positions[place] for positions in self.groups.values()))
+
+    @property
+    def waiting(self) -> Positions:
+        """The `slowest` positions that are before records which are older than ``keep``."""
+        return {place: at for place in self.ends if (at := self.slowest(place)) < self.older[place]}
+
+    def needed(self, place: TopicPartition) -> int:
+        """First record that a group still needs. Groups stop before commit markers, which are no records."""
+        at, batch = self.slowest(place), self.batches.get(place)
+        if batch is None:
+            return at
+        return max(at, batch.last + 1 if batch.control else batch.first)
+
+    def is_full(self, place: TopicPartition, margin: int = 0) -> bool:
+        """Whether a disk of the partition has reached ``whileDiskBelow``, or is within a margin of it."""
+        limit, disk = self.rule.disk_percent, self.disks.get(place)
+        return limit is not None and disk is not None and disk.percent >= limit - margin
+
+
+def to_delete(backlog: Backlog) -> dict[TopicPartition, int]:
+    """Offsets before which Sluice deletes records; never one that is younger than ``keep``.
+
+    A commit marker at a group's position stays: the group's offset would be out of range without it.
+    """
+    before = {}
+    for place, older in backlog.older.items():
+        replays = [positions[place] for positions in backlog.replays.values() if place in positions]
+        for_disk = backlog.is_full(place) and min([backlog.needed(place), *replays]) < older
+        offset = older if for_disk else min(older, backlog.slowest(place), *replays)
+        if offset > backlog.ends[place].start:
+            before[place] = offset
+    return before
+
+
+@dataclass(frozen=True)
+class Judged:
+    """The condition, and what the next look has to know (`sluice.api.retention_status.RetentionWatch`)."""
+
+    verdict: Verdict
+    needed: list[int]
+    due_at: datetime | None
+    lost: Finding | None
+
+
+def judge(
+    backlog: Backlog, deleted: Positions, last: RetentionWatch | None, now: datetime, note: str | None = None
+) -> Judged:
+    """Judge a topic in which Sluice has just ``deleted`` records; ``note`` says why it deletes none, if so."""
+    needed = {place: max(backlog.needed(place), deleted.get(place, 0)) for place in sorted(backlog.ends)}
+    kept = {place: older for place, older in backlog.older.items() if needed[place] < older}
+    times = [backlog.batches[place].timestamp_ms for place in kept if place in backlog.batches]
+    due_ms = min(min(times) + milliseconds(backlog.rule.at_most), _LATEST_MS) if times else None
+    due_at = None if due_ms is None else FIRST_TIME + timedelta(seconds=due_ms // 1000)
+    records, why = _lost(backlog, deleted, last, now)
+    lost = found(last.lost if last else None, records, why, now)
+    reason, state = _state(backlog, kept, due_at, now)
+    said = [state, *_notes(backlog), *([note] if note else [])]
+    if lost is not None:
+        reason = Reason.UNCONSUMED_DELETED
+        loss = f"up to {count(lost.records, 'unconsumed record', 'were')} deleted, last before {stamp(lost.at)}"
+        said = [f"{loss}: {lost.message}", f"Now {state}", *said[1:]]
+    verdict = Verdict(ConditionType.KEPT_UNTIL_CONSUMED, lost is None, reason, ". ".join(said), news=records > 0)
+    return Judged(verdict, list(needed.values()), due_at, lost)
+
+
+def _lost(backlog: Backlog, deleted: Positions, last: RetentionWatch | None, now: datetime) -> tuple[int, str]:
+    """Unconsumed records that have gone since the last look, and why."""
+    starts = {place: ends.start for place, ends in backlog.ends.items()}
+    before = by_partition(next(iter(starts)).topic, last.needed) if last and last.needed is not None else starts
+    # A consumer that finds its records deleted skips them and commits, so after the cap an offset proves nothing.
+    was_due = last is not None and last.due_at is not None and last.due_at <= now
+    by_others = 0
+    for place, start in starts.items():
+        consumed = 0 if was_due else min(positions[place] for positions in backlog.groups.values())
+        by_others += max(0, start - max(before.get(place, 0), consumed))
+    for_disk = {place: gone for place, to in deleted.items() if (gone := to - backlog.needed(place)) > 0}
+    if for_disk:
+        disk = max(backlog.disks[place] for place in for_disk)
+        groups = named("group", needing(backlog.groups, backlog.ends, deleted))
+        return by_others + sum(for_disk.values()), (
+            f"the disk of broker {disk.broker} was {disk.percent}% full (whileDiskBelow:"
+            f" {backlog.rule.while_disk_below}), so Sluice stopped waiting for {groups}"
+        )
+    behind = [group for group, at in backlog.groups.items() if any(at[place] < starts[place] for place in starts)]
+    return by_others, (
+        f"they reached atMost: {backlog.rule.at_most}, or were deleted on request, before Sluice saw"
+        f" {named('group', sorted(behind or backlog.rule.groups))} commit them"
+    )
+
+
+def _state(backlog: Backlog, kept: Positions, due_at: datetime | None, now: datetime) -> tuple[Reason, str]:
+    """How it stands with the records that are kept for groups, which are those before ``kept``."""
+    rule = backlog.rule
+    if not kept:
+        return Reason.KEPT, f"no record older than {backlog.keep} waits for {named('group', sorted(rule.groups))}"
+    groups = named("group", needing(backlog.groups, backlog.ends, kept))
+    state = f"records older than {backlog.keep} are kept for {groups}"
+    risks = []
+    if due_at is not None:
+        state += f". Kafka can delete the oldest from {stamp(due_at)} on (atMost: {rule.at_most})"
+        if (due_at - now).total_seconds() * 1000 <= (milliseconds(rule.at_most) - milliseconds(backlog.keep)) / 2:
+            risks.append("raise untilConsumedBy.atMost")
+    if near := [backlog.disks[place] for place in kept if backlog.is_full(place, _DISK_WARNING)]:
+        disk = max(near)
+        state += (
+            f". The disk of broker {disk.broker} is {disk.percent}% full, and Sluice deletes these records at"
+            f" {rule.while_disk_below}"
+        )
+        risks.append("add disk space")
+    if not risks:
+        return Reason.KEPT, state
+    return Reason.UNCONSUMED_AT_RISK, f"{state}. To lose none, let the consumers catch up, or {' and '.join(risks)}"
+
+
+def _notes(backlog: Backlog) -> Iterable[str]:
+    absent = [
+        group
+        for group in sorted(backlog.rule.groups)
+        if backlog.ends.keys().isdisjoint(backlog.committed.get(group, ()))
+    ]
+    if absent:
+        yield (
+            f"All records count as unconsumed, because {named('group', absent, 'have')} no committed offset in this"
+            " topic. If a name is wrong, correct untilConsumedBy.groups"
+        )
+    if backlog.rule.while_disk_below is not None and backlog.ends.keys() - backlog.disks.keys():
+        yield "Brokers don't tell Sluice how full their disks are, so whileDiskBelow has no effect"

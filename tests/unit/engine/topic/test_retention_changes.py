@@ -1,0 +1,179 @@
+"""A change of a retention shows its effect, takes consent once, and breaks no floor without a word."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from sluice.api.retention import Retention
+from sluice.plan.topic.classes import keeping_longer
+from sluice.plan.topic.retention_effect import change_rows
+from tests.unit.engine.kafka_fakes import CLUSTER, refusal
+from tests.unit.engine.topic.retention_stage import DAY, KEY, PLACE, STANDARD, Stage
+
+LOWERED = STANDARD | {"keep": "3d"}
+CONSENT = {"allowShorterKeep": "3d"}
+PAYMENTS = {"name": "payments", "keep": "400d", "atLeast": "365d"}
+ACCEPTING = STANDARD | {"atLeast": "5d", "lateRecords": "Accept"}
+
+
+@pytest.fixture
+async def stage() -> Stage:
+    made = Stage()
+    made.classes(STANDARD, PAYMENTS)
+    made.topic()
+    await made.look()
+    made.write(6, 5, 4, 0)
+    made.disk(50)
+    return made
+
+
+def replay(stage: Stage, name: str, position: int, phase: str = "Running") -> None:
+    key = stage.put("ReplayJob", name, {"source": {"topic": "orders"}})
+    plan = {"sourceTopicId": stage.kafka.topics["orders"].id, "partitions": [{"partition": 0, "start": 0, "end": 4}]}
+    status = {"phase": phase, "plan": plan, "progress": {"positions": [position]}}
+    stage.context.index.put(stage.kube.put({**stage.kube.objects[key], "status": status}))
+
+
+def of_cluster(stage: Stage, of: dict[str, str]) -> str:
+    [told] = keeping_longer(Retention.model_validate({"classes": [of]}), [stage.kube.objects[KEY]])
+    return told
+
+
+async def test_topic_cluster_and_command_show_what_a_lower_class_deletes_and_who_needs_it(stage: Stage) -> None:
+    stage.commit(billing=2, audit=3)
+    replay(stage, "slow", 1)
+    replay(stage, "past", 3)
+    replay(stage, "cancelled", 0, "Cancelled")
+    stage.classes(LOWERED)
+    effect = "This deletes up to 3 records (about 3Ki). Still needed by group billing and by replay ns/slow"
+    assert effect in await stage.refused()
+    assert effect in of_cluster(stage, LOWERED)
+    [row] = change_rows(CLUSTER, [stage.kube.objects[KEY]])
+    assert (row.topic, row.records, row.bytes, row.groups, row.replays) == ("orders", 3, 3072, ["billing"], ["ns/slow"])
+    stage.classes(LOWERED | CONSENT)
+    await stage.look()
+    assert effect in stage.told("RetentionShortened")[0]
+    assert change_rows(CLUSTER, [stage.kube.objects[KEY]]) == []
+
+
+@pytest.mark.parametrize(
+    ("config", "effect"),
+    [
+        ({"retention.ms": str(int(4.5 * DAY))}, "up to 2 records (about 2Ki)"),
+        ({"retention.ms": str(int(6.5 * DAY))}, "No record would go right now"),
+        ({"retention.bytes": "3072"}, "up to 1 record (about 1Ki)"),
+        ({"cleanup.policy": "compact"}, "up to 4 records"),
+    ],
+)
+async def test_a_topics_own_shorter_retention_shows_its_effect(
+    stage: Stage, config: dict[str, str], effect: str
+) -> None:
+    stage.topic(None)
+    await stage.look()
+    stage.topic(None, config=config)
+    assert effect in await stage.refused()
+
+
+async def test_an_effect_that_can_not_be_counted_is_not_taken_for_none(stage: Stage) -> None:
+    stage.commit(billing=0)
+    stage.kafka.refused["billing"] = refusal("GROUP_AUTHORIZATION_FAILED")
+    stage.classes(LOWERED)
+    assert "Sluice can't count what this deletes" in await stage.refused()
+    assert "hasn't counted" in of_cluster(stage, LOWERED)
+    assert change_rows(CLUSTER, [stage.kube.objects[KEY]])[0].records is None
+
+
+async def test_a_class_that_is_lowered_raised_and_lowered_again_asks_again(stage: Stage) -> None:
+    for of in (LOWERED | CONSENT, STANDARD | CONSENT):
+        stage.classes(of)
+        await stage.look()
+    stage.restart()
+    stage.classes(LOWERED | CONSENT)
+    assert "allowShorterKeep: 3d was set before this change" in await stage.refused()
+    assert "remove it, apply the cluster, and set it again" in of_cluster(stage, LOWERED | CONSENT)
+    stage.classes(LOWERED)
+    await stage.refused()
+    stage.classes(LOWERED | CONSENT)
+    await stage.look()
+    assert stage.days == 3
+
+
+async def test_a_topics_own_consent_counts_once_in_a_class_too(stage: Stage) -> None:
+    consent = {"retention.ms": str(3 * DAY)}
+    stage.topic(allowShorterRetention=consent)
+    for of in (LOWERED, STANDARD):
+        stage.classes(of)
+        await stage.look()
+    stage.classes(LOWERED)
+    assert "The consent to retention.ms was set before this change" in await stage.refused()
+
+
+# Floors
+
+
+@pytest.mark.parametrize(
+    ("of", "spec"), [("standard", {}), (None, {}), (None, {"config": {"retention.ms": "-1", "retention.bytes": "1"}})]
+)
+async def test_a_topic_that_leaves_a_floor_keeps_all_of_it_and_is_told_what_it_would_break(
+    stage: Stage, of: str | None, spec: dict[str, Any]
+) -> None:
+    stage.topic("payments")
+    await stage.look()
+    stage.topic(of, **spec)
+    assert "class payments promised atLeast: 365d for the records that the topic has" in await stage.refused()
+    assert stage.status(KEY)["retention"]["atLeast"] == "365d"
+    assert stage.told("FloorLowered") == []
+
+
+@pytest.mark.parametrize(
+    ("lowered", "words"), [(PAYMENTS | {"atLeast": "30d"}, "has atLeast: 30d"), ({"keep": "400d"}, "has no atLeast")]
+)
+async def test_a_lower_floor_that_deletes_nothing_is_an_event(
+    stage: Stage, lowered: dict[str, str], words: str
+) -> None:
+    stage.topic("payments")
+    await stage.look()
+    stage.classes({"name": "payments"} | lowered)
+    await stage.look()
+    [told] = stage.told("FloorLowered")
+    assert words in told
+
+
+async def accepting() -> Stage:
+    stage = Stage()
+    stage.classes(ACCEPTING)
+    stage.topic()
+    await stage.look()
+    return stage
+
+
+async def test_a_backfill_that_breaks_the_floor_is_reported_for_a_day() -> None:
+    stage = await accepting()
+    stage.write(300, 3, 1, 300)
+    await stage.look()
+    await stage.look()
+    assert stage.condition(KEY, "FloorKept") == ("False", "LateRecords")
+    # The last one stays for as long as the one before it.
+    [told] = stage.told("LateRecords")
+    assert told.startswith("up to 2 records were written with old timestamps")
+    await stage.look(1)
+    assert stage.condition(KEY, "FloorKept") == ("True", "Kept")
+
+
+async def test_a_backfill_is_reported_that_kafka_has_deleted_while_the_operator_was_away() -> None:
+    stage = await accepting()
+    stage.write(300, 300)
+    stage.kafka.starts[PLACE] = 2
+    stage.restart()
+    await stage.look(1)
+    assert "up to 2 records" in stage.message(KEY, "FloorKept")
+
+
+async def test_records_that_have_had_their_time_are_not_late() -> None:
+    stage = await accepting()
+    stage.write(0, 0)
+    stage.kafka.starts[PLACE] = 1
+    await stage.look(8)
+    assert stage.condition(KEY, "FloorKept") == ("True", "Kept")
