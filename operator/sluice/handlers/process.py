@@ -10,6 +10,7 @@ import sys
 import kopf
 import uvloop
 
+from sluice.engine.runtime.garbage_collection import ShortCollections, settle
 from sluice.engine.runtime.namespaces import NoNamespaceError, without_absent
 from sluice.engine.runtime.settings import Settings
 from sluice.handlers import events
@@ -33,8 +34,8 @@ def run(operator_type: type[Operator] = Operator) -> int:
 
 async def _run(settings: Settings, operator_type: type[Operator]) -> int:
     # What was imported stays: the collector needn't look at it again and again.
-    gc.collect()
-    gc.freeze()
+    settle()
+    gc.callbacks.append(ShortCollections())
     events.install()
     ending = asyncio.Event()
     memo = kopf.Memo(ending=ending, operator_type=operator_type)

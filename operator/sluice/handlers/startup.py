@@ -20,7 +20,7 @@ from sluice.engine.probe.prober import Prober
 from sluice.engine.probe.targets import Probing
 from sluice.engine.replay.reconciler import ReplayJobReconciler
 from sluice.engine.runtime.errors import NotLeaderError
-from sluice.engine.runtime.garbage_collection import LongLived, settle
+from sluice.engine.runtime.garbage_collection import settle
 from sluice.engine.runtime.index import Index
 from sluice.engine.runtime.kafka_clients import Clusters
 from sluice.engine.runtime.loop import Workers
@@ -75,7 +75,6 @@ class Operator:
         )
         kube = own.fenced(self.fence)
         index = Index()
-        index.subscribe(LongLived().learned)
         self.clusters = Clusters(kube, index, partial(KafkaAdmin, fence=self.fence, on_request=metrics.count_kafka))
         self.prober = Prober(ProbeMetrics(metrics.registry), fence=self.fence, on_request=metrics.count_kafka)
         self.probing = Probing(self.prober, self.clusters)

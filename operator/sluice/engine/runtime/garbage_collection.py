@@ -1,20 +1,20 @@
-"""Keeps Python's collector from going through thousands of objects that stay, again and again."""
+"""Keeps Python's collector from going through thousands of objects that stay, again and again.
+
+A full collection goes through everything at once: with ten thousand Topics, the event loop would stand still too long.
+"""
 
 from __future__ import annotations
 
-import asyncio
 import gc
+import time
 from collections.abc import Callable, Mapping
-from typing import Any, Final
+from typing import Final
 
-from sluice.api.objects import Key
-from sluice.engine.runtime.index import Change
-
-EVERY: Final = 1_000
-"""So many new objects are collected with the rest, which takes some milliseconds, and then left alone.
-
-The collector goes through everything at once: with ten thousand, the event loop would stand still for too long.
-"""
+SLOW_SECONDS: Final = 0.015
+"""CPU time of a full collection from which later ones skip its survivors."""
+FREEZES: Final = 200
+"""Survivors that become cycles of garbage stay in memory, so one collection in this many slow ones skips nothing."""
+_FULL: Final = 2
 
 
 def settle() -> None:
@@ -23,16 +23,23 @@ def settle() -> None:
     gc.freeze()
 
 
-class LongLived:
-    """Listens to the index."""
+class ShortCollections:
+    """A callback for ``gc.callbacks``."""
 
-    def __init__(self, settle: Callable[[], None] = settle) -> None:
-        self._settle = settle
-        self._new = 0
+    def __init__(self, cpu_time: Callable[[], float] = time.thread_time) -> None:
+        self._cpu_time = cpu_time
+        self._begun = 0.0
+        self._frozen = 0
 
-    def learned(self, _: Key, __: Change, before: Mapping[str, Any] | None, ___: Mapping[str, Any] | None) -> None:
-        """Count objects that weren't there; the step that brought the last one isn't made longer."""
-        if before is None:
-            self._new += 1
-            if self._new % EVERY == 0:
-                asyncio.get_running_loop().call_soon(self._settle)
+    def __call__(self, phase: str, info: Mapping[str, int]) -> None:
+        """Freeze the survivors of a slow collection."""
+        if info["generation"] != _FULL:
+            return
+        if phase == "start":
+            if self._frozen >= FREEZES:
+                self._frozen = 0
+                gc.unfreeze()
+            self._begun = self._cpu_time()
+        elif self._cpu_time() - self._begun > SLOW_SECONDS:
+            self._frozen += 1
+            gc.freeze()

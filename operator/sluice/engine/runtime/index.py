@@ -131,6 +131,13 @@ class Index:
         self._tell(key, Change.OBJECT, old, None)
         return True
 
+    def shared(self, body: Mapping[str, Any]) -> Body:
+        """The known body if it is this version of the object, else a stripped copy: a long list takes no memory."""
+        known, metadata = self.get(key_of(body)), body["metadata"]
+        if known is not None and all(known["metadata"][name] == metadata[name] for name in ("uid", "resourceVersion")):
+            return known
+        return strip(body)
+
     def replace(
         self,
         kind: str,
@@ -147,9 +154,11 @@ class Index:
             version: version of the list: what is known of later isn't missing in it. None: nothing can be later.
         """
         listed = set()
+        as_known = {id(body): body for body in self._bodies[kind].values()}
         for body in bodies:
             listed.add(_uid(body))
-            self.put(body)
+            if id(body) not in as_known:
+                self.put(body)
         within = None if namespaces is None else set(namespaces)
         gone = {
             key: _uid(known)

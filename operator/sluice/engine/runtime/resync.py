@@ -11,7 +11,7 @@ from typing import Final
 
 from sluice.api.base import API_VERSION
 from sluice.api.objects import KINDS
-from sluice.engine.runtime.index import Index, strip
+from sluice.engine.runtime.index import Index
 from sluice.engine.runtime.loop import Workers
 from sluice.engine.runtime.queue import backoff
 from sluice.kube.client import Kube, Listing, version_of
@@ -130,7 +130,7 @@ class Resync:
             for body in bodies
             if namespace in (None, body["metadata"]["namespace"])
         }
-        found = await self._kube.listing(API_VERSION, kind, namespace, keep=strip)
+        found = await self._kube.listing(API_VERSION, kind, namespace, keep=self._index.shared)
         if goes_back(known, found):
             _LOG.warning(
                 "the API server lists older versions of %s than it has shown before, as after a restore of etcd from a"

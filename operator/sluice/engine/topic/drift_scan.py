@@ -13,6 +13,7 @@ from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.topic.deletion import key_of_topic
 from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.admin.requests import chunks
 from sluice.plan.ownership import name_in_kafka
 from sluice.plan.topic.lifetime import CLASS_KEYS
 
@@ -100,10 +101,13 @@ class Scan:
         """What Kafka has, and what it was compared with: objects that were changed aren't well as they were."""
         keys: dict[str, list[str]] = {}
         versions: list[str] = []
-        for body in self._context.index.of_cluster(self._cluster, "Topic"):  # bodies: reading a thousand costs
-            metadata = body["metadata"]
-            versions.append(f"{metadata['uid']} {metadata.get('generation')}")
-            keys[name_in_kafka(body)] = _config_keys(body)
+        bodies = self._context.index.of_cluster(self._cluster, "Topic")  # reading a thousand into types costs
+        for some in chunks(bodies):
+            for body in some:
+                metadata = body["metadata"]
+                versions.append(f"{metadata['uid']} {metadata.get('generation')}")
+                keys[name_in_kafka(body)] = _config_keys(body)
+            await asyncio.sleep(0)
         objects = hashlib.sha256("\n".join(sorted(versions)).encode()).digest()
         return objects + await admin.topics_fingerprint(dict(sorted(keys.items())))
 

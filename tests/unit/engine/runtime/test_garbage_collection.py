@@ -2,23 +2,52 @@
 
 from __future__ import annotations
 
-import asyncio
 import gc
+import itertools
+import weakref
+from collections.abc import Iterator
+from contextlib import contextmanager
 
-from sluice.engine.runtime.garbage_collection import EVERY, LongLived, settle
-from sluice.engine.runtime.index import Index
-from tests.unit.engine.engine_fakes import topic
+from sluice.engine.runtime.garbage_collection import FREEZES, SLOW_SECONDS, ShortCollections, settle
 
 
-async def test_the_collector_is_spared_each_thousand_new_objects_and_no_changed_ones() -> None:
-    index, settled = Index(), []
-    index.subscribe(LongLived(lambda: settled.append(len(index.keys("Topic")))).learned)
-    for number in range(2 * EVERY + 1):
-        body = topic(f"t{number}")
-        index.put(body)
-        index.put({**body, "metadata": {**body["metadata"], "resourceVersion": "999999"}})
-        await asyncio.sleep(0)
-    assert settled == [EVERY, 2 * EVERY]
+class Cycle:
+    def __init__(self) -> None:
+        self.itself = self
+
+
+@contextmanager
+def collections_that_take(seconds: float) -> Iterator[None]:
+    callback = ShortCollections(itertools.count(step=seconds).__next__)
+    gc.callbacks.append(callback)
+    try:
+        yield
+    finally:
+        gc.callbacks.remove(callback)
+        gc.unfreeze()
+
+
+def test_a_quick_collection_leaves_nothing_for_later() -> None:
+    with collections_that_take(SLOW_SECONDS / 2):
+        survivor = Cycle()
+        gc.collect()
+        reference = weakref.ref(survivor)
+        del survivor
+        gc.collect()
+        assert reference() is None
+
+
+def test_survivors_of_a_slow_collection_are_skipped_but_not_for_ever() -> None:
+    with collections_that_take(SLOW_SECONDS * 2):
+        survivor = Cycle()
+        gc.collect()
+        reference = weakref.ref(survivor)
+        del survivor
+        gc.collect()
+        assert reference() is not None
+        for _ in range(FREEZES):
+            gc.collect()
+        assert reference() is None
 
 
 def test_what_stays_is_no_longer_gone_through() -> None:
