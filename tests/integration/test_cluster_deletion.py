@@ -11,6 +11,7 @@ from sluice.kube.remove_finalizers import let_go
 from sluice.manifests import labels
 from sluice.manifests.metadata import decode
 from tests.integration.support.cluster_world import Body, World, world
+from tests.integration.test_cluster_reconcile import gone as node_gone
 
 __all__ = ["world"]
 
@@ -83,13 +84,18 @@ async def test_a_cluster_whose_data_stays_waits_for_no_operator(world: World) ->
 
 
 async def test_data_with_held_topics_stays_though_the_spec_says_delete(world: World) -> None:
+    more = {"name": "more", "roles": ["broker"], "replicas": 1, "storage": {"size": "1Gi"}}
     await world.apply(deletionPolicy="Delete")
+    pools = (await world.settle())["spec"]["nodePools"]
+    await world.apply(deletionPolicy="Delete", nodePools=[*pools, more])
     await world.settle()
     before = await data(world)
     metadata = {"name": "case", "namespace": world.namespace, "uid": "1", "resourceVersion": "1"}
     spec = {"clusterRef": {"name": "demo"}, "topics": ["orders"], "reason": "case 4711"}
     status = {"topics": [{"name": "orders"}]}
     world.context.index.put({"kind": "RetentionHold", "metadata": metadata, "spec": spec, "status": status})
+    await world.apply(deletionPolicy="Delete", nodePools=pools)
+    await node_gone(world, "demo-more-100")
     await delete(world)  # somebody has removed the admission policy that refuses it
     await world.look()
     assert await gone(world)

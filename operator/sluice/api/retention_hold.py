@@ -24,6 +24,8 @@ def end_of(until: str) -> datetime.datetime:
     if "T" in until:
         return datetime.datetime.fromisoformat(until)
     day = datetime.datetime.fromisoformat(until).replace(tzinfo=datetime.UTC)
+    if day.date() == datetime.date.max:  # how people write "for ever"
+        return datetime.datetime.max.replace(tzinfo=datetime.UTC)
     return day + datetime.timedelta(days=1)
 
 
@@ -35,7 +37,10 @@ def _as_text(value: object) -> object:
 
 
 def _is_a_day(until: str) -> str:
-    end_of(until)
+    try:
+        end_of(until)
+    except ValueError:
+        raise ValueError(f"the calendar has no day {until[:10]}: set another one") from None
     return until
 
 
@@ -107,3 +112,8 @@ class RetentionHoldStatus(Status):
         description="Operations on the cluster that Sluice denies to all users for as long as any topic is held.",
     )
     held_since: Timestamp | None = Field(default=None, description="When all of the hold was in place.")
+    first_offsets: dict[str, int] = Field(
+        default_factory=dict,
+        description="For each topic, the sum of its partitions' first offsets at that time. It rises only if records are"
+        " deleted, which the reason `HoldBroken` reports.",
+    )

@@ -3,15 +3,20 @@
 from __future__ import annotations
 
 import asyncio
+from typing import Final
 
 import typer
 
-from sluice.api.base import ConditionType
+from sluice.api.base import API_VERSION, ConditionType
 from sluice.api.objects import RetentionHold
+from sluice.api.reasons import Reason
 from sluice.api.retention_hold import RELEASE_ANNOTATION
 from sluice.cli.kubernetes import annotate, current_namespace, kubernetes, one
 from sluice.plan.hold.release import refused_reason, released
 from sluice.plan.text import named
+
+_IN_PLACE: Final = frozenset(reason.value for reason in (Reason.ENFORCED, Reason.WATCHED, Reason.HOLD_BROKEN))
+"""Reasons whose message says what the end of the hold does."""
 
 
 def run_release(name: str, reason: str, yes: bool, namespace: str | None, context: str | None) -> int:
@@ -29,7 +34,17 @@ async def _release(name: str, reason: str, yes: bool, namespace: str, context: s
         if not yes:
             typer.echo("Nothing was changed. To release the hold, add --yes", err=True)
             return 1
+        if RELEASE_ANNOTATION in hold.annotations:  # from a backup: only a change of it releases
+            without = {"metadata": {"uid": hold.uid, "annotations": {RELEASE_ANNOTATION: None}}}
+            await kube.patch(API_VERSION, hold.key.kind, namespace, name, without)
         await annotate(kube, hold, {RELEASE_ANNOTATION: reason})
+        if released((await one(kube, "RetentionHold", namespace, name)).annotations) is None:
+            typer.echo(
+                f"{name} isn't released, because no operator's webhook recorded the release. Install the chart, with"
+                f" namespace {namespace} among those that it watches, and repeat this command",
+                err=True,
+            )
+            return 1
     typer.echo(
         f"{name}: released; kubectl get retentionholds.sluice.dev {name} -n {namespace} shows when its topics are free"
     )
@@ -47,7 +62,10 @@ def pointless(hold: RetentionHold) -> str | None:
 
 def effect(hold: RetentionHold) -> str:
     """What the hold does, and what its end will do, as its condition says."""
-    for condition in hold.status.conditions:
-        if condition.type == ConditionType.READY.value and condition.message:
-            return f"{hold.name}: {condition.message}"
-    return f"{hold.name} keeps {named('topic', [topic.name for topic in hold.status.topics])}"
+    ready = next((found for found in hold.status.conditions if found.type == ConditionType.READY.value), None)
+    if ready is not None and ready.reason in _IN_PLACE:
+        return f"{hold.name}: {ready.message}"
+    return (
+        f"{hold.name} keeps {named('topic', [topic.name for topic in hold.status.topics])}. After the release, Kafka"
+        " deletes what the topics' settings don't keep. Sluice can't tell now what that is"
+    ) + (f": {ready.message}" if ready is not None and ready.message else "")

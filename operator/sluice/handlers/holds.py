@@ -12,6 +12,8 @@ from pydantic import ValidationError
 
 from sluice.api.base import GROUP, VERSION
 from sluice.api.retention_hold import RELEASE_ANNOTATION, RetentionHoldSpec
+from sluice.engine.hold.refusal import on_apply
+from sluice.engine.runtime.reconciler import Context
 from sluice.handlers.admission import INVALID, annotations_of, insist_on_verb, keep_annotation, requester
 from sluice.kube.client import Kube
 from sluice.plan.hold.refusal import refused_spec
@@ -26,6 +28,23 @@ async def guard(body: kopf.Body, patch: kopf.Patch, memo: Any, **kwargs: Any) ->
     """Check and record who holds and who releases. The API server insists on an answer."""
     requester(body, kwargs["old"], kwargs["operation"], kwargs["userinfo"], patch)
     await judge(memo.operator.own, body, kwargs["old"], kwargs["userinfo"], patch)
+    if kwargs["old"] is None:
+        await check_topics(memo.operator.context, body, kwargs["warnings"], dry_run=kwargs["dryrun"])
+
+
+async def check_topics(context: Context, body: Mapping[str, Any], warnings: list[str], *, dry_run: bool) -> None:
+    """Refuse a new hold on topics that don't exist. A dry run is only warned: their Topics may be in the same run.
+
+    Raises:
+        kopf.AdmissionError: with the sentence that the user sees.
+    """
+    spec = _spec(body)
+    verdict = await on_apply(context, spec, body["metadata"]["namespace"]) if spec else None
+    if verdict is None:
+        return
+    if verdict.refused and not dry_run:
+        raise kopf.AdmissionError(verdict.message, code=INVALID)
+    warnings.append(verdict.message)
 
 
 async def judge(
@@ -42,7 +61,7 @@ async def judge(
     """
     now = datetime.now(UTC)
     if old is None:
-        if (why := _refused(body, now)) is not None:
+        if (spec := _spec(body)) is not None and (why := refused_spec(spec, now)) is not None:
             raise kopf.AdmissionError(why, code=INVALID)
         await insist_on_verb(kube, userinfo, "hold", _PLURAL, body["metadata"])
         keep_annotation(body, patch, RELEASED_BY, None)  # a hold from a backup holds again
@@ -58,9 +77,8 @@ async def judge(
     keep_annotation(body, patch, RELEASED_BY, record)
 
 
-def _refused(body: Mapping[str, Any], now: datetime) -> str | None:
+def _spec(body: Mapping[str, Any]) -> RetentionHoldSpec | None:
     try:
-        spec = RetentionHoldSpec.model_validate(body.get("spec") or {})
+        return RetentionHoldSpec.model_validate(body.get("spec") or {})
     except ValidationError:
-        return None  # the API server says so, by the CRD
-    return refused_spec(spec, now)
+        return None  # the API server says so, by the CRD, or validation does

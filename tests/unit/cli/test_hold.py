@@ -13,13 +13,19 @@ from sluice.cli import hold_release
 from sluice.cli.hold_release import run_release
 
 EFFECT = "topic orders keeps all records. Kafka deletes records older than 7 days"
+UNHEARD = "no webhook answers"
 
 
 @pytest.fixture
 def asked(monkeypatch: pytest.MonkeyPatch) -> list[dict[str, str]]:
     """Annotations that were written to a hold that is in place."""
     written: list[dict[str, str]] = []
-    metadata = {"name": "case", "namespace": "legal", "uid": "u", "creationTimestamp": "2026-01-01T00:00:00Z"}
+    metadata: dict[str, Any] = {
+        "name": "case",
+        "namespace": "legal",
+        "uid": "u",
+        "creationTimestamp": "2026-01-01T00:00:00Z",
+    }
     topic = {"name": "orders", "cleanupPolicy": "delete", "overridden": False}
     ready = {"type": "Ready", "status": "True", "reason": "Enforced", "message": EFFECT, "lastTransitionTime": "x"}
     spec = {"clusterRef": {"name": "main"}, "topics": ["orders"], "reason": "case 4711"}
@@ -39,6 +45,9 @@ def asked(monkeypatch: pytest.MonkeyPatch) -> list[dict[str, str]]:
 
     async def annotate(_: Any, __: Any, annotations: dict[str, str]) -> None:
         written.append(annotations)
+        if annotations["sluice.dev/release"] != UNHEARD:
+            record = '{"user":"ann","reason":"closed","at":"2026"}'
+            metadata["annotations"] = {"sluice.dev/released-by": record}
 
     monkeypatch.setattr(hold_release, "kubernetes", kubernetes)
     monkeypatch.setattr(hold_release, "one", one)
@@ -54,6 +63,13 @@ def test_a_release_shows_its_effect_and_does_nothing_until_it_is_confirmed(
     assert asked == []
     assert run_release("case", "closed", True, "legal", None) == 0
     assert asked == [{"sluice.dev/release": "closed"}]
+
+
+def test_a_release_that_no_webhook_recorded_is_not_called_one(
+    asked: list[dict[str, str]], capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert run_release("case", UNHEARD, True, "legal", None) == 1
+    assert "isn't released" in capsys.readouterr().err
 
 
 def test_a_release_needs_a_reason(asked: list[dict[str, str]], capsys: pytest.CaptureFixture[str]) -> None:

@@ -95,6 +95,8 @@ class MemoryKafka:
     """Whether rules for everybody don't bind Sluice."""
     late_brokers: dict[int, int] = field(default_factory=dict)
     """How many more times a broker that is asked doesn't know of any ACLs yet."""
+    stale_configs: dict[int | None, dict[str, dict[str, str]]] = field(default_factory=dict)
+    """Configurations of topics as brokers know them that lag behind."""
     scram: dict[str, set[str]] = field(default_factory=dict)
     passwords: dict[str, str] = field(default_factory=dict)
     quotas: dict[str, dict[str, float]] = field(default_factory=dict)
@@ -153,11 +155,13 @@ class MemoryKafka:
                 answers.found[name] = self.topics[name]
         return answers
 
-    async def each_topic_config(self, keys: Mapping[str, Sequence[str]]) -> Answers[str, dict[str, ConfigValue]]:
+    async def each_topic_config(
+        self, keys: Mapping[str, Sequence[str]], *, node: int | None = None
+    ) -> Answers[str, dict[str, ConfigValue]]:
         self._count("configs")
 
         def value(name: str, key: str) -> ConfigValue:
-            own = self.configs[name].get(key)
+            own = self.stale_configs.get(node, self.configs)[name].get(key)
             default = self.defaults.get(f"log.{key}", DEFAULTS.get(key, "default"))
             return ConfigValue(default if own is None else own, own is not None)
 

@@ -180,6 +180,13 @@ spec:
                 format: date-time
                 type: string
                 description: When all of the hold was in place.
+              firstOffsets:
+                additionalProperties:
+                  type: integer
+                  format: int64
+                description: For each topic, the sum of its partitions' first offsets at that time. It rises only if records
+                  are deleted, which the reason `HoldBroken` reports.
+                type: object
             type: object
     subresources:
       status: {}

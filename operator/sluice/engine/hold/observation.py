@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from collections.abc import Set as AbstractSet
 from dataclasses import dataclass, replace
 from typing import Final
@@ -12,16 +12,14 @@ from sluice.api.topic import RETENTION_KEYS
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError, KafkaRefusedError
 from sluice.plan.hold.rules import EVERYBODY, is_ruled, on_cluster, on_topic
-from sluice.plan.hold.steps import Observed
-from sluice.plan.kafka_types import AclBinding
+from sluice.plan.hold.steps import Observed, is_emptied
+from sluice.plan.hold.text import LOCKOUT
+from sluice.plan.kafka_types import AclBinding, TopicPartition
 from sluice.plan.replay.worker_logins import run_of_user
-from sluice.plan.text import named
 from sluice.plan.topic.lifetime import REMOTE_STORAGE
-from sluice.plan.user.open_access import SETTING
 
 _KEYS: Final = sorted({*RETENTION_KEYS, REMOTE_STORAGE})
 _NO_AUTHORIZER: Final = "SECURITY_DISABLED"
-_LOCKOUT: Final = f"the first ones would lock out all clients if {SETTING} is true there"
 
 
 @dataclass(frozen=True)
@@ -31,14 +29,16 @@ class Sight:
     Attributes:
         seen: what decisions need.
         errors: topics that Kafka doesn't show.
-        why_watched: why Kafka itself doesn't refuse anything, or not for all topics.
+        why_watched: why Kafka itself doesn't refuse anything, for any topic.
         bound: whether rules for everybody bind Sluice, too.
+        agreed: whether all brokers say the same about which topics have an empty ``cleanup.policy``.
     """
 
     seen: Observed
     errors: Mapping[str, KafkaError]
     why_watched: str = ""
     bound: bool = False
+    agreed: bool = True
 
     def watched(self, why: str, *, bound: bool = False) -> Sight:
         """The same, where Sluice creates no rules."""
@@ -59,12 +59,15 @@ async def observe(admin: KafkaAdmin, names: Collection[str], ours: AbstractSet[A
         KafkaRefusedError: Sluice may no longer see the rules that it has created.
     """
     described = await admin.each_topic(sorted(names))
-    configs = await admin.each_topic_config(dict.fromkeys(described.found, _KEYS))
+    nodes, keys = await _serving(admin), dict.fromkeys(described.found, _KEYS)
+    answers = await asyncio.gather(*(admin.each_topic_config(keys, node=node) for node in nodes))
+    emptied = [{name: is_emptied(config) for name, config in answer.found.items()} for answer in answers]
+    configs, agreed = answers[0], all(one == emptied[0] for one in emptied)
     topics = {name: topic for name, topic in described.found.items() if name in configs.found}
-    sight = Sight(Observed(topics, configs.found), {**described.errors, **configs.errors})
+    sight = Sight(Observed(topics, configs.found), {**described.errors, **configs.errors}, agreed=agreed)
     try:
-        denied, known = await _for_everybody(admin)
-        others = await admin.describe_acls() - ours if external else set[AclBinding]()
+        denied, known = await _for_everybody(admin, nodes)
+        others = await admin.describe_acls() if external else set[AclBinding]()
     except KafkaRefusedError as error:
         if ours and error.code != _NO_AUTHORIZER:
             raise
@@ -81,21 +84,35 @@ async def observe(admin: KafkaAdmin, names: Collection[str], ours: AbstractSet[A
 
 
 def _without_lockout(sight: Sight, names: Collection[str], acls: Collection[AclBinding]) -> Sight:
-    """Leave resources without ACLs alone: Kafka may let everybody in there, until the first one is created."""
+    """Leave resources without ACLs alone: Kafka may let everybody in there, until the first one is created.
+
+    Rules of holds count, too: a hold stays enforced when the other ACLs are deleted.
+    """
     others = [acl for acl in acls if run_of_user(acl.principal.removeprefix("User:")) is None]
     if not is_ruled(on_cluster(), others):
-        return sight.watched(f"this Kafka has no ACLs on the cluster, and {_LOCKOUT}")
+        return sight.watched(f"this Kafka has no ACLs on the cluster, and {LOCKOUT}")
     unruled = frozenset(name for name in names if not is_ruled(on_topic(name), others))
-    if not unruled:
-        return sight
-    why = f"{named('topic', sorted(unruled), 'have')} no ACLs, and {_LOCKOUT}"
-    return replace(sight, seen=replace(sight.seen, unruled=unruled), why_watched=why)
+    return replace(sight, seen=replace(sight.seen, unruled=unruled))
 
 
-async def _for_everybody(admin: KafkaAdmin) -> tuple[frozenset[AclBinding], frozenset[AclBinding]]:
-    """Deny rules for everybody that all brokers know, and those that any of them knows."""
+async def first_offsets(admin: KafkaAdmin, seen: Observed) -> dict[str, int]:
+    """By topic, the sum of its partitions' first offsets; topics with a partition that doesn't answer are left out."""
+    asked = {name: [TopicPartition(name, part.id) for part in topic.partitions] for name, topic in seen.topics.items()}
+    found = (await admin.each_earliest_offset([place for places in asked.values() for place in places])).found
+    known = {name: places for name, places in asked.items() if all(place in found for place in places)}
+    return {name: sum(found[place] for place in places) for name, places in known.items()}
+
+
+async def _serving(admin: KafkaAdmin) -> Sequence[int | None]:
+    """Brokers that serve; None stands for any."""
     serving = {broker.id for broker in (await admin.describe_cluster()).active_brokers}
-    nodes: list[int | None] = [node for node in await admin.broker_ids() if node in serving]
-    answers = await asyncio.gather(*(admin.describe_acls(EVERYBODY, node=node) for node in nodes or [None]))
+    return [node for node in await admin.broker_ids() if node in serving] or [None]
+
+
+async def _for_everybody(
+    admin: KafkaAdmin, nodes: Sequence[int | None]
+) -> tuple[frozenset[AclBinding], frozenset[AclBinding]]:
+    """Deny rules for everybody that all brokers know, and those that any of them knows."""
+    answers = await asyncio.gather(*(admin.describe_acls(EVERYBODY, node=node) for node in nodes))
     denied = [{acl for acl in answer if acl.permission == "Deny"} for answer in answers]
     return frozenset(set.intersection(*denied)), frozenset(set.union(*denied))

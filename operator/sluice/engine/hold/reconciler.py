@@ -6,31 +6,33 @@ import asyncio
 import logging
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Final
+from datetime import datetime
+from typing import Any, Final
 
 from sluice.api.objects import Cluster, Key, RetentionHold, key_of
 from sluice.api.reasons import Reason
 from sluice.api.topic import CLEANUP_POLICY
 from sluice.engine.hold.audit import HoldAudit
 from sluice.engine.hold.doors import Doors
-from sluice.engine.hold.observation import Sight, observe
+from sluice.engine.hold.observation import Sight, first_offsets, observe
+from sluice.engine.hold.refusal import refusal
 from sluice.engine.hold.report import report, report_end
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.bulk import each, readable, referred
 from sluice.engine.runtime.deletion import Errors, leave
-from sluice.engine.runtime.errors import UserError, WaitingError
+from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.finalizers import finalizer_of, hold
 from sluice.engine.runtime.holds import rules_of
+from sluice.engine.runtime.index import Change
 from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.errors import KafkaError, KafkaRefusedError
+from sluice.kafka.errors import KafkaError
 from sluice.plan.hold.held_topics import names_of
-from sluice.plan.hold.refusal import NOTHING_HELD, refused_spec, refused_topics
 from sluice.plan.hold.release import end
-from sluice.plan.hold.steps import Hold, Memory, Step, next_step
+from sluice.plan.hold.steps import Hold, Memory, Observed, Step, next_step
 from sluice.plan.kafka_types import AclBinding
+from sluice.plan.ownership import name_in_kafka
 from sluice.plan.read_only import is_read_only, pending
-from sluice.plan.text import named
 
 logger = logging.getLogger(__name__)
 
@@ -45,13 +47,18 @@ class _State:
     """A cluster's holds as they were last seen.
 
     Attributes:
+        holds: those that ``sight`` is about, at the time ``now``. What has changed since is left to the next look.
+        judged: UIDs of the new holds that were checked.
         refused: holds that can't be, and why.
         unrecorded: holds that are over, but stay, since the audit log can't be written.
     """
 
     cluster: Cluster
     admin: KafkaAdmin
-    sight: Sight
+    now: datetime
+    sight: Sight = field(default_factory=lambda: Sight(Observed({}, {}), {}))
+    holds: Sequence[RetentionHold] = ()
+    judged: set[str] = field(default_factory=set)
     refused: dict[Key, Exception] = field(default_factory=dict)
     unrecorded: dict[Key, Exception] = field(default_factory=dict)
 
@@ -68,6 +75,14 @@ class RetentionHoldReconciler:
         self._audit = HoldAudit(context)
         self._bound: dict[Key, str] = {}
         """Clusters in which rules for everybody would bind Sluice, too, and the words for it."""
+        context.index.subscribe(self._learned)
+
+    def _learned(self, key: Key, change: Change, _: object, body: Mapping[str, Any] | None) -> None:
+        """Look at the holds of a Topic that has changed: they wait for it, or say what it does after them."""
+        if key.kind == "Topic" and body is not None and change is not Change.NONE:
+            for held in self._context.index.of_cluster(referred(body), self.kind):
+                if name_in_kafka(body) in (held["spec"].get("topics") or ()):
+                    self._context.enqueue(key_of(held))
 
     def lane(self, key: Key) -> str:
         """One lane for all holds of a cluster, whether or not they are being deleted."""
@@ -84,6 +99,7 @@ class RetentionHoldReconciler:
                 holds.append(found)
             elif self._context.index.get(key) is None:
                 self._lanes.pop(key, None)
+                await self._doors.keep()  # its cluster may be gone, or its finalizer was removed by hand
         if not holds:
             return {}
         cluster = referred(self._context.index.get(holds[0].key) or {})
@@ -92,13 +108,17 @@ class RetentionHoldReconciler:
         async def free(_: Sequence[RetentionHold]) -> Errors:
             return (await self._bring(cluster)).unrecorded
 
+        found_cluster = self._context.index.get(cluster)
+        orphaned = found_cluster is None or "deletionTimestamp" in found_cluster["metadata"]
+        leaving = {one.key for one in holds if one.deleting and (orphaned or end(one, self._context.clock()))}
         # Without our finalizer there is nothing to undo.
-        if going := [one for one in holds if one.deleting and finalizer_of(self.kind) in one.finalizers]:
+        if going := [one for one in holds if one.key in leaving and finalizer_of(self.kind) in one.finalizers]:
             changed = [one for one in going if one.status.topics]
             results |= await leave(self._context, cluster, going, take=changed, undo=free)
-        if staying := [one.key for one in holds if not one.deleting]:
+        if staying := [one.key for one in holds if one.key not in leaving]:
             state = await self._bring(cluster)
-            answers = await each(staying, lambda key: self._report(state, key))
+            starts = await first_offsets(state.admin, state.sight.seen)
+            answers = await each(staying, lambda key: self._report(state, key, starts))
             results |= dict(zip(staying, answers, strict=True))
         return results
 
@@ -107,32 +127,29 @@ class RetentionHoldReconciler:
     async def _bring(self, key: Key) -> _State:
         cluster, admin = await self._context.clusters.to_take_back(key)
         if is_read_only(cluster):
-            names = sorted({name for one in self._holds(key) for name in one.spec.topics})
-            raise WaitingError(Reason.READ_ONLY, pending([f"hold {named('topic', names)}"]), retry_after=_RETRY_SECONDS)
+            changes = ["hold, watch and free topics as their RetentionHolds say"]
+            raise WaitingError(Reason.READ_ONLY, pending(changes), retry_after=_RETRY_SECONDS)
         await self._doors.keep()
-        state = _State(cluster, admin, await self._look(cluster, admin))
-        new = [one for one in self._holds(key) if not one.status.topics and end(one, self._context.clock()) is None]
-        for one in new:
-            if (error := await self._refusal(one, state)) is not None:
-                state.refused[one.key] = error
-        if len(state.refused) < len(new):
-            self._bound.pop(key, None)  # Sluice may have become a super user since
+        state = _State(cluster, admin, self._context.clock())
         for _ in range(_LOOKS):
-            state.sight = await self._look(cluster, admin)
-            await self._record_ends(state)
-            decided = [self._decided(one, state) for one in self._holds(key)]
-            step = next_step(decided, state.sight.seen, self._kept_unread(key))
-            if step is None:
-                return state
-            await self._do(state, step)
+            state.holds, state.now = self._holds(key), self._context.clock()
+            state.sight = await self._look(cluster, admin, state.holds)
+            if state.sight.agreed:
+                await self._judge_new(state)
+                await self._record_ends(state)
+                decided = [self._decided(one, state) for one in state.holds]
+                step = next_step(decided, state.sight.seen, self._kept_unread(key))
+                if step is None:
+                    return state
+                await self._do(state, step)
             await asyncio.sleep(_PAUSE)
         raise WaitingError(
             Reason.KAFKA_UNREACHABLE,
             "some brokers don't know the rules or settings of holds yet. Sluice looks again soon",
         )
 
-    async def _look(self, cluster: Cluster, admin: KafkaAdmin) -> Sight:
-        names = {name for one in self._holds(cluster.key) for name in one.spec.topics}
+    async def _look(self, cluster: Cluster, admin: KafkaAdmin, holds: Sequence[RetentionHold]) -> Sight:
+        names = {name for one in holds for name in one.spec.topics}
         ours = rules_of(self._context.index, cluster.key)
         sight = await observe(admin, names, ours, external=cluster.spec.external is not None)
         if sight.bound:
@@ -150,37 +167,27 @@ class RetentionHoldReconciler:
         found = [readable(self._context, key_of(body)) for body in self._context.index.of_cluster(cluster, self.kind)]
         return sorted((one for one in found if one is not None), key=lambda one: (one.created, one.key))
 
-    async def _refusal(self, one: RetentionHold, state: _State) -> Exception | None:
-        """Why a new hold can't be; None if it can."""
-        sight = state.sight
-        try:
-            self._context.clusters.resolve(one.spec.cluster_ref, one.namespace)
-        except WaitingError as error:
-            return error
-        if (why := refused_spec(one.spec, self._context.clock())) is not None:
-            return UserError(Reason.INVALID_SPEC, f"{NOTHING_HELD}: {why}")
-        if hidden := [sight.errors[name] for name in one.spec.topics if name in sight.errors]:
-            return hidden[0]
-        wanted = {name: {CLEANUP_POLICY: ""} for name in one.spec.topics if name in sight.seen.topics}
-        answers = await state.admin.alter_topic_configs(wanted, validate_only=True)
-        said = {name: error.message for name, error in answers.items() if isinstance(error, KafkaRefusedError)}
-        problem = refused_topics(one.spec, state.cluster.key, sight.seen, said)
-        if problem is None:
-            return None
-        if problem.waiting:
-            return WaitingError(problem.reason, problem.message, retry_after=_RETRY_SECONDS)
-        return UserError(problem.reason, problem.message)
+    async def _judge_new(self, state: _State) -> None:
+        """Refuse holds that can't be, before anything is changed for them; they may come between any two steps."""
+        for one in state.holds:
+            if one.status.topics or one.uid in state.judged or end(one, state.now) is not None:
+                continue
+            state.judged.add(one.uid)
+            if (error := await refusal(self._context, one, state.cluster, state.admin, state.sight)) is not None:
+                state.refused[one.key] = error
+            elif self._bound.pop(state.cluster.key, None) is not None:  # Sluice may have become a super user since
+                state.sight = await self._look(state.cluster, state.admin, state.holds)
 
     def _decided(self, one: RetentionHold, state: _State) -> Hold:
-        over = one.key not in state.unrecorded and end(one, self._context.clock()) is not None
+        over = one.key not in state.unrecorded and end(one, state.now) is not None
         topics = frozenset[str]() if over or one.key in state.refused else frozenset(one.spec.topics)
         memory = Memory({topic.name: topic for topic in one.status.topics}, frozenset(one.status.cluster_denied))
         return Hold(one.key, topics, memory)
 
     async def _record_ends(self, state: _State) -> None:
         """Write to the audit log which holds are over, before anything is undone."""
-        for one in self._holds(state.cluster.key):
-            over = end(one, self._context.clock())
+        for one in state.holds:
+            over = end(one, state.now)
             if over is None or not one.status.topics or one.key in state.unrecorded:
                 continue
             try:
@@ -241,19 +248,19 @@ class RetentionHoldReconciler:
             ):
                 self._context.events.publish(one, "Warning", Reason.HOLD_BROKEN, message)
 
-    async def _report(self, state: _State, key: Key) -> Outcome:
+    async def _report(self, state: _State, key: Key, starts: Mapping[str, int]) -> Outcome:
         error = state.refused.get(key) or state.unrecorded.get(key)
         if error is not None:
             raise error
-        one = readable(self._context, key)
+        one = next((one for one in state.holds if one.key == key), None)
         if one is None:
             return Outcome()
-        if (over := end(one, self._context.clock())) is not None:
-            others = {topic.name for other in self._holds(state.cluster.key) for topic in other.status.topics}
+        if (over := end(one, state.now)) is not None:
+            others = {topic.name for other in state.holds for topic in other.status.topics}
             return await report_end(self._context, one, over, others)
         if one.status.held_since is None:
             await self._audit.held(state.cluster, state.admin, one)
-        return await report(self._context, one, state.sight)
+        return await report(self._context, state.cluster.key, one, state.sight, starts)
 
 
 def _listed(rules: Sequence[AclBinding]) -> str:

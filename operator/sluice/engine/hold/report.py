@@ -2,41 +2,49 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from typing import Final
 
-from sluice.api.objects import RetentionHold
+from sluice.api.objects import Key, RetentionHold, key_of
 from sluice.api.reasons import Reason
 from sluice.engine.hold.observation import Sight
 from sluice.engine.runtime import conditions
+from sluice.engine.runtime.bulk import readable
 from sluice.engine.runtime.errors import UserError
-from sluice.engine.runtime.finalizers import let_go
+from sluice.engine.runtime.finalizers import hold, let_go
 from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.plan.hold.refusal import NOTHING_HELD, refused_spec
 from sluice.plan.hold.release import End, left
-from sluice.plan.hold.text import damage, in_force
+from sluice.plan.hold.text import damage, effect, in_force
 from sluice.plan.text import named
 
 CHECK_SECONDS: Final = 30.0
 """How often it is looked whether everything is still in place."""
 
 
-async def report(context: Context, one: RetentionHold, sight: Sight) -> Outcome:
+async def report(
+    context: Context, cluster: Key, one: RetentionHold, sight: Sight, first_offsets: Mapping[str, int]
+) -> Outcome:
     """Say that everything is in place, as it was just seen, and what the hold's end will do."""
     now, seen = context.clock(), sight.seen
     enforced = all(map(seen.enforces, one.spec.topics))
-    message = in_force(one, seen, CHECK_SECONDS, "" if enforced else sight.why_watched)
-    if (lost := damage(one, seen)) is not None:
+    if not one.deleting:
+        await hold(context, one)  # uninstalling the chart removes finalizers
+    found = [readable(context, key_of(body)) for body in context.index.claiming(cluster, "Topic", one.spec.topics)]
+    after = effect(one.status.topics, seen, [topic for topic in found if topic is not None])
+    message = f"{in_force(one, seen, CHECK_SECONDS, sight.why_watched)}. {after}"
+    if (lost := damage(one, seen, first_offsets)) is not None:
         told = conditions.stalled(one, now, Reason.HOLD_BROKEN, f"{lost}. {message}")
         if all(condition.reason != Reason.HOLD_BROKEN.value for condition in one.status.conditions):
             context.events.publish(one, "Warning", Reason.HOLD_BROKEN, lost)
     else:
         told = conditions.ready(one, now, message, reason=Reason.ENFORCED if enforced else Reason.WATCHED)
     since = one.status.held_since or now.replace(microsecond=0)
-    status = one.status.model_copy(update={"conditions": told, "held_since": since})
+    began = {name: first_offsets[name] for name in one.spec.topics if name in first_offsets} | one.status.first_offsets
+    status = one.status.model_copy(update={"conditions": told, "held_since": since, "first_offsets": began})
     await conditions.write_status(context, one, status)
     remaining = left(one, now)
-    return Outcome(CHECK_SECONDS if remaining is None else min(CHECK_SECONDS, remaining.total_seconds() + 1))
+    return Outcome(CHECK_SECONDS if remaining is None else min(CHECK_SECONDS, max(0.0, remaining.total_seconds()) + 1))
 
 
 async def report_end(context: Context, one: RetentionHold, over: End, held: Collection[str]) -> Outcome:

@@ -40,12 +40,14 @@ class ConfigAdmin(Channel):
         """
         return (await self.each_topic_config(keys)).all()
 
-    async def each_topic_config(self, keys: Mapping[str, Sequence[str] | None]) -> Answers[str, dict[str, ConfigValue]]:
-        """As `describe_topic_configs`, each topic with its own error."""
+    async def each_topic_config(
+        self, keys: Mapping[str, Sequence[str] | None], *, node: int | None = None
+    ) -> Answers[str, dict[str, ConfigValue]]:
+        """As `describe_topic_configs`, each topic with its own error; as broker ``node`` knows them, or any."""
         answers: Answers[str, dict[str, ConfigValue]] = Answers()
         for chunk in chunks(list(keys.items())):
             request = describe_configs_request([(TOPIC, name, wanted) for name, wanted in chunk])
-            response = await self.read(request, "topic configurations")
+            response = await self.read(request, "topic configurations", node=node)
             for result in response.results:
                 name = result.resource_name
                 if not result.error_code:

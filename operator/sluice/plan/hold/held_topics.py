@@ -10,6 +10,7 @@ from typing import Any, Final
 from sluice.api.objects import Key, clusters_of, key_of
 from sluice.api.reasons import Reason
 from sluice.api.topic import CLEANUP_POLICY, TopicSpec
+from sluice.plan.hold.release import RELEASED_BY
 from sluice.plan.hold.rules import on_cluster, on_topic
 from sluice.plan.kafka_types import AclBinding, ConfigValue
 from sluice.plan.problem import Problem
@@ -18,6 +19,20 @@ from sluice.plan.topic.config import config_changes
 
 _TIERED: Final = "remote."
 """What the names of settings of tiered storage start with: by some of them Kafka removes records, too."""
+_HOLDS_NOTHING: Final = frozenset(
+    reason.value
+    for reason in (
+        Reason.CLUSTER_REFUSES_NAMESPACE,
+        Reason.CONFLICT,
+        Reason.INVALID_SPEC,
+        Reason.KAFKA_REFUSED,
+        Reason.READ_ONLY,
+        Reason.RELEASED,
+        Reason.EXPIRED,
+        Reason.TOPIC_NOT_FOUND,
+    )
+)
+"""Reasons by which a hold says that it keeps no topic."""
 
 
 @dataclass(frozen=True)
@@ -25,7 +40,8 @@ class Held:
     """The hold of a topic, one of them if there are several, and the ``cleanup.policy`` that the topic gets back."""
 
     by: Key
-    policy: ConfigValue
+    policy: ConfigValue | None
+    """None while the hold has changed nothing yet."""
 
 
 @dataclass(frozen=True)
@@ -48,16 +64,36 @@ class HeldTopics:
 def held_topics(holds: Iterable[Mapping[str, Any]]) -> HeldTopics:
     """Topics that the bodies of RetentionHolds keep.
 
-    Specs aren't read: a hold that a later release has written holds, too.
+    Specs aren't parsed: a hold that a later release has written holds, too.
     """
-    by_name, by_id = {}, {}
+    by_name: dict[tuple[Key, str], Held] = {}
+    by_id = {}
     for body in holds:
+        for name in announced(body):
+            for cluster in clusters_of(body):
+                by_name.setdefault((cluster, name), Held(key_of(body), None))
         for topic in _topics(body):
             held = Held(key_of(body), ConfigValue(topic.get("cleanupPolicy"), bool(topic.get("overridden"))))
             by_name.update({(cluster, topic["name"]): held for cluster in clusters_of(body)})
             if topic_id := topic.get("topicId"):
                 by_id[topic_id] = held
     return HeldTopics(by_name, by_id)
+
+
+def announced(body: Mapping[str, Any]) -> list[str]:
+    """Topics of a hold that is neither in place nor refused yet.
+
+    They count as held. After an outage of Kafka or the operator, a later deletion would otherwise overtake the hold.
+    """
+    metadata, status = body["metadata"], body.get("status") or {}
+    if status.get("topics") or status.get("heldSince"):
+        return []
+    if "deletionTimestamp" in metadata or RELEASED_BY in (metadata.get("annotations") or {}):
+        return []
+    if any(condition.get("reason") in _HOLDS_NOTHING for condition in status.get("conditions") or ()):
+        return []
+    names = (body.get("spec") or {}).get("topics")
+    return [name for name in names if isinstance(name, str)] if isinstance(names, list) else []
 
 
 def names_of(holds: Iterable[Mapping[str, Any]]) -> frozenset[str]:
@@ -82,7 +118,7 @@ def before_hold(
     Its limits in time and bytes can change, with the usual consent. They count from the end of the hold.
     """
     config = dict(observed.config)
-    if CLEANUP_POLICY in config:
+    if CLEANUP_POLICY in config and held.policy is not None:
         config[CLEANUP_POLICY] = held.policy
     changes = {key: value for key, value in config_changes(spec, managed, config).items() if is_kept(key)}
     for key, value in changes.items():

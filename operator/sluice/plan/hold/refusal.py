@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from datetime import datetime
 from typing import Final
 
@@ -35,11 +35,10 @@ def refused_topics(spec: RetentionHoldSpec, cluster: Key, seen: Observed, kafka:
 
     ``kafka``: what Kafka says against an empty ``cleanup.policy``, by topic.
     """
-    if missing := sorted(set(spec.topics) - seen.topics.keys()):
-        absent = named("topic", missing, "don't")
+    if missing := set(spec.topics) - seen.topics.keys():
         return Problem(
             Reason.TOPIC_NOT_FOUND,
-            f"{NOTHING_HELD}, because {absent} exist in {cluster}. Create the topic, or create"
+            f"{NOTHING_HELD}, because {absent(missing, cluster)}. Create the topic, or create"
             " another RetentionHold with the right names",
             waiting=True,
         )
@@ -54,11 +53,17 @@ def refused_topics(spec: RetentionHoldSpec, cluster: Key, seen: Observed, kafka:
     for name, said in sorted(kafka.items()):
         return Problem(
             Reason.KAFKA_REFUSED,
-            f"{NOTHING_HELD}, because Kafka refuses an empty cleanup.policy for topic {name}, which takes Kafka 4.0 or"
-            f" later and the right to alter the topic's settings: {said}",
+            f"{NOTHING_HELD}, because Kafka refuses an empty cleanup.policy for topic {name}. Sluice needs the"
+            f" right AlterConfigs on the topic, and a Kafka that takes this value, as 4.0 and later do: {said}",
             waiting=True,
         )
     return None
+
+
+def absent(topics: Collection[str], cluster: Key) -> str:
+    """The clause that these topics don't exist."""
+    subject = named("topic", sorted(topics), "don't")
+    return f"{subject} exist in {cluster}"
 
 
 def _is_tiered(name: str, seen: Observed) -> bool:

@@ -1,4 +1,4 @@
-"""The end of a hold: somebody released it, its time is over, or its object is being deleted."""
+"""The end of a hold: somebody released it, or its time is over."""
 
 from __future__ import annotations
 
@@ -50,14 +50,17 @@ def released(annotations: Mapping[str, str]) -> Released | None:
 
 
 def end(hold: RetentionHold, now: datetime) -> End | None:
-    """Why the hold is over; None if it isn't."""
+    """Why the hold is over; None if it isn't.
+
+    Deletion doesn't end a hold that keeps topics: Kubernetes asks no admission policy when it deletes a CRD's objects.
+    """
     if (found := released(hold.annotations)) is not None:
         message = f"{found.user} released this hold at {found.at}: {found.reason}"
         return End(reason=Reason.RELEASED, message=message, released=found)
-    if hold.deleting:
-        return End(reason=Reason.RELEASED, message="this hold is over, because its object is being deleted")
     if hold.spec.until is not None and end_of(hold.spec.until) <= now:
         return End(reason=Reason.EXPIRED, message=f"this hold is over, because it lasted until {hold.spec.until}")
+    if hold.deleting and not hold.status.topics:
+        return End(reason=Reason.RELEASED, message="this hold is over, because its object is being deleted")
     return None
 
 

@@ -128,18 +128,23 @@ def _remembered(hold: Hold, holds: Iterable[Hold], seen: Observed) -> Memory:
     """What the hold has to remember before anything is changed for it.
 
     Whichever hold of a topic is the last has to know how the topic was, so each knows it. Rules that exist already, and
-    that no hold remembers, are somebody else's: they stay at the end.
+    that no hold remembers, are somebody else's: they stay at the end. But if a topic has everything that a hold sets,
+    its hold has lost its status, as in a restore from a backup.
     """
     if not hold.topics:
         return hold.memory
     memories = [hold.memory, *(other.memory for other in holds)]
     ours = set[AclBinding]().union(*(memory.rules for memory in memories))
+    for name in hold.topics & seen.topics.keys():
+        forgotten = all(name not in memory.topics for memory in memories)
+        if forgotten and is_emptied(seen.config[name]) and (whole := on_topic(name) | on_cluster()) <= seen.known:
+            ours |= whole
     ours = (ours | (seen.rules(hold.topics) - seen.known)) & seen.rules(hold.topics)
     topics = dict(hold.memory.topics)
     for name in sorted(hold.topics):
         known = next((memory.topics[name] for memory in memories if name in memory.topics), None)
-        if known is None and name in seen.topics:
-            known = _as_it_is(seen.topics[name], seen.config[name])
+        if name in seen.topics:
+            known = _updated(known, seen.topics[name], seen.config[name], own=name in hold.memory.topics)
         if known is not None:
             denied = {rule.operation for rule in ours & on_topic(name)} | set(_denied(hold, name))
             topics[name] = known.model_copy(update={"denied": sorted(denied)})
@@ -150,14 +155,22 @@ def _denied(hold: Hold, name: str) -> Sequence[str]:
     return hold.memory.topics[name].denied if name in hold.memory.topics else ()
 
 
-def _as_it_is(topic: TopicDescription, config: Mapping[str, ConfigValue]) -> HeldTopic:
-    policy = config[CLEANUP_POLICY]
-    return HeldTopic(
-        name=topic.name,
-        topic_id=topic.id or None,
-        cleanup_policy=policy.value or "",
-        overridden=policy.overridden,
+def _updated(
+    known: HeldTopic | None, topic: TopicDescription, config: Mapping[str, ConfigValue], *, own: bool
+) -> HeldTopic:
+    """The topic as a hold has to remember it; ``own``: whether ``known`` is from this hold's status.
+
+    A topic that was created again gets its own policy back, not that of the deleted one. Only holds that were there
+    before keep the former id, by which they report the loss.
+    """
+    policy, topic_id = config[CLEANUP_POLICY], topic.id or None
+    found = HeldTopic(
+        name=topic.name, topic_id=topic_id, cleanup_policy=policy.value or "", overridden=policy.overridden
     )
+    if known is None:
+        return found
+    before = known if known.topic_id == topic_id or is_emptied(config) else found
+    return before.model_copy(update={"topic_id": known.topic_id if own else topic_id})
 
 
 def _left(hold: Hold, seen: Observed) -> Memory:

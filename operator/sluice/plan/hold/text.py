@@ -2,58 +2,103 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from datetime import timedelta
+from typing import Final
 
-from sluice.api.objects import RetentionHold
+from sluice.api.objects import RetentionHold, Topic
 from sluice.api.retention_hold import HeldTopic
-from sluice.api.topic import RETENTION_BYTES, RETENTION_MS
+from sluice.api.topic import CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS, DeletionPolicy
 from sluice.plan.hold.steps import Observed
 from sluice.plan.kafka_types import ConfigValue
 from sluice.plan.text import named, some, written
 from sluice.plan.times import in_words
+from sluice.plan.topic.changes import kafka_name
+from sluice.plan.user.open_access import SETTING
+
+LOCKOUT: Final = f"the first one would lock out all clients if {SETTING} is true there"
 
 
 def in_force(hold: RetentionHold, seen: Observed, seconds: float, why_watched: str) -> str:
-    """The message of a hold that is in place, with what its end will do.
+    """The message of a hold that is in place: for which topics Kafka enforces it, and which Sluice only watches.
 
-    ``seconds``: between two looks; ``why_watched``: why Kafka itself refuses nothing, empty if it does.
+    ``seconds``: between two looks; ``why_watched``: why Sluice creates no rules in the whole cluster, if so.
     """
     until = f"until {hold.spec.until}" if hold.spec.until else "until this hold is released"
-    if not why_watched:
-        how = "Kafka refuses to delete them or their records, and to change their settings, except to super users"
-    else:
-        how = (
-            f"Sluice only watches, because {why_watched}. Users who may delete the topics or their records in Kafka"
-            f" still can. Every {seconds:.0f} seconds, Sluice checks that cleanup.policy is empty, and empties it again"
+    topics = sorted(hold.spec.topics)
+    enforced = [name for name in topics if seen.enforces(name)]
+    said = [f"{named('topic', topics, 'keep')} all records {until}"]
+    if enforced:
+        which = "them" if enforced == topics else named("topic", enforced)
+        said.append(
+            f"Kafka refuses to delete {which} or the records, and to change the settings, except to super users"
         )
-    held = named("topic", sorted(hold.spec.topics), "keep")
-    return f"{held} all records {until}. {how}. {effect(hold.status.topics, seen)}"
+    if watched := [name for name in topics if name not in enforced]:
+        why = (
+            why_watched
+            or f"no ACL applies to it, and {LOCKOUT}. Create ACLs for its clients, and Kafka enforces the hold"
+        )
+        said.append(
+            f"Sluice only watches {named('topic', watched)}, because {why}. Users who may delete topics or records in"
+            f" Kafka still can. Every {seconds:.0f} seconds, Sluice empties cleanup.policy again if it was changed, and"
+            " reports deleted records"
+        )
+    if hold.deleting:
+        said.append("This object is being deleted, and stays until the hold is released")
+    return ". ".join(said)
 
 
-def damage(hold: RetentionHold, seen: Observed) -> str | None:
-    """The held topics that somebody has deleted since; None if there are none."""
+def damage(hold: RetentionHold, seen: Observed, first_offsets: Mapping[str, int]) -> str | None:
+    """The held topics and records that somebody has deleted since; None if there are none.
+
+    ``first_offsets``: by topic, the sum of its partitions' first offsets, where all are known.
+    """
     before = {topic.name: topic.topic_id for topic in hold.status.topics}
-    lost = [
-        name
-        for name in sorted(hold.spec.topics)
-        if name not in seen.topics or before.get(name) not in (None, seen.topics[name].id)
+    topics = sorted(hold.spec.topics)
+    lost = [name for name in topics if name not in seen.topics or before.get(name) not in (None, seen.topics[name].id)]
+    cut = [
+        f"{name}: up to {first_offsets[name] - began:,}"
+        for name, began in sorted(hold.status.first_offsets.items())
+        if name not in lost and first_offsets.get(name, began) > began
     ]
-    if not lost:
-        return None
-    return f"{named('topic', lost, 'were')} deleted in Kafka although held, and the records of that time are lost"
+    said = []
+    if lost:
+        said.append(
+            f"{named('topic', lost, 'were')} deleted in Kafka although held, and the records of that time are lost"
+        )
+    if cut:
+        said.append(f"records were deleted in Kafka although held ({some(cut)})")
+    return "; ".join(said) or None
 
 
-def effect(topics: Iterable[HeldTopic], seen: Observed) -> str:
-    """What happens when the topics' last hold ends."""
-    deleted = [
-        f"{topic.name}: {loses}"
-        for topic in topics
-        if (loses := _loses(topic.cleanup_policy, seen.config.get(topic.name, {}))) is not None
-    ]
-    if not deleted:
-        return "After a topic's last hold, Kafka deletes nothing, because the topic's own settings keep all records"
-    return f"Within minutes after a topic's last hold, Kafka deletes what its settings don't keep ({some(deleted)})"
+def effect(topics: Iterable[HeldTopic], seen: Observed, objects: Sequence[Topic] = ()) -> str:
+    """What happens when the topics' last hold ends; ``objects``: their Topics, whose changes wait for that."""
+    doomed = sorted(
+        {kafka_name(one) for one in objects if one.deleting and one.spec.deletion_policy is DeletionPolicy.DELETE}
+    )
+    deleted = []
+    for topic in topics:
+        policies = [topic.cleanup_policy, *(_asked(one) for one in objects if kafka_name(one) == topic.name)]
+        if topic.name not in doomed and (loses := _loses(",".join(policies), seen.config.get(topic.name, {}))):
+            deleted.append(f"{topic.name}: {loses}")
+    said = []
+    if doomed:
+        said.append(
+            f"After the last hold, Sluice deletes {named('topic', doomed)} with all records, because a Topic with"
+            " deletionPolicy: Delete is being deleted"
+        )
+    if deleted:
+        said.append(
+            f"Within minutes after a topic's last hold, Kafka deletes what its settings don't keep ({some(deleted)})"
+        )
+    nothing = "After a topic's last hold, Kafka deletes nothing, because the topic's own settings keep all records"
+    return ". ".join(said) or nothing
+
+
+def _asked(topic: Topic) -> str:
+    """The ``cleanup.policy`` that a Topic sets, by itself or by its class."""
+    of_class = topic.spec.retention is not None and bool(topic.spec.retention.class_)
+    return topic.spec.config.get(CLEANUP_POLICY, "delete" if of_class else "")
 
 
 def _loses(policy: str, config: Mapping[str, ConfigValue]) -> str | None:

@@ -149,9 +149,10 @@ async def test_a_hold_ends_by_itself_after_its_last_day(world: World, audited: A
     assert audited[-1].fact is Fact.HOLD_EXPIRED
 
 
-async def test_a_deleted_hold_frees_its_topics_before_it_is_gone(world: World) -> None:
+async def test_a_released_and_deleted_hold_frees_its_topics_before_it_is_gone(world: World) -> None:
     key = held(world)
     await world.settle(key)
+    release(world, key)
     world.delete(key)
     await world.settle(key)
     assert policy(world) == "compact,delete"

@@ -11,6 +11,7 @@ from sluice.api.reasons import Reason
 from sluice.api.topic import DeletionPolicy
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.runtime import conditions
+from sluice.engine.runtime.holds import all_held
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.manifests import labels, names
@@ -19,6 +20,7 @@ from sluice.plan.cluster.controllers import Departure
 from sluice.plan.kafka_types import Broker, TopicPartition
 from sluice.plan.replicas.broker_transfers import Leaving, Removal, removal
 from sluice.plan.replicas.reassignment import Seen
+from sluice.plan.text import named
 
 _GOES: Final = (Removal.STOP, Removal.UNREGISTER, Removal.DELETE)
 
@@ -101,10 +103,13 @@ class Remover:
         claim = self._objects.get("PersistentVolumeClaim", name)
         if claim is None:
             return "it had no volume"
-        if cluster.spec.deletion_policy is DeletionPolicy.DELETE:
+        held = all_held(self._context.index).within(cluster.key)
+        if cluster.spec.deletion_policy is DeletionPolicy.DELETE and not held:
             await self._objects.delete(claim)
             return f"its volume {name} is deleted"
         if labels.RETIRED_ANNOTATION not in (claim["metadata"].get("annotations") or {}):
             since = conditions.stamp(self._context.clock())
             await self._objects.patch(claim, {"metadata": {"annotations": {labels.RETIRED_ANNOTATION: since}}})
+        if cluster.spec.deletion_policy is DeletionPolicy.DELETE:
+            return f"its volume {name} is kept, because {named('topic', held, 'are')} held: delete it after the hold"
         return f"its volume {name} is kept, as spec.deletionPolicy says"

@@ -1,0 +1,116 @@
+"""Checks of a new RetentionHold against Kafka and other objects: when it is applied, and before its first step."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping
+from typing import Any, Final, NamedTuple
+
+from sluice.api.objects import Cluster, Key, RetentionHold, cluster_key, key_of
+from sluice.api.reasons import Reason
+from sluice.api.retention_hold import RetentionHoldSpec
+from sluice.api.topic import CLEANUP_POLICY
+from sluice.engine.hold.observation import Sight
+from sluice.engine.runtime.errors import ClusterRefusesNamespaceError, UserError, WaitingError
+from sluice.engine.runtime.index import Index
+from sluice.engine.runtime.reconciler import Context
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.errors import KafkaError, KafkaRefusedError
+from sluice.kube.errors import KubeError
+from sluice.plan.hold.held_topics import announced, names_of
+from sluice.plan.hold.refusal import NOTHING_HELD, absent, refused_spec, refused_topics
+from sluice.plan.ownership import name_in_kafka
+
+_RETRY_SECONDS: Final = 60.0
+_ASK_SECONDS: Final = 3.0
+"""For Kafka's answer while the API server waits."""
+_CATCH_UP_SECONDS: Final = 0.5
+"""For the watch to bring a Topic that was applied right before its hold."""
+
+
+class Verdict(NamedTuple):
+    """A sentence for whoever applies a hold, and whether the hold is refused with it."""
+
+    message: str
+    refused: bool
+
+
+async def on_apply(context: Context, spec: RetentionHoldSpec, namespace: str) -> Verdict | None:
+    """Refuse a hold on topics that neither exist nor have a Topic; warn if it can't be in place at once."""
+    cluster = cluster_key(spec.cluster_ref, namespace)
+    try:
+        async with asyncio.timeout(_ASK_SECONDS):
+            admin = await context.clusters.connect(spec.cluster_ref, namespace)
+            described = await admin.each_topic(spec.topics)
+    except ClusterRefusesNamespaceError:
+        return None  # validation says so, for all kinds
+    except (WaitingError, KafkaError, KubeError, TimeoutError) as error:
+        why = str(error) or f"Kafka didn't answer within {_ASK_SECONDS:g} s"
+        return Verdict(f"Sluice can't check the topics now, so wait until the hold is Ready: {why}", refused=False)
+    missing = set(spec.topics) - described.found.keys() - described.errors.keys()
+    if not missing:
+        return None
+    if _undeclared(context.index, cluster, missing):
+        await asyncio.sleep(_CATCH_UP_SECONDS)
+    if unknown := _undeclared(context.index, cluster, missing):
+        remedy = "spec.topics needs names as Kafka has them. Correct them, or create the topic first"
+        return Verdict(f"{absent(unknown, cluster)}: {remedy}", refused=True)
+    return Verdict(f"{absent(missing, cluster)} yet: the hold begins when all of its topics exist", refused=False)
+
+
+def _undeclared(index: Index, cluster: Key, names: set[str]) -> set[str]:
+    return names - set(map(name_in_kafka, index.claiming(cluster, "Topic", names)))
+
+
+async def refusal(
+    context: Context, one: RetentionHold, cluster: Cluster, admin: KafkaAdmin, sight: Sight
+) -> Exception | None:
+    """Why a new hold can't be; None if it can."""
+    try:
+        context.clusters.resolve(one.spec.cluster_ref, one.namespace)
+    except WaitingError as error:
+        return error
+    if (why := refused_spec(one.spec, context.clock())) is not None:
+        return UserError(Reason.INVALID_SPEC, f"{NOTHING_HELD}: {why}")
+    if (other := await _other_way(context.index, one, cluster, admin)) is not None:
+        message = (
+            f"{NOTHING_HELD}, because {cluster.key} leads to the same Kafka as {other}, and all holds of a Kafka must"
+            f" name the same cluster. Create a RetentionHold whose clusterRef is {other.namespace}/{other.name}"
+        )
+        return WaitingError(Reason.CONFLICT, message, retry_after=_RETRY_SECONDS)
+    if hidden := [sight.errors[name] for name in one.spec.topics if name in sight.errors]:
+        return hidden[0]
+    wanted = {name: {CLEANUP_POLICY: ""} for name in one.spec.topics if name in sight.seen.topics}
+    answers = await admin.alter_topic_configs(wanted, validate_only=True)
+    said = {name: error.message for name, error in answers.items() if isinstance(error, KafkaRefusedError)}
+    problem = refused_topics(one.spec, cluster.key, sight.seen, said)
+    if problem is None:
+        return None
+    if problem.waiting:
+        return WaitingError(problem.reason, problem.message, retry_after=_RETRY_SECONDS)
+    return UserError(problem.reason, problem.message)
+
+
+async def _other_way(index: Index, one: RetentionHold, cluster: Cluster, admin: KafkaAdmin) -> Key | None:
+    """Another MessagingCluster for the same Kafka that runs it, or has holds already.
+
+    Holds share their rules, and the end of one would open the others. Only the cluster that runs a Kafka has volumes.
+    """
+    if cluster.spec.external is None:
+        return None
+    kafka = (await admin.describe_cluster()).cluster_id
+    mine = _rank(index.get(one.key) or {})
+    for body in index.list("MessagingCluster"):
+        other = key_of(body)
+        if other == cluster.key or (body.get("status") or {}).get("clusterId") != kafka:
+            continue
+        holds = index.of_cluster(other, one.key.kind)
+        if "external" not in body["spec"] or names_of(holds) or any(announced(h) and _rank(h) < mine for h in holds):
+            return other
+    return None
+
+
+def _rank(body: Mapping[str, Any]) -> tuple[str, ...]:
+    """Older holds first."""
+    metadata = body.get("metadata") or {}
+    return tuple(metadata.get(field, "") for field in ("creationTimestamp", "namespace", "name"))

@@ -1,0 +1,86 @@
+"""Retention holds on somebody else's Kafka of three brokers: with and without a super user, and with a dead broker."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator, Iterator
+from pathlib import Path
+
+import pytest
+from confluent_kafka import TopicPartition as Place
+
+from e2e.support.cluster import numbered
+from e2e.support.kafka import produce
+from sluice.api.objects import Key
+from sluice.engine.hold.reconciler import RetentionHoldReconciler
+from sluice.kafka.errors import KafkaError
+from sluice.plan.kafka_types import NewTopic
+from tests.integration.support.holds import BROKER, PASSWORD, admin_of, every_right, tried
+from tests.integration.support.world import CLUSTER, World, eventually, world
+from tests.support.kafka import KafkaCluster, start_cluster
+
+POLICY = "sluice-operator-held"
+
+
+@pytest.fixture(scope="module")
+def kafka(tmp_path_factory: pytest.TempPathFactory) -> Iterator[KafkaCluster]:
+    config = BROKER | {"broker.session.timeout.ms": "4000", "broker.heartbeat.interval.ms": "500"}
+    folder = tmp_path_factory.mktemp("holds") / "cluster"
+    with start_cluster(folder, brokers=3, config=config, tls=True, scram={"owner": PASSWORD}) as cluster:
+        yield cluster
+
+
+@pytest.fixture
+async def here(kubeconfig: Path, kafka: KafkaCluster) -> AsyncIterator[World]:
+    async with world(kubeconfig, kafka, connects=True) as made:
+        made._reconcilers["RetentionHold"] = RetentionHoldReconciler(made.context)
+        await made.admin.create_acls(every_right("owner"))
+        assert await made.admin.create_topics([NewTopic(made.namespace, 3, 3, ())]) == {made.namespace: None}
+        await asyncio.to_thread(produce, {"bootstrap.servers": kafka.bootstrap}, made.namespace, numbered(60))
+        yield made
+        await made.kube.delete("admissionregistration.k8s.io/v1", "ValidatingAdmissionPolicy", None, POLICY)
+
+
+async def says(here: World, key: Key, reason: str) -> str:
+    """Reconcile until the hold has this reason, as the queue would; returns its message."""
+
+    async def message() -> str | None:
+        try:
+            await here.reconcile(key)
+        except KafkaError:
+            return None
+        conditions = (await here.status(key)).get("conditions", ())
+        return next((found["message"] for found in conditions if found["reason"] == reason), None)
+
+    return str(await eventually(message, 120))
+
+
+async def test_without_a_super_user_a_hold_is_watched_and_reports_deleted_records(
+    here: World, kafka: KafkaCluster
+) -> None:
+    assert kafka.ca is not None
+    await here.make_secret("login", {"username": "owner", "password": PASSWORD, "ca.crt": kafka.ca.ca_pem})
+    external = {
+        "bootstrapServers": kafka.bootstrap_of("SCRAM").split(","),
+        "tls": {"caSecretRef": {"name": "login", "key": "ca.crt"}},
+        "authentication": {"type": "SCRAM-SHA-512", "secretName": "login"},
+    }
+    await here.apply("MessagingCluster", CLUSTER, {"external": external})
+    key = await here.apply("RetentionHold", "case", {"topics": [here.namespace], "reason": "case 4711"})
+    assert "isn't a super user" in await says(here, key, "Watched")
+    assert await here.admin.describe_acls("User:*") == set()
+    owner = admin_of(kafka, "owner")
+    assert await asyncio.to_thread(tried, lambda: owner.delete_records([Place(here.namespace, 0, 3)]))
+    assert "up to 3)" in await says(here, key, "HoldBroken")
+
+
+async def test_a_hold_is_put_in_place_while_a_broker_is_dead_and_every_leader_enforces_it(
+    here: World, kafka: KafkaCluster
+) -> None:
+    kafka.kill(2)
+    key = await here.apply("RetentionHold", "case", {"topics": [here.namespace], "reason": "case 4711"})
+    await says(here, key, "Enforced")
+    owner = admin_of(kafka, "owner")
+    for partition in range(3):
+        place = Place(here.namespace, partition, 1)
+        assert not await asyncio.to_thread(tried, lambda place=place: owner.delete_records([place]))  # type: ignore[misc]

@@ -1,0 +1,245 @@
+"""Retention holds when other things happen at the same time: outages, restores, uninstalling, other holds."""
+
+from __future__ import annotations
+
+import copy
+from typing import Any
+
+import pytest
+
+from sluice.api.objects import Key
+from sluice.api.reasons import Reason
+from sluice.api.retention_hold import RetentionHoldSpec
+from sluice.engine.hold import refusal
+from sluice.engine.hold.refusal import on_apply
+from sluice.engine.runtime.errors import WaitingError
+from sluice.engine.topic.reconciler import TopicReconciler
+from sluice.plan.hold.rules import on_cluster, on_topic
+from sluice.plan.kafka_types import AclBinding, TopicPartition
+from tests.unit.engine.hold.test_reconciler import (
+    CLIENTS,
+    RULES,
+    audited,
+    external,
+    held,
+    policy,
+    release,
+    world,
+)
+from tests.unit.engine.kafka_fakes import CLUSTER, World
+
+__all__ = ["audited", "world"]
+
+
+async def doomed(world: World, name: str = "orders") -> tuple[TopicReconciler, Key]:
+    """A Topic that takes its topic with it, and its reconciler."""
+    topics = TopicReconciler(world.context)
+    key = world.put("Topic", name, {"deletionPolicy": "Delete", "allowRemovalOf": world.kafka.topics[name].id})
+    await topics.reconcile([key])
+    return topics, key
+
+
+def edit(world: World, key: Key, part: str, **fields: Any) -> None:
+    body = world.kube.objects[key]
+    body[part] = {**body.get(part, {}), **fields}
+    world.context.index.put(world.kube.put(body))
+
+
+async def test_a_deletion_does_not_overtake_a_hold_that_was_applied_during_an_outage(world: World) -> None:
+    topics, topic = await doomed(world)
+    key = held(world)
+    world.delete(topic)
+    assert isinstance((await topics.reconcile([topic]))[topic], WaitingError)
+    await world.settle(key)
+    assert policy(world) == ""
+
+
+async def test_a_hold_that_was_refused_delays_no_deletion(world: World) -> None:
+    topics, topic = await doomed(world)
+    edit(world, held(world, topics=("orders", "oders")), "status", conditions=[{"reason": "TopicNotFound"}])
+    world.delete(topic)
+    await topics.reconcile([topic])
+    assert "orders" not in world.kafka.topics
+
+
+async def test_a_hold_says_that_its_end_deletes_a_topic_whose_object_waits(world: World) -> None:
+    _, topic = await doomed(world)
+    key = held(world)
+    await world.settle(key)
+    world.woken.clear()
+    world.delete(topic)
+    assert key in world.woken
+    await world.settle(key)
+    assert "Sluice deletes topic orders with all records" in world.message(key)
+
+
+async def test_a_hold_says_what_a_policy_that_waits_for_its_end_deletes(world: World) -> None:
+    key = held(world, topics=("plain",))
+    world.put("Topic", "plain", {"config": {"cleanup.policy": "compact"}})
+    await world.settle(key)
+    assert "all but the latest record of each key" in world.message(key)
+
+
+async def test_a_hold_that_is_deleted_with_its_crd_holds_until_it_is_released(world: World) -> None:
+    key = held(world)
+    await world.settle(key)
+    world.delete(key)
+    await world.settle(key)
+    assert (policy(world), world.kafka.acls) == ("", RULES)
+    assert "stays until the hold is released" in world.message(key)
+    release(world, key)
+    await world.settle(key)
+    assert (policy(world), world.kafka.acls) == ("compact,delete", set())
+    assert key not in world.kube.objects
+
+
+async def test_a_hold_gets_its_finalizer_back_after_the_chart_was_uninstalled(world: World) -> None:
+    key = held(world)
+    await world.settle(key)
+    edit(world, key, "metadata", finalizers=[])
+    await world.settle(key)
+    release(world, key)
+    world.delete(key)
+    await world.settle(key)
+    assert world.kafka.acls == set()
+
+
+async def test_a_hold_from_a_backup_removes_the_rules_of_its_former_self(world: World) -> None:
+    world.kafka.configs["orders"]["cleanup.policy"] = ""
+    world.kafka.acls |= RULES
+    key = held(world)
+    await world.settle(key)
+    release(world, key)
+    await world.settle(key)
+    assert (policy(world), world.kafka.acls) == ("", set())
+
+
+async def test_a_hold_that_comes_between_two_steps_is_checked_like_any_other(world: World) -> None:
+    create = world.kafka.create_acls
+
+    async def meanwhile(acls: Any) -> None:
+        held(world, "late", ("plain", "oders"))
+        await create(acls)
+
+    world.kafka.create_acls = meanwhile  # type: ignore[method-assign]
+    await world.settle(held(world))
+    assert (policy(world, "plain"), world.kafka.acls) == (None, RULES)
+
+
+async def test_a_hold_is_ready_only_when_every_broker_has_the_empty_policy(world: World) -> None:
+    world.kafka.stale_configs[2] = copy.deepcopy(world.kafka.configs)
+    key = held(world)
+    assert "some brokers don't know" in str(await _error(world, key))
+    world.kafka.stale_configs.clear()
+    await world.settle(key)
+    assert world.condition(key) == ("True", "Enforced")
+
+
+async def _error(world: World, key: Key) -> object:
+    try:
+        return (await world.reconcile(key))[key]
+    except WaitingError as error:
+        return error
+
+
+async def test_records_that_were_deleted_though_held_are_reported(world: World) -> None:
+    world.kafka.starts[TopicPartition("orders", 0)] = 40
+    key = held(world)
+    await world.settle(key)
+    assert world.condition(key) == ("True", "Enforced")
+    world.kafka.starts[TopicPartition("orders", 0)] = 1240
+    world.restart()
+    await world.settle(key)
+    assert world.condition(key) == ("False", "HoldBroken")
+    assert "records were deleted in Kafka although held (orders: up to 1,200)" in world.message(key)
+
+
+async def test_a_topic_that_was_created_again_gets_its_own_policy_back_and_can_be_held_anew(world: World) -> None:
+    first = held(world, "first")
+    await world.settle(first)
+    world.kafka.add_topic("orders", **{"cleanup.policy": "compact"})
+    await world.settle(first)
+    second = held(world, "second")
+    await world.settle(first, second)
+    assert (world.condition(first), world.condition(second)) == (("False", "HoldBroken"), ("True", "Enforced"))
+    for key in (second, first):
+        release(world, key)
+        await world.settle(key)
+    assert policy(world) == "compact"
+
+
+async def test_a_hold_may_last_until_the_last_day_of_the_calendar(world: World) -> None:
+    key = held(world, until="9999-12-31")
+    await world.settle(key)
+    assert world.condition(key) == ("True", "Enforced")
+
+
+# External clusters
+
+
+async def test_a_hold_stays_enforced_when_all_other_acls_are_deleted(world: World) -> None:
+    external(world)
+    world.kafka.acls |= CLIENTS
+    key = held(world)
+    await world.settle(key)
+    world.kafka.acls -= CLIENTS
+    await world.settle(key)
+    assert world.kafka.acls == RULES
+
+
+async def test_a_hold_says_which_of_its_topics_kafka_protects_and_which_are_only_watched(world: World) -> None:
+    external(world)
+    world.kafka.add_topic("others")
+    world.kafka.acls |= {
+        AclBinding(kind, name, "Literal", "User:shop", "*", "Describe", "Allow")
+        for kind, name in (("Topic", "orders"), ("Cluster", "kafka-cluster"))
+    }
+    key = held(world, topics=("orders", "plain"))
+    await world.settle(key, held(world, "other", ("others",)))
+    assert world.kafka.acls >= on_cluster() | on_topic("orders")
+    assert world.condition(key) == ("True", "Watched")
+    assert "Kafka refuses to delete topic orders" in world.message(key)
+    assert "Sluice only watches topic plain, because" in world.message(key)
+    assert "others" not in world.message(key)
+
+
+@pytest.mark.parametrize("runs_it", [True, False])
+async def test_all_holds_of_a_kafka_name_the_same_cluster(world: World, runs_it: bool) -> None:
+    if not runs_it:
+        external(world)
+        await world.settle(held(world))
+    edit(world, CLUSTER, "status", clusterId="cluster")
+    world.put("MessagingCluster", "again", {"external": {"bootstrapServers": ["a:1"]}}, namespace="legal")
+    key = held(world, "second", ("plain",), clusterRef={"name": "again"})
+    error = (await world.reconcile(key))[key]
+    assert isinstance(error, WaitingError)
+    assert (error.reason, policy(world, "plain")) == (Reason.CONFLICT, None)
+    assert "clusterRef is kafka/demo" in error.message
+
+
+# When it is applied
+
+
+async def verdict(world: World, *topics: str) -> Any:
+    reference = {"name": CLUSTER.name, "namespace": CLUSTER.namespace}
+    spec = RetentionHoldSpec.model_validate({"clusterRef": reference, "topics": topics, "reason": "r"})
+    return await on_apply(world.context, spec, "legal")
+
+
+async def test_a_hold_on_a_topic_that_does_not_exist_is_refused_when_applied(
+    world: World, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(refusal, "_CATCH_UP_SECONDS", 0.0)
+    assert await verdict(world, "orders") is None
+    found = await verdict(world, "orders", "oders")
+    assert found.refused
+    assert found.message.startswith("topic oders doesn't exist in MessagingCluster kafka/demo")
+
+
+async def test_a_hold_that_has_to_wait_for_its_topic_or_for_kafka_is_let_in_with_a_warning(world: World) -> None:
+    world.put("Topic", "new", {})
+    found = await verdict(world, "new")
+    assert (found.refused, "begins when all of its topics exist" in found.message) == (False, True)
+    world.kafka.silent = True
+    found = await verdict(world, "orders")
+    assert (found.refused, "wait until the hold is Ready" in found.message) == (False, True)
