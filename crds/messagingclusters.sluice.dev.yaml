@@ -2792,7 +2792,8 @@ spec:
                   type: object
                 type: array
               storage:
-                description: Brokers' disks, as they were when one of them was last nearly full, or stopped being so.
+                description: Usage of the brokers' disks. Sluice updates it when a disk becomes nearly full, and when it has
+                  room again.
                 items:
                   description: A broker's disk when `room` last changed, or its size.
                   properties:

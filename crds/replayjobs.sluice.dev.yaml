@@ -877,9 +877,9 @@ spec:
                 description: Leave out records that the target already has, so that overlapping replays create no duplicates.
                 properties:
                   by:
-                    description: 'How records are recognised. `Provenance`: by the header `sluice-replay-source`, which replays
-                      with `provenance: Headers` set. `Header`: by a header whose value identifies a record. `Field`: by a
-                      field of the value that identifies it.'
+                    description: 'How records are recognised. `Provenance`: by the header `sluice-replay-source`, which a
+                      replay adds if it has `provenance: Headers`. `Header`: by a header whose value identifies a record.
+                      `Field`: by a field of the value that identifies it.'
                     enum:
                     - Provenance
                     - Header
@@ -1073,8 +1073,8 @@ spec:
                             x-kubernetes-list-type: set
                           lagAbove:
                             description: The replay holds while the group's lag, over all partitions, is above this number
-                              of records. Sluice uses at least the number of partitions, because groups never commit past
-                              a transaction's last marker. In partitions without a committed offset, all records count.
+                              of records. Sluice raises a lower limit to the number of partitions, because groups never commit
+                              past a transaction's last marker. In partitions without a committed offset, all records count.
                             minimum: 1
                             type: integer
                             format: int64
@@ -2020,7 +2020,7 @@ spec:
                         format: date-time
                         type: string
                       reason:
-                        description: 'Reason of the condition `Ready`: `KafkaUnreachable`, or `Running` if it answers.'
+                        description: 'Reason of the condition `Ready`: `KafkaUnreachable`, or `Running` if Kafka answers.'
                         type: string
                       message:
                         description: The latest error.

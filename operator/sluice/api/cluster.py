@@ -335,7 +335,7 @@ class MessagingClusterStatus(Status):
     listeners: list[ListenerStatus] = Field(default_factory=list, description="Where clients connect.")
     storage: list[BrokerStorage] = Field(
         default_factory=list,
-        description="Brokers' disks, as they were when one of them was last nearly full, or stopped being so.",
+        description="Usage of the brokers' disks. Sluice updates it when a disk becomes nearly full, and when it has room again.",
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["broker"]},
     )
     unclean_elections: list[UncleanElectionRecord] = Field(

@@ -32,7 +32,7 @@ class LagHold(Model):
     )
     lag_above: int = Field(
         ge=1,
-        description="The replay holds while the group's lag, over all partitions, is above this number of records. Sluice uses at least the number of partitions, because groups never commit past a transaction's last marker. In partitions without a committed offset, all records count.",
+        description="The replay holds while the group's lag, over all partitions, is above this number of records. Sluice raises a lower limit to the number of partitions, because groups never commit past a transaction's last marker. In partitions without a committed offset, all records count.",
     )
     resume_at: int | None = Field(
         default=None,

@@ -12,7 +12,9 @@ class ReplayOutage(Model):
     """A time in which nothing moves, and not by anybody's wish."""
 
     since: Timestamp = Field(description="Since when.")
-    reason: str = Field(description="Reason of the condition `Ready`: `KafkaUnreachable`, or `Running` if it answers.")
+    reason: str = Field(
+        description="Reason of the condition `Ready`: `KafkaUnreachable`, or `Running` if Kafka answers."
+    )
     message: str = Field(description="The latest error.")
 
 

@@ -147,7 +147,7 @@ class SkipPresent(Model):
     )
 
     by: SkipPresentBy = Field(
-        description="How records are recognised. `Provenance`: by the header `sluice-replay-source`, which replays with `provenance: Headers` set. `Header`: by a header whose value identifies a record. `Field`: by a field of the value that identifies it.",
+        description="How records are recognised. `Provenance`: by the header `sluice-replay-source`, which a replay adds if it has `provenance: Headers`. `Header`: by a header whose value identifies a record. `Field`: by a field of the value that identifies it.",
     )
     header: HeaderName | None = Field(
         default=None,

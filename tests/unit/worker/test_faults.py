@@ -25,7 +25,7 @@ from sluice.plan.replay.position.counts import Counts, hold_of
 from sluice.worker import credential_renewal, retries, session
 from sluice.worker.assignment import Access, Assignment, Limits, Slice, TopicRoute
 from sluice.worker.errors import FencedError, PositionLostError, RangeLostError, RefusedError
-from sluice.worker.pace import hold, rate
+from sluice.worker.pace import lag_limit, rate
 from sluice.worker.pace.original_rhythm import Rhythm
 from sluice.worker.pace.rate import Rates
 from sluice.worker.process import Worker
@@ -274,7 +274,7 @@ async def test_a_quota_slows_down_and_breaks_nothing() -> None:
 async def test_told_to_hold_while_brokers_throttle_it_rests_and_says_so(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(hold, "_LEAST_THROTTLE_SECONDS", 0.3)
+    monkeypatch.setattr(lag_limit, "_LEAST_THROTTLE_SECONDS", 0.3)
     pace = tmp_path / "pace.json"
     pace.write_text(Rates(throttled=True).to_json())
     async with FakeKafka(quota=10_000) as kafka:

@@ -28,7 +28,7 @@ from sluice.plan.replay.planning.topics import dead_letter_topic, watched
 from sluice.plan.replay.repartition import shard_count
 from sluice.plan.schema.schema import NO_SCHEMAS, Schemas
 from sluice.worker.assignment import Assignment, Limits, Partitioning, Slice, TopicRoute
-from sluice.worker.pace.hold import LagRule
+from sluice.worker.pace.lag_limit import LagRule
 from sluice.worker.pace.original_rhythm import Rhythm
 from sluice.worker.pace.rate import Rates
 from sluice.worker.selection.dead_letter_origin import dropped

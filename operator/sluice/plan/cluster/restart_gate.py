@@ -348,8 +348,8 @@ def _partitions_against(node: NodeState, kafka: KafkaState) -> _Verdict:
         )
     if unread:
         notes.append(
-            f"only {node.name} has all records of these partitions: {some(unread)}. Its restart doesn't wait for "
-            "other replicas, because they can't copy from it now"
+            f"only {node.name} has all records of these partitions: {some(unread)}. The other replicas can't copy "
+            "from it now, so Sluice restarts it without waiting for them"
         )
     return _Verdict((), notes)
 

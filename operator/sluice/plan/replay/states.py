@@ -71,7 +71,7 @@ class Action(Enum):
 
 
 _A = Action
-_GONE: Final = "an object that is being deleted is left before the ledger is read"
+_GONE: Final = "Sluice reads no ledger for an object that is being deleted"
 _COPY: Final = "only a Rewind can be undone, so the annotation isn't heeded"
 
 # fmt: off

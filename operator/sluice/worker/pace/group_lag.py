@@ -14,7 +14,7 @@ from kafka.protocol.consumer import ListOffsetsRequest
 
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.kafka_types import TopicPartition
-from sluice.worker.pace.hold import Gate, LagRule
+from sluice.worker.pace.lag_limit import Gate, LagRule
 from sluice.worker.protocol.cluster import GROUP, ReplayCluster, raise_for
 from sluice.worker.protocol.offsets import EARLIEST, LATEST
 from sluice.worker.protocol.transaction import by_topic, offset_fetch

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Final
 
 from sluice.plan.replay.position.hold import Hold
-from sluice.worker.pace.hold import Gate, LagRule
+from sluice.worker.pace.lag_limit import Gate, LagRule
 from sluice.worker.pace.original_rhythm import Rhythm
 
 log = logging.getLogger(__name__)

@@ -17,7 +17,7 @@ from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.replay.control_record import pace_act
 from sluice.plan.replay.planning.topics import watched
 from sluice.worker.assignment import Limits
-from sluice.worker.pace.hold import LagRule
+from sluice.worker.pace.lag_limit import LagRule
 from sluice.worker.pace.original_rhythm import Rhythm
 from sluice.worker.pace.rate import Rates
 from sluice.worker.selection.fetched_batches import MOST_TOGETHER

@@ -23,7 +23,7 @@ def test_each_combination_has_an_action_or_the_reason_why_it_cannot_occur(state:
     if (state, wish) in POSSIBLE:
         assert next_action(state, wish) in Action
     else:
-        with pytest.raises(ValueError, match=r"only a Rewind can be undone|left before the ledger is read"):
+        with pytest.raises(ValueError, match=r"only a Rewind can be undone|reads no ledger"):
             next_action(state, wish)
 
 

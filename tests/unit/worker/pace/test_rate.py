@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sluice.worker.pace.hold import LagRule
+from sluice.worker.pace.lag_limit import LagRule
 from sluice.worker.pace.rate import BURST_SECONDS, Bucket, RateLimit, Rates
 
 EVERY_BATCH = st.lists(st.tuples(st.integers(1, 5000), st.floats(0, 30)), min_size=1, max_size=60)

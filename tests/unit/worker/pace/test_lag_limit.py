@@ -14,7 +14,7 @@ from sluice.plan.replay.position.counts import Counts, hold_of
 from sluice.plan.replay.position.hold import Hold, Why, holding
 from sluice.plan.replay.position.invalid_samples import Invalid
 from sluice.worker.pace.group_lag import LagWatch
-from sluice.worker.pace.hold import STALE_SECONDS, Gate, LagRule
+from sluice.worker.pace.lag_limit import STALE_SECONDS, Gate, LagRule
 
 RULE = LagRule("billing", ("orders",), above=1000, resume=400)
 
