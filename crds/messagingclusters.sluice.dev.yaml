@@ -94,6 +94,12 @@ spec:
                           minLength: 1
                           type: string
                           description: 'Storage class. Default: the Kubernetes cluster''s default class.'
+                        encryption:
+                          description: '`Required`: Sluice creates volumes only with a storage class that is known to encrypt
+                            them, and reports volumes that aren''t known to be encrypted. Setting it restarts nothing.'
+                          enum:
+                          - Required
+                          type: string
                       required:
                       - size
                       type: object
@@ -2618,6 +2624,42 @@ spec:
                   type: string
                 maxItems: 1000
                 type: array
+              tenants:
+                description: Namespaces whose objects may use only names in Kafka with certain prefixes. Other allowed namespaces
+                  may use the names that are no tenant's, and the cluster's own namespace all names.
+                items:
+                  description: A namespace, and the names in Kafka that belong to it.
+                  properties:
+                    namespace:
+                      description: The namespace. `allowedNamespaces` must allow it, too.
+                      maxLength: 63
+                      type: string
+                      x-kubernetes-validations:
+                      - rule: self.matches('^[a-z0-9]([a-z0-9-]*[a-z0-9])?$')
+                        message: namespace has to be the name of one namespace, without a wildcard
+                    prefixes:
+                      description: Beginnings of the names of its topics, groups, transactional ids and users, such as `shop.`.
+                        They can't overlap with those of another tenant.
+                      items:
+                        maxLength: 60
+                        type: string
+                        x-kubernetes-validations:
+                        - rule: self.matches('^[a-zA-Z0-9][a-zA-Z0-9._-]*$')
+                          message: 'a prefix starts with a letter or digit, has only letters, digits and "." "_" "-", and
+                            no wildcard: for shop.* write shop.'
+                      maxItems: 20
+                      minItems: 1
+                      type: array
+                      x-kubernetes-list-type: set
+                  required:
+                  - namespace
+                  - prefixes
+                  type: object
+                maxItems: 500
+                type: array
+                x-kubernetes-list-map-keys:
+                - namespace
+                x-kubernetes-list-type: map
             type: object
             x-kubernetes-validations:
             - message: set either nodePools (Sluice runs Kafka) or external (Kafka exists already)

@@ -139,6 +139,7 @@ NEEDED = [
     ("create", "poddisruptionbudgets.policy"),
     ("delete", "tlsroutes.gateway.networking.k8s.io"),
     ("get", "gateways.gateway.networking.k8s.io"),
+    ("list", "storageclasses.storage.k8s.io"),
 ]
 NEEDED_OF_MACHINES = [("get", "nodes"), ("list", "nodes"), ("get", "persistentvolumes")]
 """To tell whether a node's machine is lost. An operator that watches a list of namespaces does without."""

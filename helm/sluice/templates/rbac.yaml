@@ -20,6 +20,10 @@ rules:
   - apiGroups: [authorization.k8s.io]
     resources: [subjectaccessreviews]
     verbs: [create]
+  # Whether the class of a node pool with storage.encryption encrypts.
+  - apiGroups: [storage.k8s.io]
+    resources: [storageclasses]
+    verbs: [list]
   {{- if .Values.watchNamespaces }}
   # Whether one of them is gone: the Roles in it, below, go with it.
   - apiGroups: [""]

@@ -31,6 +31,7 @@ from sluice.api.pods import PodTemplate as PodTemplate
 from sluice.api.replay_policy import ReplayPolicy
 from sluice.api.retention import Retention
 from sluice.api.storage_status import BrokerStorage
+from sluice.api.tenant import Tenant
 from sluice.api.topic import DeletionPolicy
 from sluice.api.upgrade import FINALIZE_ANNOTATION, FeatureChange, Upgrade, UpgradeStatus
 from sluice.versions import KAFKA_VERSIONS
@@ -41,6 +42,12 @@ class Role(StrEnum):
 
     CONTROLLER = "controller"
     BROKER = "broker"
+
+
+class Encryption(StrEnum):
+    """Whether volumes have to be encrypted at rest."""
+
+    REQUIRED = "Required"
 
 
 class Storage(Model):
@@ -69,6 +76,10 @@ class Storage(Model):
         min_length=1,
         max_length=253,
         description="Storage class. Default: the Kubernetes cluster's default class.",
+    )
+    encryption: Encryption | None = Field(
+        default=None,
+        description="`Required`: Sluice creates volumes only with a storage class that is known to encrypt them, and reports volumes that aren't known to be encrypted. Setting it restarts nothing.",
     )
 
 
@@ -294,6 +305,12 @@ class MessagingClusterSpec(Model):
         default_factory=list,
         max_length=1000,
         description="Other namespaces whose objects may refer to this cluster; `*` is all.",
+    )
+    tenants: list[Tenant] = Field(
+        default_factory=list,
+        max_length=500,
+        description="Namespaces whose objects may use only names in Kafka with certain prefixes. Other allowed namespaces may use the names that are no tenant's, and the cluster's own namespace all names.",
+        json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["namespace"]},
     )
 
 

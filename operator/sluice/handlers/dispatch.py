@@ -14,6 +14,7 @@ from sluice.engine.runtime.loop import Workers
 from sluice.engine.runtime.resync import Resync
 from sluice.plan.admission import ClusterView, judge
 from sluice.plan.ownership import name_in_kafka
+from sluice.plan.tenant.admission import accepted_names, effects
 
 MANAGED_BY: Final = "app.kubernetes.io/managed-by"
 _OWNERS: Final = {
@@ -70,6 +71,14 @@ class Edge:
         metadata.setdefault("name", metadata.get("generateName", ""))
         seen = {**body, "metadata": metadata}
         return judge(seen, old, ClusterView() if alone else self._view(seen))
+
+    def tenant_warnings(self, body: Mapping[str, Any], old: Mapping[str, Any] | None) -> list[str]:
+        """Warnings for an object that is admitted: names outside of tenants' prefixes that were accepted before."""
+        if body["kind"] == "MessagingCluster":
+            key = key_of(body)
+            return effects(body, old, (one for kind in KINDS for one in self._index.of_cluster(key, kind)))
+        spec = body.get("spec") or {}
+        return accepted_names(body, [self._named(body, part)[1] for part in (spec, spec.get("target"))])
 
     def _view(self, body: Mapping[str, Any]) -> ClusterView:
         spec = body.get("spec") or {}
@@ -128,6 +137,7 @@ def _reachability(body: Mapping[str, Any] | None) -> object:
     ready = [c.get("status") for c in status.get("conditions") or () if c.get("type") == ConditionType.READY.value]
     nodes = [(n.get("name"), n.get("ready")) for n in status.get("nodes") or ()]
     said = [
-        (body.get("spec") or {}).get(name) for name in ("external", "allowedNamespaces", "replayPolicy", "retention")
+        (body.get("spec") or {}).get(name)
+        for name in ("external", "allowedNamespaces", "tenants", "replayPolicy", "retention")
     ]
     return ready, nodes, said, "deletionTimestamp" in body["metadata"]

@@ -8,6 +8,7 @@ import kopf
 
 from sluice.api.base import GROUP, VERSION
 from sluice.api.objects import KINDS
+from sluice.engine.cluster.encryption import judge_cluster
 from sluice.engine.cluster.pod_template_check import refusals, trials
 from sluice.handlers.admission import INVALID, judged
 from sluice.plan.cluster.pool_templates import not_applied
@@ -22,6 +23,8 @@ async def on_event(event: kopf.RawEvent, memo: Any, **_: Any) -> None:
 async def validate(body: kopf.Body, memo: Any, **kwargs: Any) -> None:
     """Refuse invalid objects, with sentences that say what to do."""
     judged(memo.edge, body, **kwargs)
+    about_tenants = memo.edge.tenant_warnings(body, kwargs.get("old"))
+    kwargs["warnings"] += [said for said in about_tenants if said not in kwargs["warnings"]]
     refused: list[str] = []
     if body["kind"] == "User":
         refused, warnings = judge_acls(body, kwargs.get("old"))
@@ -30,6 +33,10 @@ async def validate(body: kopf.Body, memo: Any, **kwargs: Any) -> None:
         kwargs["warnings"] += not_applied(body)
         if tried := trials(body, kwargs.get("old")):
             refused = await refusals(memo.operator.own, tried)
+        unencrypted, warnings = await judge_cluster(memo.operator.own, body, kwargs.get("old"))
+        # As in `judged`: the StorageClass may be among what is about to be applied.
+        kwargs["warnings"] += [*warnings, *unencrypted] if kwargs.get("dryrun") else warnings
+        refused += [] if kwargs.get("dryrun") else unencrypted
     if refused:
         raise kopf.AdmissionError("; ".join(refused), code=INVALID)
 

@@ -29,6 +29,7 @@ from sluice.plan.cluster.volumes import quantity
 from sluice.plan.ownership import allows_namespace
 from sluice.plan.replay.planning import range, redrive, selection
 from sluice.plan.schema import schema
+from sluice.plan.tenant.admission import own_namespace_refused, refused_names
 from sluice.plan.text import count
 from sluice.plan.topic import classes
 from sluice.plan.user.changes import name_refused, refused_from_elsewhere
@@ -68,10 +69,10 @@ def judge(body: Mapping[str, Any], old_body: Mapping[str, Any] | None, view: Clu
     except ValidationError as error:
         # The rest the API server has judged by the CRD. What it lets in and we can't read is of a later release.
         return problems(error) if breaks_own_rules(error) else []
-    found = [*_namespace_refused(body, spec, view)]
+    found = [*_namespace_refused(body, spec, view)] or [*refused_names(body, old_body, (view.cluster, view.target))]
     if isinstance(spec, MessagingClusterSpec):
         found += [*_version_refused(body, spec), *_copies_refused(spec), *refused(spec.maintenance_windows)]
-        found += _shrinking_refused(old_body, spec)
+        found += [*_shrinking_refused(old_body, spec), *own_namespace_refused(body, old_body, spec)]
         found += sorted(known_conflicts(body) - known_conflicts(old_body))
         found += classes.refused_in_cluster(old_body, spec, view.topics)
     elif isinstance(spec, TopicSpec):

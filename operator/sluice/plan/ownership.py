@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
 from sluice.api.objects import Cluster, Key, key_of
+from sluice.plan.tenant.limits import Tenancy
 
 EVERY_NAMESPACE: Final = "*"
 
@@ -28,15 +29,20 @@ def owners(bodies: Iterable[Body], cluster: Cluster) -> dict[str, Key]:
 
     Of those created in one second it is the first by namespace and name. Objects of namespaces that the cluster doesn't
     allow claim nothing. Specs aren't parsed, so an object whose spec can't be read keeps what it has.
+
+    A name that isn't its namespace's, by the cluster's tenants, stays with an object only if it has that already: a
+    principal as long as the User exists, a topic or group until an object claims it that may.
     """
-    first: dict[str, Body] = {}
+    first: dict[str, tuple[tuple[bool, bool, str, str, str], Body]] = {}
+    tenancy = Tenancy(cluster)
     for body in bodies:
-        if allows_namespace(cluster, body["metadata"]["namespace"]):
-            name = name_in_kafka(body)
-            best = first.get(name)
-            if best is None or _rank(body, name) < _rank(best, name):
-                first[name] = body
-    return {name: key_of(body) for name, body in first.items()}
+        namespace, name = body["metadata"]["namespace"], name_in_kafka(body)
+        outside = not tenancy.may_claim(body["kind"], namespace, name)
+        if allows_namespace(cluster, namespace) and (not outside or has_in_kafka(body, name)):
+            rank = (outside and body["kind"] != "User", *_rank(body, name))
+            if name not in first or rank < first[name][0]:
+                first[name] = rank, body
+    return {name: key_of(body) for name, (_, body) in first.items()}
 
 
 def conflict(kind: str, name: str, owner: Key) -> str:

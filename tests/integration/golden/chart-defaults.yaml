@@ -51,6 +51,12 @@ rules:
   verbs:
   - create
 - apiGroups:
+  - storage.k8s.io
+  resources:
+  - storageclasses
+  verbs:
+  - list
+- apiGroups:
   - ''
   resources:
   - nodes

@@ -102,6 +102,12 @@ rules:
   verbs:
   - create
 - apiGroups:
+  - storage.k8s.io
+  resources:
+  - storageclasses
+  verbs:
+  - list
+- apiGroups:
   - ''
   resources:
   - namespaces

@@ -65,15 +65,23 @@ class Front:
 
 @asynccontextmanager
 async def admission(
-    kube: Kube, namespace: str, replica: Replica, chart: Sequence[Body], folder: Path
+    kube: Kube,
+    namespace: str,
+    replica: Replica,
+    chart: Sequence[Body],
+    folder: Path,
+    *,
+    which: str = "Mutating",
+    others: Sequence[str] = (),
 ) -> AsyncIterator[Front]:
-    """The mutating webhooks of the chart (``chart`` are its objects), for one namespace."""
+    """The mutating or validating webhooks of the chart (``chart`` are its objects), for a namespace and ``others``."""
     secret = await kube.get("v1", "Secret", namespace, "sluice-webhook")
     assert secret is not None
     trust = ssl.create_default_context(cadata=base64.b64decode(secret["data"]["ca.crt"]).decode())
     front = Front(replica, trust, f"sluice-webhook.{namespace}.svc", folder)
     await front.open()
-    [body] = [found for found in chart if found["kind"] == "MutatingWebhookConfiguration"]
+    [body] = [found for found in chart if found["kind"] == f"{which}WebhookConfiguration"]
+    spaces = {"key": "kubernetes.io/metadata.name", "operator": "In", "values": [namespace, *others]}
     webhooks = [
         {
             **webhook,
@@ -81,7 +89,7 @@ async def admission(
                 "url": f"https://127.0.0.1:{front.port}{webhook['clientConfig']['service']['path']}",
                 "caBundle": front.ca,
             },
-            "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": namespace}},
+            "namespaceSelector": {"matchExpressions": [spaces]},
         }
         for webhook in body["webhooks"]
     ]

@@ -21,6 +21,9 @@ class Edge:
     def refusals(self, body: Any, old: Any, *, alone: bool = False) -> list[str]:
         return [] if alone else self.sentences
 
+    def tenant_warnings(self, body: Any, old: Any) -> list[str]:
+        return []
+
 
 async def others(review: Any, **asked: Any) -> Any:
     """Stands for kopf."""

@@ -11,6 +11,7 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.engine.topic.classes import longer_than_class
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.plan.read_only import answering
+from sluice.plan.tenant.overlaps import overlaps
 
 
 async def report_external(context: Context, cluster: Cluster) -> None:
@@ -32,7 +33,7 @@ async def report_external(context: Context, cluster: Cluster) -> None:
             f"spec.external now leads to Kafka cluster {description.cluster_id}; before, it led to {known}. Correct "
             f"the addresses, or create another MessagingCluster for {description.cluster_id}",
         )
-    notes = longer_than_class(context, cluster)
+    notes = [*overlaps(cluster.spec.tenants), *longer_than_class(context, cluster)]
     new = MessagingClusterStatus(
         cluster_id=description.cluster_id,
         brokers=len(description.brokers),

@@ -12,6 +12,7 @@ from sluice.api.objects import Cluster
 from sluice.api.reasons import Reason
 from sluice.engine.cluster.advertised_hosts import hosts_in_use
 from sluice.engine.cluster.controllers import former_controllers
+from sluice.engine.cluster.encryption import AtRest
 from sluice.engine.cluster.identity import Keys
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.cluster.pod_needs import absent
@@ -45,11 +46,14 @@ _NAMED: Final = 5
 class NodeBuilder:
     """Makes what nodes need around them, and says what the nodes themselves should be."""
 
-    def __init__(self, context: Context, objects: ClusterObjects, identity: Identity, keys: Keys) -> None:
+    def __init__(
+        self, context: Context, objects: ClusterObjects, identity: Identity, keys: Keys, encryption: AtRest
+    ) -> None:
         self._context = context
         self._objects = objects
         self._identity = identity
         self._keys = keys
+        self._encryption = encryption
         self._cluster: Cluster = objects.cluster
         self._routes = Routes(objects)
         running = [*objects.all("StatefulSet"), *objects.all("Pod")]
@@ -153,13 +157,10 @@ class NodeBuilder:
             if body is not None and "deletionTimestamp" in body["metadata"]:
                 continue  # it goes when its pod does, and is created again then
             if body is None:
-                await self._objects.create(
-                    volume_claim(
-                        node,
-                        cluster_id=self._identity.cluster_id,
-                        format_version=self._identity.format_version,
-                    )
-                )
+                known = self._identity
+                new = volume_claim(node, cluster_id=known.cluster_id, format_version=known.format_version)
+                if not self._encryption.refuses(node):
+                    await self._objects.create(self._encryption.with_class(node, new))
                 continue
             self._objects.refuse_foreign(body)
             retired = labels.RETIRED_ANNOTATION in (body["metadata"].get("annotations") or {})

@@ -9,6 +9,7 @@ import dataclasses
 
 from sluice.api.cluster import NodeStatus
 from sluice.api.reasons import Reason
+from sluice.engine.cluster.encryption import NO_VOLUMES, at_rest
 from sluice.engine.cluster.identity import Keys, ensure_identity
 from sluice.engine.cluster.nodes import NodeBuilder, nodes_present, stopped
 from sluice.engine.cluster.objects import ClusterObjects, record
@@ -39,6 +40,7 @@ async def observe(context: Context, objects: ClusterObjects) -> Observation:
         UserError: the identity or an authority is damaged, or Kubernetes refuses what the spec asks for.
     """
     cluster = objects.cluster
+    encryption = await at_rest(objects)
     found = await ensure_identity(context, objects)
     version, version_problem = target_version(cluster.spec, found)
     present = nodes_present(objects)
@@ -53,8 +55,10 @@ async def observe(context: Context, objects: ClusterObjects) -> Observation:
         planned, held = without_new(planned, present, HELD_UPGRADE)
     elif not keys.settled:
         planned, held = without_new(planned, present, OTHER_AUTHORITY)
-    desired = await NodeBuilder(context, objects, found, keys).build(planned, version)
-    problems = [config_problem(cluster.spec.config), version_problem, held]
+    elif any(encryption.refuses(node) for node in planned.nodes if node.id not in present):
+        planned, held = without_new(planned, present, NO_VOLUMES)
+    desired = await NodeBuilder(context, objects, found, keys, encryption).build(planned, version)
+    problems = [config_problem(cluster.spec.config), version_problem, *encryption.problems, held]
     # (Windows that came past admission though they can't be read: nothing answered it when they were applied.)
     windows = [Problem(Reason.INVALID_SPEC, why) for why in refused(cluster.spec.maintenance_windows)]
     now = context.clock()

@@ -19,6 +19,7 @@ from sluice.engine.runtime.claims import Claims, check_owner
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.kafka_id import kafka_id
 from sluice.engine.runtime.reconciler import Context, Outcome
+from sluice.engine.runtime.tenants import outside_tenant
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.group.lag import UNKNOWN, Ends, Lag, astray, judge
 from sluice.plan.group.start_positions import begun_before, begun_now, group_id, partitions_of
@@ -118,6 +119,8 @@ class ConsumerGroupReconciler:
         for group in groups:
             try:
                 cluster = self._context.clusters.resolve(group.spec.cluster_ref, group.namespace)
+                if outside := outside_tenant(self._context, group, "Until then Sluice leaves the group as it is"):
+                    raise outside
                 if owner_of is None:
                     bodies = self._context.index.claiming(cluster.key, self.kind, map(group_id, groups))
                     staying = [body for body in bodies if "deletionTimestamp" not in body["metadata"]]

@@ -14,6 +14,7 @@ from sluice.engine.hold.observation import Sight
 from sluice.engine.runtime.errors import ClusterRefusesNamespaceError, UserError, WaitingError
 from sluice.engine.runtime.index import Index
 from sluice.engine.runtime.reconciler import Context
+from sluice.engine.runtime.tenants import outside_tenant
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError, KafkaRefusedError
 from sluice.kube.errors import KubeError
@@ -70,6 +71,8 @@ async def refusal(
         context.clusters.resolve(one.spec.cluster_ref, one.namespace)
     except WaitingError as error:
         return error
+    if outside := outside_tenant(context, one, f"Until then {NOTHING_HELD}"):
+        return outside
     if (why := refused_spec(one.spec, context.clock())) is not None:
         return UserError(Reason.INVALID_SPEC, f"{NOTHING_HELD}: {why}")
     if (other := await _other_way(context.index, one, cluster, admin)) is not None:

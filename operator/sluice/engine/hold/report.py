@@ -13,6 +13,7 @@ from sluice.engine.runtime.bulk import readable
 from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.finalizers import hold, let_go
 from sluice.engine.runtime.reconciler import Context, Outcome
+from sluice.engine.runtime.tenants import outside_tenant
 from sluice.plan.hold.refusal import NOTHING_HELD, refused_spec
 from sluice.plan.hold.release import End, left
 from sluice.plan.hold.text import damage, effect, in_force
@@ -33,6 +34,8 @@ async def report(
     found = [readable(context, key_of(body)) for body in context.index.claiming(cluster, "Topic", one.spec.topics)]
     after = effect(one.status.topics, seen, [topic for topic in found if topic is not None])
     message = f"{in_force(one, seen, CHECK_SECONDS, sight.why_watched)}. {after}"
+    if outside := outside_tenant(context, one, "The hold was in force before, and stays in force"):
+        message += f". Also: {outside.message}"
     if (lost := damage(one, seen, first_offsets)) is not None:
         told = conditions.stalled(one, now, Reason.HOLD_BROKEN, f"{lost}. {message}")
         if all(condition.reason != Reason.HOLD_BROKEN.value for condition in one.status.conditions):

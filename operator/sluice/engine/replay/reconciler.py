@@ -35,6 +35,7 @@ from sluice.engine.replay.unreadable_specs import steer
 from sluice.engine.replay.workers import ReplayWorkers
 from sluice.engine.runtime.bulk import each
 from sluice.engine.runtime.reconciler import Context, Outcome
+from sluice.engine.runtime.tenants import outside_tenant
 from sluice.journal.ledger import Ledger, LedgerEntry, LedgerState
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import about
@@ -120,6 +121,8 @@ class ReplayJobReconciler:
             if stopped is not None:
                 self._running.forget(job.key)
                 raise stopped
+        if outside := outside_tenant(self._context, job, "Until then this replay reads and writes nothing"):
+            raise outside
         return await self._control.unless_stopped(job, self._workers.outages.told(job, self._advance(job)))
 
     async def _advance(self, job: ReplayJob) -> Outcome:

@@ -1,18 +1,18 @@
-"""Replays in namespaces that a cluster no longer allows: their workers lose their rights, until it does again."""
+"""Replays whose namespace or names a cluster no longer allows: their workers lose their rights, until it does again."""
 
 from __future__ import annotations
 
 from typing import Final
 
 from sluice.api.objects import ReplayJob, cluster_key
-from sluice.api.reasons import Reason
 from sluice.api.replay import ReplayPhase
 from sluice.engine.replay.clusters import sides
 from sluice.engine.replay.control import ReplayControl
 from sluice.engine.replay.credentials.revocation import Revocation
 from sluice.engine.runtime.conditions import write_fields
-from sluice.engine.runtime.errors import WaitingError
+from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.reconciler import Context
+from sluice.engine.runtime.tenants import outside_tenant
 from sluice.engine.user.withdrawal import insist_on_refusal, refusal
 from sluice.kafka.errors import KafkaError
 
@@ -29,7 +29,7 @@ class RefusedNamespaces:
         self._without_rights: set[str] = set()
         """UIDs of replays."""
 
-    async def stop(self, job: ReplayJob) -> WaitingError | None:
+    async def stop(self, job: ReplayJob) -> WaitingError | UserError | None:
         """Cut off the workers of a replay that has begun and may no longer use a cluster.
 
         Returns what its condition says; None if it may go on, or hasn't begun.
@@ -39,13 +39,14 @@ class RefusedNamespaces:
             for side in sides(job)
             if (error := refusal(self._context, side.cluster, job.namespace)) is not None
         ]
-        if not found or job.status.start_time is None:
+        refused = found[0][1] if found else outside_tenant(self._context, job)
+        if refused is None or job.status.start_time is None:
             self._without_rights.discard(job.uid)
             return None
-        reference, refused = found[0]
         if job.uid not in self._without_rights:
             try:
-                await insist_on_refusal(self._context, cluster_key(reference, job.namespace), [job.namespace])
+                if found:
+                    await insist_on_refusal(self._context, cluster_key(found[0][0], job.namespace), [job.namespace])
                 await self._cut_off(job)
             except (KafkaError, WaitingError) as error:
                 refused.message += (
@@ -56,7 +57,7 @@ class RefusedNamespaces:
                 return refused
             self._without_rights.add(job.uid)
             message = f"its workers were stopped and have lost their rights in Kafka, since {refused.message}"
-            self._context.events.publish(job, "Warning", Reason.CLUSTER_REFUSES_NAMESPACE, message)
+            self._context.events.publish(job, "Warning", refused.reason, message)
         refused.message += (
             ". Until then this replay has no workers and no rights. After that, it continues from its committed"
             " positions. Don't wait too long: Kafka deletes these after offsets.retention.minutes (by default 90 days"

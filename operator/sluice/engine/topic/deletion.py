@@ -19,6 +19,7 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.hold.held_topics import Held, not_deleted
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.ownership import owners
+from sluice.plan.tenant.limits import Tenancy
 from sluice.plan.topic.changes import kafka_name
 from sluice.plan.topic.deletion import InKafka, why_kept
 
@@ -120,6 +121,8 @@ def _unclaimed(context: Context, topics: Sequence[Topic]) -> tuple[list[Topic], 
             errors[topic.key] = error
             continue
         why = why_kept(topic, allowed=allowed, successor=(successors or {}).get(kafka_name(topic)))
+        if why is None and not Tenancy(cluster).may_claim(topic.key.kind, topic.namespace, kafka_name(topic)):
+            why = f"spec.tenants of its cluster doesn't give this name to namespace {topic.namespace}"
         if why:
             _tell_kept(context, topic, why)
         elif why is None:

@@ -36,7 +36,7 @@ class Scan:
         self._timer: asyncio.TimerHandle | None = None
         self._good: set[bytes] = set()
         self._verified_until = 0.0
-        self._classes: object = None
+        self._rules: object = None, None
         self.due = False
         """Whether the next reconciliation of any topic is to scan."""
 
@@ -51,11 +51,11 @@ class Scan:
             self._timer = asyncio.get_running_loop().call_later(SCAN_SECONDS, self._rouse)
 
     def follow(self, cluster: Mapping[str, Any] | None) -> None:
-        """Trust nothing that was found well with other retention classes, or other times of brokers, than now."""
+        """Trust nothing that was found well with other retention classes, times of brokers or tenants than now."""
         spec = (cluster or {}).get("spec") or {}
         classes = (spec["retention"], spec.get("config")) if spec.get("retention") else None
-        if classes != self._classes:
-            self._classes = classes
+        if (classes, spec.get("tenants")) != self._rules:
+            self._rules = classes, spec.get("tenants")
             self._good.clear()
             self._verified_until = 0.0
 

@@ -12,6 +12,7 @@ from sluice.engine.runtime.finalizers import finalizer_of
 from sluice.engine.runtime.holds import all_held
 from sluice.engine.runtime.queue import LARGEST_BATCH
 from sluice.engine.runtime.reconciler import Context, Outcome
+from sluice.engine.runtime.tenants import within_tenants
 from sluice.engine.topic.apply import Observation, apply, await_visible, observe
 from sluice.engine.topic.classes import BrokerTimes, with_classes
 from sluice.engine.topic.configs import ConfigRefusedError
@@ -186,10 +187,11 @@ class TopicReconciler:
         if not topics:
             return [], {}
         cluster = self._context.clusters.resolve(topics[0].spec.cluster_ref, topics[0].namespace)
+        topics, outside = within_tenants(cluster, topics, "Until then Sluice leaves the topic in Kafka as it is")
         # An object that is being deleted keeps its name until it is gone.
         bodies = self._context.index.claiming(cluster.key, self.kind, map(kafka_name, topics))
         owner_of = owners(bodies, cluster)
-        conflicts: Results = {}
+        conflicts: Results = {**outside}
         for topic in topics:
             try:
                 check_owner(topic.key, kafka_name(topic), owner_of.get(kafka_name(topic), topic.key))

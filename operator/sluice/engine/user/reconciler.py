@@ -34,6 +34,7 @@ from sluice.engine.user.deletion import leave
 from sluice.engine.user.open_access import OpenAccess
 from sluice.engine.user.origin import created_by_sluice, note_principal
 from sluice.engine.user.rights import all_acls, grant, observe
+from sluice.engine.user.tenant_rights import allowed_acls, applied_conditions, check_name, confine
 from sluice.engine.user.withdrawal import refusal, withdraw
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
@@ -102,6 +103,10 @@ class UserReconciler:
 
     async def reconcile(self, keys: Sequence[Key]) -> Mapping[Key, Outcome | Exception]:
         """See `sluice.engine.runtime.reconciler.Reconciler`."""
+        results = await self._reconcile(keys)
+        return results | await confine(self._context, results)
+
+    async def _reconcile(self, keys: Sequence[Key]) -> Results:
         results: Results = {key: Outcome() for key in keys}
         users: list[User] = []
         for key in keys:
@@ -199,7 +204,7 @@ class UserReconciler:
             access, times = ClientAccess(name, ""), None
         else:
             access, times = await access_of(self._context, cluster, user, secret)
-        acls = desired_acls(user.spec, name)
+        acls = allowed_acls(cluster, user)
         if observed.acls is None and acls:
             raise KafkaRefusedError(
                 Reason.KAFKA_REFUSED,
@@ -267,7 +272,7 @@ class UserReconciler:
         self, user: User, status: UserStatus, times: tuple[datetime, datetime] | None, message: str
     ) -> Outcome:
         now = self._context.clock()
-        written = status.model_copy(update={"conditions": conditions.ready(user, now, message)})
+        written = status.model_copy(update={"conditions": applied_conditions(self._context, user, message)})
         former, secret = user.status.secret_name, status.secret_name or ""
         if former and secret and former != secret:
             await remove(self._context, user, former)
@@ -294,6 +299,7 @@ def _check(user: User, cluster: Cluster, owner: Key) -> None:
         raise UserError(Reason.INVALID_SPEC, why)
     if user.namespace != cluster.namespace and (why := refused_from_elsewhere(user.spec)) is not None:
         raise UserError(Reason.INVALID_SPEC, why)
+    check_name(cluster, user)
     check_owner(user.key, name, owner)
     listener = user.spec.listener
     if listener is not None and (why := listener_problem(cluster, listener, user.spec.authentication)) is not None:

@@ -18,6 +18,7 @@ from sluice.api.listener import Listener, ListenerType
 from sluice.api.reading import read
 from sluice.plan.cluster.broker_config import unwritable
 from sluice.plan.cluster.volumes import quantity
+from sluice.plan.tenant.overlaps import overlaps
 
 BESIDE_HEAP: Final = 128 * 2**20
 """Memory in bytes that Java and Kafka need at least in addition to the heap."""
@@ -54,6 +55,7 @@ def known_conflicts(body: Mapping[str, Any] | None) -> frozenset[str]:
 
 
 def _namespaces(spec: MessagingClusterSpec) -> Iterator[str]:
+    yield from overlaps(spec.tenants)
     for name in spec.allowed_namespaces:
         if name != "*" and not _NAMESPACE.fullmatch(name):
             yield (

@@ -55,6 +55,7 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
     ),
     Reason.CLUSTER_NOT_READY: Advice(Gravity.WARNING, "the object, until its cluster is ready"),
     Reason.CLUSTER_REFUSES_NAMESPACE: Advice(Gravity.ERROR, "the object: its cluster doesn't allow its namespace"),
+    Reason.OUTSIDE_TENANT: Advice(Gravity.ERROR, "the use of names that its cluster doesn't give to its namespace"),
     Reason.READ_ONLY: Advice(Gravity.NOTE, "every change in Kafka, because Sluice only reads from this cluster"),
     Reason.KAFKA_UNREACHABLE: Advice(Gravity.WARNING, "every change that needs Kafka"),
     Reason.KAFKA_REFUSED: Advice(Gravity.ERROR, _SPEC),
@@ -72,6 +73,7 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
         "kubectl -n {namespace} describe persistentvolumeclaims -l sluice.dev/cluster={name}",
         passing=True,
     ),
+    Reason.NOT_ENCRYPTED: Advice(Gravity.ERROR, "encryption at rest, and new volumes", "kubectl get storageclasses"),
     Reason.WAITING_FOR_ADDRESS: Advice(
         Gravity.WARNING,
         "clients outside of Kubernetes",

@@ -25,6 +25,7 @@ from sluice.engine.replay.rewind.status import RewindReport
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.finalizers import fresh
 from sluice.engine.runtime.reconciler import Context, Outcome
+from sluice.engine.runtime.tenants import outside_tenant
 from sluice.journal.ledger import TOPIC as LEDGER
 from sluice.journal.ledger import Ledger
 from sluice.journal.rewind_ledger import Entries, RewindEntry, RewindLedger, RewindState, snapshot_key
@@ -79,6 +80,8 @@ class Rewinds:
     async def _advance(self, job: ReplayJob) -> Outcome:
         if (read_only := await stopped_by_read_only(self._context, job)) is not None:
             raise read_only
+        if outside := outside_tenant(self._context, job, "Until then this Rewind moves no position"):
+            raise outside
         admin = await self._context.clusters.connect(job.spec.cluster_ref, job.namespace)
         if job.status.rewind is None:
             await require(admin)

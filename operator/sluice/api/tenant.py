@@ -1,0 +1,38 @@
+"""Tenants of a MessagingCluster: namespaces, each with the prefixes of its names in Kafka."""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+from pydantic import Field
+
+from sluice.api.base import Model, worded
+
+Prefix = Annotated[
+    str,
+    Field(
+        max_length=60,
+        pattern=r"^[a-zA-Z0-9][a-zA-Z0-9._-]*$",
+        json_schema_extra=worded(
+            'a prefix starts with a letter or digit, has only letters, digits and "." "_" "-", and no wildcard: for'
+            " shop.* write shop."
+        ),
+    ),
+]
+
+
+class Tenant(Model):
+    """A namespace, and the names in Kafka that belong to it."""
+
+    namespace: str = Field(
+        max_length=63,
+        pattern=r"^[a-z0-9]([a-z0-9-]*[a-z0-9])?$",
+        json_schema_extra=worded("namespace has to be the name of one namespace, without a wildcard"),
+        description="The namespace. `allowedNamespaces` must allow it, too.",
+    )
+    prefixes: list[Prefix] = Field(
+        min_length=1,
+        max_length=20,
+        description="Beginnings of the names of its topics, groups, transactional ids and users, such as `shop.`. They can't overlap with those of another tenant.",
+        json_schema_extra={"x-kubernetes-list-type": "set"},
+    )

@@ -1,0 +1,98 @@
+"""Node pools that require encryption at rest. Nothing is asked of Kubernetes for clusters that have none."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, Final
+
+from pydantic import ValidationError
+
+from sluice.api.cluster import MessagingClusterSpec, NodePool
+from sluice.api.reading import read
+from sluice.api.reasons import Reason
+from sluice.engine.cluster.objects import ClusterObjects
+from sluice.engine.runtime.errors import UserError
+from sluice.kube.client import Kube
+from sluice.kube.errors import ForbiddenError, KubeError
+from sluice.manifests import labels
+from sluice.manifests.metadata import Body
+from sluice.manifests.node import Node
+from sluice.plan.cluster.encryption import Verdict, at_admission, judge_pool
+from sluice.plan.problem import Problem
+
+_CLAIM: Final = "PersistentVolumeClaim"
+_SECONDS: Final = 3.0
+"""For the API server to answer during admission. Without an answer, the condition tells later."""
+NO_VOLUMES: Final = Problem(Reason.NOT_ENCRYPTED, "Sluice adds no node while a new one would lack an encrypted volume")
+
+
+@dataclass(frozen=True)
+class AtRest:
+    """Verdicts on the pools that require encryption, by their names."""
+
+    verdicts: Mapping[str, Verdict] = field(default_factory=dict)
+
+    @property
+    def problems(self) -> list[Problem]:
+        """Sentences for the cluster's condition."""
+        return [Problem(Reason.NOT_ENCRYPTED, said) for one in self.verdicts.values() for said in one.sentences]
+
+    def refuses(self, node: Node) -> bool:
+        """Whether the node can't get a new volume."""
+        return node.pool.name in self.verdicts and self.verdicts[node.pool.name].storage_class is None
+
+    def with_class(self, node: Node, claim: Body) -> Body:
+        """A new claim that names the class which was judged: another one may be the default a moment later."""
+        verdict = self.verdicts.get(node.pool.name)
+        return claim | {"spec": claim["spec"] | {"storageClassName": verdict.storage_class}} if verdict else claim
+
+
+async def at_rest(objects: ClusterObjects) -> AtRest:
+    """Judge the pools of a cluster.
+
+    Raises:
+        UserError: the cluster has no node yet, and one of its pools can't get volumes. Nothing of it is created then,
+            so that its pools can still be replaced.
+    """
+    claims = objects.all(_CLAIM)
+    found = AtRest(await _verdicts(objects.kube, objects.cluster.spec.node_pools or (), claims))
+    if not claims and not objects.all("StatefulSet") and found.problems:
+        told = ". ".join(problem.message for problem in found.problems)
+        raise UserError(Reason.NOT_ENCRYPTED, f"{told}. Until then Sluice creates no node")
+    return found
+
+
+async def judge_cluster(
+    kube: Kube, body: Mapping[str, Any], old: Mapping[str, Any] | None
+) -> tuple[list[str], list[str]]:
+    """Sentences that refuse a MessagingCluster, and sentences that only warn, as the pool was accepted before."""
+    pools = _requiring(body)
+    if not pools or "deletionTimestamp" in body["metadata"]:
+        return [], []
+    namespace, name = body["metadata"]["namespace"], body["metadata"]["name"]
+    ours = {key: value for key, value in labels.of_cluster(name).items() if key in (labels.CLUSTER, labels.MANAGED_BY)}
+    try:
+        async with asyncio.timeout(_SECONDS):
+            verdicts = await _verdicts(kube, list(pools.values()), await kube.list("v1", _CLAIM, namespace, ours))
+    except (KubeError, TimeoutError):
+        return [], ["Sluice couldn't check storage.encryption now: look at the cluster's condition Ready"]
+    return at_admission(verdicts, pools, None if old is None else _requiring(old))
+
+
+def _requiring(body: Mapping[str, Any]) -> dict[str, NodePool]:
+    try:
+        pools = read(MessagingClusterSpec, body.get("spec") or {})[0].node_pools
+    except ValidationError:
+        return {}
+    return {pool.name: pool for pool in pools or () if pool.storage.encryption is not None}
+
+
+async def _verdicts(kube: Kube, pools: Sequence[NodePool], claims: Sequence[Body]) -> dict[str, Verdict]:
+    requiring = [pool for pool in pools if pool.storage.encryption is not None]
+    try:
+        classes = await kube.list("storage.k8s.io/v1", "StorageClass") if requiring else []
+    except ForbiddenError:
+        return {pool.name: judge_pool(pool, None, claims) for pool in requiring}
+    return {pool.name: judge_pool(pool, classes, claims) for pool in requiring}

@@ -1,0 +1,181 @@
+"""Encryption at rest: which StorageClasses and volumes are known to have it.
+
+Kubernetes has no field for it. Provisioners and parameters are those of each driver's documentation.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, Final
+
+from sluice.api.base import GROUP
+from sluice.api.cluster import NodePool
+from sluice.manifests import labels
+from sluice.plan.text import named, some
+
+Body = Mapping[str, Any]
+
+VOUCH_ANNOTATION: Final = f"{GROUP}/encrypted"
+"""``"true"`` or ``"false"`` on a StorageClass or a PersistentVolumeClaim: what its administrator knows of it."""
+ALWAYS: Final = frozenset(
+    {
+        "pd.csi.storage.gke.io",
+        "kubernetes.io/gce-pd",
+        "disk.csi.azure.com",
+        "dobs.csi.digitalocean.com",
+        "blockvolume.csi.oraclecloud.com",
+    }
+)
+"""Provisioners of clouds that encrypt every volume."""
+_CEPH: Final = "rbd.csi.ceph.com"
+_EBS: Final = ("ebs.csi.aws.com", "ebs.csi.eks.amazonaws.com", "kubernetes.io/aws-ebs")
+PARAMETERS: Final[Mapping[str, str]] = {
+    **dict.fromkeys((*_EBS, _CEPH, "driver.longhorn.io", "csi.scaleway.com"), "encrypted"),
+    "pxd.portworx.com": "secure",
+    "linodebs.csi.linode.com": "linodebs.csi.linode.com/encrypted",
+    "csi.cloudscale.ch": "csi.cloudscale.ch/luks-encrypted",
+}
+"""Provisioners that encrypt if this parameter is ``"true"``."""
+_DEFAULT: Final = ("storageclass.kubernetes.io/is-default-class", "storageclass.beta.kubernetes.io/is-default-class")
+_PROVISIONED_BY: Final = ("volume.kubernetes.io/storage-provisioner", "volume.beta.kubernetes.io/storage-provisioner")
+"""Annotations of a claim whose volume was created for it, and didn't exist before."""
+
+
+@dataclass(frozen=True)
+class Verdict:
+    """What is known of a pool that requires encryption.
+
+    Attributes:
+        storage_class: the class of its new volumes; None if that isn't known to encrypt, so that it gets none.
+        of_class: the sentence that says why it gets none.
+        of_volumes: the sentence about its volumes that aren't known to be encrypted, if there are any.
+    """
+
+    storage_class: str | None
+    of_class: str | None = None
+    of_volumes: str | None = None
+
+    @property
+    def sentences(self) -> list[str]:
+        """All that is wrong, and what to do."""
+        return [one for one in (self.of_class, self.of_volumes) if one is not None]
+
+
+def judge_pool(pool: NodePool, classes: Sequence[Body] | None, claims: Iterable[Body]) -> Verdict:
+    """Judge a pool by all StorageClasses (None: Sluice may not list them) and the claims of its cluster."""
+    subject = f"node pool {pool.name} has storage.encryption: Required"
+    if classes is None:
+        return Verdict(
+            None,
+            f"{subject}, but Sluice may not list StorageClasses: give its ServiceAccount that right, as the chart does",
+        )
+    by_name = {body["metadata"]["name"]: body for body in classes}
+    doubts = {
+        claim["metadata"]["name"]: why
+        for claim in claims
+        if (claim["metadata"].get("labels") or {}).get(labels.POOL) == pool.name
+        and "deletionTimestamp" not in claim["metadata"]
+        and (why := _volume_doubt(claim, by_name)) is not None
+    }
+    of_volumes = None
+    if doubts:
+        first = min(doubts)
+        of_volumes = (
+            f"{subject}, but {named('volume', sorted(doubts), 'are')} not known to be encrypted ({first}:"
+            f" {doubts[first]}). Add a pool with a class that encrypts and remove this one, so that Sluice moves the"
+            f' data. If a volume is encrypted, annotate its PersistentVolumeClaim with {VOUCH_ANNOTATION}="true"'
+        )
+    name = pool.storage.storage_class_name or _default(classes)
+    if name is None:
+        why = "it names no storageClassName, and Kubernetes has no default StorageClass"
+    elif name not in by_name:
+        why = f"StorageClass {name} doesn't exist"
+    elif (doubt := _class_doubt(by_name[name])) is not None:
+        which = "StorageClass" if pool.storage.storage_class_name else "the default StorageClass"
+        why = (
+            f"{which} {name} isn't known to encrypt: {doubt}. If it does encrypt, an administrator can annotate it with"
+            f' {VOUCH_ANNOTATION}="true"'
+        )
+    else:
+        return Verdict(name, None, of_volumes)
+    good = sorted(name for name, body in by_name.items() if _class_doubt(body) is None)
+    choice = f"Known to encrypt: {some(good)}" if good else "No StorageClass here is known to encrypt"
+    return Verdict(None, f"{subject}, but {why}. {choice}", of_volumes)
+
+
+def at_admission(
+    verdicts: Mapping[str, Verdict], pools: Mapping[str, NodePool], before: Mapping[str, NodePool] | None
+) -> tuple[list[str], list[str]]:
+    """Sentences that refuse a cluster, and sentences that only warn.
+
+    ``pools`` require encryption, and ``before`` are those that did; None if the MessagingCluster is new.
+    """
+    refusals: list[str] = []
+    warnings: list[str] = []
+    for name, verdict in verdicts.items():
+        former = (before or {}).get(name)
+        # A cluster that is restored with its volumes has to start, whatever has become of their class.
+        new = former is None and not (before is None and verdict.of_volumes is not None)
+        grows = former is not None and pools[name].replicas > former.replicas
+        if verdict.of_class is not None:
+            (refusals if new or grows else warnings).append(verdict.of_class)
+        if verdict.of_volumes is not None:
+            (refusals if new else warnings).append(verdict.of_volumes)
+    return refusals, warnings
+
+
+def _annotation(body: Body, *names: str) -> str | None:
+    annotations = body["metadata"].get("annotations") or {}
+    return next((annotations[name] for name in names if name in annotations), None)
+
+
+def _default(classes: Sequence[Body]) -> str | None:
+    """The class that Kubernetes gives to a claim without one: the newest of the default classes, then by name."""
+    marked = [body["metadata"] for body in classes if any(_annotation(body, name) == "true" for name in _DEFAULT)]
+    newest = max(sorted(marked, key=lambda one: one["name"]), key=lambda one: one["creationTimestamp"], default=None)
+    return None if newest is None else str(newest["name"])
+
+
+def _unvouched(said: str) -> str | None:
+    return None if said == "true" else f'its annotation {VOUCH_ANNOTATION} is "{said}", and not "true"'
+
+
+def _class_doubt(body: Body) -> str | None:
+    """Why a StorageClass isn't known to encrypt the volumes that it creates; None if it is."""
+    if (said := _annotation(body, VOUCH_ANNOTATION)) is not None:
+        return _unvouched(said)
+    provisioner = body["provisioner"]
+    if provisioner in ALWAYS:
+        return None
+    # Rook puts its namespace before the name of Ceph's driver.
+    parameter = PARAMETERS.get(_CEPH if provisioner.endswith(f".{_CEPH}") else provisioner)
+    if parameter is None:
+        return f"Sluice doesn't know whether provisioner {provisioner} does"
+    values = {
+        value
+        for key, value in (body.get("parameters") or {}).items()
+        if (key.lower() if provisioner in _EBS else key) == parameter
+    }
+    return None if values == {"true"} else f'provisioner {provisioner} needs the parameter {parameter}: "true"'
+
+
+def _volume_doubt(claim: Body, classes: Mapping[str, Body]) -> str | None:
+    """Why a claim's volume isn't known to be encrypted; None if it is, or will be."""
+    if (said := _annotation(claim, VOUCH_ANNOTATION)) is not None:
+        return _unvouched(said)
+    name, bound = claim["spec"].get("storageClassName"), bool(claim["spec"].get("volumeName"))
+    found, provisioner = classes.get(name), _annotation(claim, *_PROVISIONED_BY)
+    vouched = None if found is None else _annotation(found, VOUCH_ANNOTATION)
+    if bound and provisioner in ALWAYS and vouched in (None, "true"):
+        return None
+    if found is None:
+        return f"its StorageClass {name} doesn't exist" if name else "it has no StorageClass"
+    if _class_doubt(found) is not None:
+        return f"its StorageClass {name} isn't known to encrypt"
+    # Parameters can't be changed, so people delete a class and create it again. Its volumes stay as they were.
+    if bound and found["metadata"]["creationTimestamp"] > claim["metadata"]["creationTimestamp"]:
+        return f"it is older than its StorageClass {name}, which may have had other parameters then"
+    if bound and provisioner is None and vouched is None:
+        return f"it was bound to a PersistentVolume that StorageClass {name} didn't create"
+    return None

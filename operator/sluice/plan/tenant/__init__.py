@@ -1,0 +1,1 @@
+"""Decisions about tenants: which names in Kafka the objects of a namespace may use."""

@@ -1,0 +1,40 @@
+"""ACLs cut down to the names of a namespace."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from sluice.api.user import Operation, PatternType, Permission
+from sluice.plan.kafka_types import AclBinding
+from sluice.plan.tenant.limits import Limits
+from sluice.plan.tenant.names import Noun, allowed_by
+
+
+def narrowed(acls: Iterable[AclBinding], limits: Limits | None) -> set[AclBinding]:
+    """ACLs that allow what ``acls`` do on the names of the namespace, and nothing on other names.
+
+    Clients go on with what is theirs: a tenant's ``*`` becomes its prefixes. Another namespace keeps its ``*``, and is
+    denied the prefixes of others.
+    """
+    return set(acls) if limits is None else {part for acl in acls for part in _parts(acl, limits)}
+
+
+def _parts(acl: AclBinding, limits: Limits) -> Iterator[AclBinding]:
+    name = allowed_by(acl.resource, acl.name, acl.pattern, acl.operation)
+    if acl.permission == Permission.DENY or name is None or limits.allows(name):
+        yield acl
+    elif name.noun is Noun.CLUSTER or not name.prefix:
+        return
+    elif not name.text.startswith(limits.own):
+        for prefix in limits.own:
+            if prefix.startswith(name.text):
+                yield from _parts(acl._replace(name=prefix, pattern=PatternType.PREFIXED.value), limits)
+    elif not any(name.text.startswith(prefix) for prefix in limits.foreign):
+        yield acl
+        denial = acl._replace(
+            pattern=PatternType.PREFIXED.value,
+            host="*",
+            operation=Operation.ALL.value,
+            permission=Permission.DENY.value,
+        )
+        yield from (denial._replace(name=prefix) for prefix in limits.touched(name))

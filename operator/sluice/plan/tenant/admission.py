@@ -1,0 +1,87 @@
+"""Admission with tenants: new names outside a namespace's limits are refused, and accepted ones are warned of."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Final
+
+from sluice.api.cluster import MessagingClusterSpec
+from sluice.api.objects import Cluster, InvalidSpecError, key_of, parse
+from sluice.plan.ownership import allows_namespace
+from sluice.plan.tenant.limits import Tenancy
+from sluice.plan.tenant.names import Body, names_used
+from sluice.plan.text import count, some
+
+_NAMED: Final = 10
+"""Objects that a warning is given for; the API server cuts warnings off after 4,096 characters."""
+
+
+def refused_names(body: Body, old: Body | None, clusters: Iterable[Cluster | None]) -> Iterator[str]:
+    """Sentences about names that an object didn't use before, and may not use in one of its clusters."""
+    before = set(names_used(old)) if old else set()
+    for cluster in _distinct(clusters):
+        limits = Tenancy(cluster).of(body["metadata"]["namespace"])
+        if limits and (new := [name for name in limits.outside(body) if (cluster.key, name) not in before]):
+            yield limits.refusal(new)
+
+
+def accepted_names(body: Body, clusters: Iterable[Cluster | None]) -> list[str]:
+    """Warnings for an object that is admitted, about names that it may no longer use."""
+    return [why for cluster in _distinct(clusters) if (why := Tenancy(cluster).refusal(body)) is not None]
+
+
+def own_namespace_refused(body: Body, old: Body | None, spec: MessagingClusterSpec) -> Iterator[str]:
+    """A sentence if the cluster's own namespace becomes one of its tenants."""
+    namespace = body["metadata"]["namespace"]
+    before = {tenant["namespace"] for tenant in ((old or {}).get("spec") or {}).get("tenants") or ()}
+    if namespace in {tenant.namespace for tenant in spec.tenants} - before:
+        yield (
+            f"spec.tenants has {namespace}, the cluster's own namespace, whose objects may use every name: remove it,"
+            " and give the tenant a namespace of its own"
+        )
+
+
+def effects(body: Body, old: Body | None, objects: Iterable[Body]) -> list[str]:
+    """Warnings for a MessagingCluster whose tenants change: what doesn't fit them among the ``objects`` that use it."""
+    said = (body.get("spec") or {}).get("tenants")
+    if not said or said == ((old or {}).get("spec") or {}).get("tenants"):
+        return []
+    # (An object that is yet to be stored may have neither.)
+    metadata = {"uid": "", **body["metadata"], "creationTimestamp": "1970-01-01T00:00:00Z"}
+    try:
+        cluster: Cluster = parse({**body, "metadata": metadata})
+    except InvalidSpecError:
+        return []
+    return [*_not_allowed(cluster), *_outside(cluster, objects)]
+
+
+def _not_allowed(cluster: Cluster) -> Iterator[str]:
+    if shut := [one.namespace for one in cluster.spec.tenants if not allows_namespace(cluster, one.namespace)]:
+        yield (
+            f"spec.tenants has {some(shut)}, which spec.allowedNamespaces doesn't allow: the prefixes are reserved,"
+            " and objects there are refused until you add the namespace"
+        )
+
+
+def _outside(cluster: Cluster, objects: Iterable[Body]) -> Iterator[str]:
+    tenancy = Tenancy(cluster)
+    found = [
+        (key_of(body), names)
+        for body in objects
+        if allows_namespace(cluster, namespace := body["metadata"]["namespace"])
+        and (limits := tenancy.of(namespace)) is not None
+        and (names := limits.outside(body))
+    ]
+    found.sort(key=lambda one: not any(name.operation for name in one[1]))  # first those whose clients would notice
+    for key, names in found[:_NAMED]:
+        used = some(list(dict.fromkeys(map(str, names))))
+        yield f"{key} uses {used}, which spec.tenants doesn't give to its namespace"
+    if found:
+        yield (
+            f"{count(len(found), 'object', 'use')} names outside of spec.tenants. Users lose their rights on these"
+            " names, replays stop, and Sluice no longer applies such Topics and ConsumerGroups. Their records stay"
+        )
+
+
+def _distinct(clusters: Iterable[Cluster | None]) -> Sequence[Cluster]:
+    return list({cluster.key: cluster for cluster in clusters if cluster is not None}.values())

@@ -1,0 +1,128 @@
+"""The names in Kafka that a namespace may use in a cluster with tenants.
+
+A tenant has those that begin with its prefixes. Another namespace has those that are no tenant's. The cluster's own
+namespace has all, since people who may write there may also change the list.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from functools import cached_property
+from typing import Final
+
+from sluice.api.objects import Cluster
+from sluice.api.replay_target import RESERVED_TOPICS
+from sluice.plan.tenant.names import FIELDS, Body, Name, Noun, names_used
+from sluice.plan.text import some
+
+RESERVED: Final[Mapping[str, str]] = dict.fromkeys(RESERVED_TOPICS, "Kafka or Sluice")
+"""Names under these have the offsets, replays and audit log of all tenants."""
+
+
+def folded(name: str) -> str:
+    """A topic's name as Kafka compares it with those that exist: it takes ``.`` and ``_`` for the same."""
+    return name.replace(".", "_")
+
+
+class Limits:
+    """Limits of one namespace in one cluster.
+
+    A name that is under the prefixes of two tenants, which admission refuses, is neither's.
+
+    Attributes:
+        own: the namespace's prefixes; only the empty one if it is no tenant.
+        foreign: prefixes that it must stay out of, and whose they are.
+    """
+
+    def __init__(self, cluster: Cluster, namespace: str) -> None:
+        tenants = cluster.spec.tenants
+        self._cluster, self._namespace = cluster.key, namespace
+        self.own = next((tuple(one.prefixes) for one in tenants if one.namespace == namespace), ("",))
+        others = (one for one in tenants if one.namespace != namespace)
+        self.foreign = {**{prefix: f"tenant {one.namespace}" for one in others for prefix in one.prefixes}, **RESERVED}
+
+    def allows(self, name: Name) -> bool:
+        """Whether all that the name stands for is the namespace's."""
+        return name.noun is not Noun.CLUSTER and name.text.startswith(self.own) and not self.touched(name)
+
+    def touched(self, name: Name) -> list[str]:
+        """Foreign prefixes that have something of what the name stands for."""
+        # A topic shop_a would keep the tenant with the prefix shop. from creating shop.a.
+        text, prefixes = (folded(name.text), self._folded) if name.noun is Noun.TOPIC else (name.text, self._plain)
+        if not name.prefix and not text.startswith(prefixes):
+            return []
+        return [
+            prefix
+            for prefix, compared in zip(self.foreign, prefixes, strict=True)
+            if text.startswith(compared) or (name.prefix and compared.startswith(text))
+        ]
+
+    def outside(self, body: Body) -> list[Name]:
+        """Names that an object uses in this cluster, and may not."""
+        return [name for cluster, name in names_used(body) if cluster == self._cluster and not self.allows(name)]
+
+    def why(self, name: Name) -> str:
+        """Why the namespace may not use a name, and what to do."""
+        if name.noun is Noun.CLUSTER:
+            return (
+                f"{name} ({name.field}) reaches all tenants of {self._cluster}: remove it,"
+                f" or create the User in namespace {self._cluster.namespace}"
+            )
+        subject = f"{name} ({name.field})"
+        if not name.text.startswith(self.own):
+            remedy = "an ACL with pattern: Prefixed and a name" if name.prefix else "a name"
+            return (
+                f"{subject} is outside the prefixes of namespace {self._namespace} in {self._cluster}: use {remedy}"
+                f" that begins with {' or '.join(map(repr, self.own))}, or ask the cluster's owner to change"
+                " spec.tenants"
+            )
+        prefix = self.touched(name)[0]
+        alike = not name.text.startswith(prefix) and not prefix.startswith(name.text)
+        return (
+            f"{subject} {'includes names of' if name.prefix else 'belongs to'} {self.foreign[prefix]} in"
+            f" {self._cluster}, by the prefix {prefix!r}{' (Kafka takes . and _ for the same)' if alike else ''}:"
+            f" use {'a narrower ACL' if name.prefix else 'another name'}, or ask the cluster's owner to change"
+            " spec.tenants"
+        )
+
+    def refusal(self, names: Sequence[Name]) -> str:
+        """`why` for the first of some names; the others are only listed."""
+        others = list(dict.fromkeys(map(str, names)))[1:]
+        return self.why(names[0]) + (f". Not allowed either: {some(others)}" if others else "")
+
+    @cached_property
+    def _plain(self) -> tuple[str, ...]:
+        return tuple(self.foreign)
+
+    @cached_property
+    def _folded(self) -> tuple[str, ...]:
+        return tuple(map(folded, self.foreign))
+
+
+class Tenancy:
+    """Limits of all namespaces in one cluster, each worked out once."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster = cluster
+        self._limits: dict[str, Limits] = {}
+
+    def of(self, namespace: str) -> Limits | None:
+        """Limits of a namespace; None if it has none."""
+        if not self._cluster.spec.tenants or namespace == self._cluster.namespace:
+            return None
+        if namespace not in self._limits:
+            self._limits[namespace] = Limits(self._cluster, namespace)
+        return self._limits[namespace]
+
+    def refusal(self, body: Body) -> str | None:
+        """Why an object may not use its names in this cluster, and what to do; None if it may."""
+        limits = self.of(body["metadata"]["namespace"])
+        outside = limits.outside(body) if limits else []
+        return limits.refusal(outside) if limits and outside else None
+
+    def may_claim(self, kind: str, namespace: str, name: str) -> bool:
+        """Whether the name of the topic, group or principal that an object stands for is its namespace's."""
+        limits = self.of(namespace)
+        return limits is None or all(
+            limits.allows(Name(one.noun, name, "")) for one in FIELDS.get(kind, ()) if one.or_own
+        )

@@ -1,0 +1,141 @@
+"""Every name in Kafka that an object uses.
+
+Specs aren't read into types: thousands are gone through at once, and one that can't be read still names things.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import Any, Final
+
+from sluice.api.objects import Key, clusters_of
+from sluice.api.user import Operation, PatternType, Permission, ResourceType
+
+Body = Mapping[str, Any]
+
+
+class Noun(StrEnum):
+    """Kinds of things in Kafka that have names."""
+
+    TOPIC = "topic"
+    GROUP = "group"
+    TRANSACTIONAL_ID = "transactional id"
+    PRINCIPAL = "principal"
+    CLUSTER = "cluster"
+    """The cluster as a whole, and other resources of ACLs that no prefix divides."""
+
+
+@dataclass(frozen=True)
+class Name:
+    """One name that an object uses.
+
+    Attributes:
+        noun: the kind of thing.
+        text: its name; with ``prefix``, the beginning of many names.
+        field: the place in the object.
+        prefix: it stands for all names that begin with ``text``, which is empty for ``*``.
+        operation: the right that an ACL gives on it.
+    """
+
+    noun: Noun
+    text: str
+    field: str
+    prefix: bool = False
+    operation: str = ""
+
+    def __str__(self) -> str:
+        if self.noun is Noun.CLUSTER:
+            return f"{self.operation} on {self.text}"
+        return f"{self.noun} prefix {self.text!r}" if self.prefix and self.text else f"{self.noun} {self.text or '*'}"
+
+
+@dataclass(frozen=True)
+class NameField:
+    """A field of a spec that has one name, or a list of them.
+
+    Attributes:
+        noun: the kind of thing.
+        path: keys from the spec down; lists on the way are gone through.
+        or_own: the object's own name counts if the field isn't set.
+        in_target: the name is one of the cluster that ``target.clusterRef`` names, if that is set.
+    """
+
+    noun: Noun
+    path: str
+    or_own: bool = False
+    in_target: bool = False
+
+
+FIELDS: Final[Mapping[str, tuple[NameField, ...]]] = {
+    "MessagingCluster": (),
+    "Topic": (
+        NameField(Noun.TOPIC, "topicName", or_own=True),
+        NameField(Noun.GROUP, "retention.untilConsumedBy.groups"),
+    ),
+    "ConsumerGroup": (NameField(Noun.GROUP, "groupId", or_own=True), NameField(Noun.TOPIC, "topics")),
+    "User": (NameField(Noun.PRINCIPAL, "userName", or_own=True),),
+    "RetentionHold": (NameField(Noun.TOPIC, "topics"),),
+    "ReplayJob": (
+        NameField(Noun.TOPIC, "source.topic"),
+        NameField(Noun.TOPIC, "source.topics.topic"),
+        NameField(Noun.TOPIC, "target.topics.source"),
+        NameField(Noun.TOPIC, "target.topic", in_target=True),
+        NameField(Noun.TOPIC, "target.topics.topic", in_target=True),
+        NameField(Noun.TOPIC, "validation.deadLetterTopic", in_target=True),
+        NameField(Noun.GROUP, "pace.holdWhile.consumerGroup.group", in_target=True),
+        NameField(Noun.TOPIC, "pace.holdWhile.consumerGroup.topics", in_target=True),
+        NameField(Noun.TOPIC, "redrive.topics.origin"),
+        NameField(Noun.TOPIC, "redrive.topics.target"),
+        NameField(Noun.GROUP, "rewind.group"),
+        NameField(Noun.TOPIC, "rewind.topics.topic"),
+    ),
+}
+"""Fields with names, by kind. A new kind or field joins here; a test finds those that are missing."""
+
+_NOUNS: Final[Mapping[str, Noun]] = {
+    ResourceType.TOPIC: Noun.TOPIC,
+    ResourceType.GROUP: Noun.GROUP,
+    ResourceType.TRANSACTIONAL_ID: Noun.TRANSACTIONAL_ID,
+}
+
+
+def names_used(body: Body) -> Iterator[tuple[Key, Name]]:
+    """Each name in Kafka that an object uses, after the key of the MessagingCluster in which it does."""
+    clusters, spec = list(clusters_of(body)), body.get("spec") or {}
+    if not clusters:
+        return
+    for field in FIELDS.get(body["kind"], ()):
+        cluster = clusters[-1] if field.in_target else clusters[0]
+        texts = list(_texts(spec, field.path.split(".")))
+        for text in texts:
+            yield cluster, Name(field.noun, text, f"spec.{field.path}")
+        if field.or_own and not texts:
+            yield cluster, Name(field.noun, body["metadata"]["name"], f"metadata.name, or spec.{field.path}")
+    for acl in spec.get("acls") or ():
+        if acl.get("permission") != Permission.DENY:  # a denial binds nobody but the User itself
+            for operation in acl.get("operations") or ():
+                if name := allowed_by(acl.get("resource", ""), acl.get("name", ""), acl.get("pattern"), operation):
+                    yield clusters[0], name
+
+
+def allowed_by(resource: str, name: str, pattern: str | None, operation: str) -> Name | None:
+    """Names that an ACL allows an operation on; None if it reaches nothing of anybody else."""
+    noun = _NOUNS.get(resource)
+    if noun is None:
+        harmless = resource == ResourceType.CLUSTER and operation == Operation.IDEMPOTENT_WRITE
+        return None if harmless else Name(Noun.CLUSTER, resource, "spec.acls", operation=operation)
+    prefixed = pattern == PatternType.PREFIXED
+    every = name == "*" and not prefixed
+    return Name(noun, "" if every else name, "spec.acls", prefix=prefixed or every, operation=operation)
+
+
+def _texts(part: object, path: list[str]) -> Iterator[str]:
+    if isinstance(part, list):
+        for item in part:
+            yield from _texts(item, path)
+    elif path and isinstance(part, Mapping):
+        yield from _texts(part.get(path[0]), path[1:])
+    elif not path and isinstance(part, str):
+        yield part

@@ -1,0 +1,212 @@
+"""Reconcilers keep namespaces to their names when admission was away, or the list of tenants changes later."""
+
+from __future__ import annotations
+
+import contextlib
+from typing import Any
+
+import pytest
+
+from sluice.api.base import PAUSED_ANNOTATION
+from sluice.api.objects import Key
+from sluice.api.reasons import Reason
+from sluice.engine.group.reconciler import ConsumerGroupReconciler
+from sluice.engine.runtime.errors import UserError, WaitingError
+from sluice.engine.topic.reconciler import TopicReconciler
+from sluice.kafka.errors import KafkaUnreachableError
+from tests.unit.engine.hold import test_reconciler as holds
+from tests.unit.engine.hold.test_reconciler import audited
+from tests.unit.engine.kafka_fakes import CLUSTER, World
+from tests.unit.engine.replay.replay_fakes import JOB, Stage, stage
+from tests.unit.engine.replay.rewind.rewind_fakes import rewind_stage
+from tests.unit.engine.replay.test_refused_namespaces import LOGIN
+from tests.unit.engine.user.user_fakes import UsersWorld
+
+__all__ = ["audited"]
+
+EVERYTHING = [{"resource": "Topic", "name": "*", "operations": ["Read"]}]
+SCRAM = {"authentication": "SCRAM-SHA-512"}
+
+
+def listed(**prefixes: str) -> list[dict[str, Any]]:
+    return [{"namespace": namespace, "prefixes": [prefix]} for namespace, prefix in prefixes.items()]
+
+
+def tenants(world: World, **prefixes: str) -> None:
+    spec = world.kube.objects[CLUSTER]["spec"] | {"tenants": listed(**prefixes)}
+    world.put("MessagingCluster", CLUSTER.name, spec, namespace=CLUSTER.namespace)
+
+
+def outside(error: object) -> str:
+    assert isinstance(error, UserError), error
+    assert error.reason is Reason.OUTSIDE_TENANT
+    return error.message
+
+
+async def refused(world: World, key: Key) -> str:
+    return outside((await world.reconcile(key))[key])
+
+
+def rights(world: World) -> set[tuple[str, str]]:
+    return {(acl.permission, acl.name) for acl in world.kafka.acls}
+
+
+async def test_a_topic_of_another_tenant_is_neither_created_nor_changed_nor_deleted() -> None:
+    world = World(TopicReconciler, allowed=["ns", "shop"])
+    had = world.put("Topic", "shop.a", {"replicas": 1, "deletionPolicy": "Delete"})
+    await world.settle(had)
+    tenants(world, shop="shop.")
+    assert "belongs to tenant shop" in await refused(world, had)
+    world.put("Topic", "shop.a", {"replicas": 1, "deletionPolicy": "Delete", "config": {"segment.ms": "60000"}})
+    await refused(world, had)
+    await refused(world, world.put("Topic", "shop.b", {"replicas": 1}))
+    world.delete(had)
+    await world.settle(had)
+    assert had not in world.kube.objects
+    assert world.kafka.configs == {"shop.a": {}}
+    assert "spec.tenants" in next(message for _, reason, message in world.events if reason == "TopicKept")
+
+
+async def test_the_tenant_takes_over_its_topic_from_who_had_it_before() -> None:
+    world = World(TopicReconciler, allowed=["ns", "shop"])
+    had = world.put("Topic", "shop.a", {"replicas": 1})
+    await world.settle(had)
+    topic_id = world.status(had)["topicId"]
+    tenants(world, shop="shop.")
+    own = world.put("Topic", "shop.a", {"replicas": 1}, namespace="shop", day=9)
+    await world.settle(own)
+    assert world.status(own)["topicId"] == topic_id
+    assert "topicId" not in world.status(had)
+
+
+async def test_no_position_is_committed_for_another_tenants_group_or_topic() -> None:
+    world = World(ConsumerGroupReconciler)
+    tenants(world, ns="ns.")
+    for name, topic in (("shop.g", "ns.a"), ("ns.g", "shop.a")):
+        world.kafka.add_topic(topic)
+        await refused(world, world.put("ConsumerGroup", name, {"topics": [topic]}))
+    assert not world.kafka.offsets
+
+
+async def test_a_user_keeps_its_login_and_its_own_names_and_gets_the_rest_back_with_the_list() -> None:
+    world = UsersWorld()
+    key = world.put("User", "app", {**SCRAM, "acls": EVERYTHING})
+    await world.settle(key)
+    passwords = dict(world.kafka.passwords)
+    tenants(world, ns="ns.")
+    await world.settle(key)
+    assert rights(world) == {("Allow", "ns.")}
+    assert world.condition(key) == ("False", "OutsideTenant")
+    tenants(world, shop="shop.")
+    await world.settle(key)
+    assert rights(world) == {("Allow", "*"), ("Deny", "shop."), ("Deny", "__"), ("Deny", "sluice-")}
+    tenants(world)
+    await world.settle(key)
+    assert rights(world) == {("Allow", "*")}
+    assert world.condition(key) == ("True", "Ready")
+    assert world.kafka.passwords == passwords
+
+
+async def test_a_principal_with_a_name_outside_stays_and_a_new_one_is_not_created() -> None:
+    world = UsersWorld()
+    old = world.put("User", "old", SCRAM)
+    await world.settle(old)
+    tenants(world, ns="ns.")
+    await world.settle(old)
+    assert "a new User couldn't have this name" in world.message(old)
+    await refused(world, world.put("User", "new", SCRAM))
+    assert set(world.kafka.passwords) == {"old"}
+
+
+@pytest.mark.parametrize(
+    ("spec", "meta"),
+    [
+        ({"acls": EVERYTHING}, {"annotations": {PAUSED_ANNOTATION: "true"}}),
+        ({"acls": []}, {"annotations": {PAUSED_ANNOTATION: "true"}}),
+        ({"acls": EVERYTHING, "adoptExisting": True}, {}),
+        ({"acls": EVERYTHING, "listener": "none"}, {}),
+    ],
+)
+async def test_a_user_that_is_paused_or_invalid_loses_the_names_of_others_too(spec: Any, meta: Any) -> None:
+    world = UsersWorld()
+    key = world.put("User", "ns.app", {**SCRAM, "acls": EVERYTHING})
+    await world.settle(key)
+    world.put("User", "ns.app", {**SCRAM, **spec}, **meta)
+    tenants(world, ns="ns.")
+    await world.reconcile(key)
+    assert rights(world) == {("Allow", "ns.")}
+
+
+@pytest.mark.parametrize("paused", ["true", "false"])
+@pytest.mark.parametrize("request_", ["describe_acls", "create_acls", "delete_acls"])
+async def test_rights_that_cannot_be_taken_now_are_taken_later(
+    paused: str, request_: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    world = UsersWorld()
+    key = world.put("User", "ns.app", {**SCRAM, "acls": EVERYTHING})
+    await world.settle(key)
+    world.put("User", "ns.app", {**SCRAM, "acls": EVERYTHING}, annotations={PAUSED_ANNOTATION: paused})
+    tenants(world, ns="ns.")
+
+    async def silence(*_: Any) -> None:
+        raise KafkaUnreachableError("nobody answers")
+
+    with monkeypatch.context() as meanwhile, contextlib.suppress(KafkaUnreachableError):
+        meanwhile.setattr(world.kafka, request_, silence)
+        assert isinstance((await world.reconcile(key))[key], (WaitingError, KafkaUnreachableError))
+    assert rights(world), "its own topics stay readable"
+    world.restart()
+    await world.reconcile(key)
+    assert rights(world) == {("Allow", "ns.")}
+
+
+async def test_a_hold_in_force_stays_and_a_new_one_holds_nothing() -> None:
+    world = holds.made()
+    old = holds.held(world)
+    await world.settle(old)
+    tenants(world, legal="legal.")
+    assert "holds nothing" in await refused(world, holds.held(world, "new", ("plain",)))
+    await world.settle(old)
+    assert (holds.policy(world), holds.policy(world, "plain")) == ("", None)
+    assert "stays in force" in world.message(old)
+    holds.release(world, old)
+    await world.settle(old)
+    assert holds.policy(world) == "compact,delete"
+
+
+@pytest.fixture
+def replay(monkeypatch: pytest.MonkeyPatch) -> Stage:
+    made = stage(monkeypatch)
+    data = {"username": "YWRtaW4=", "password": "c2VjcmV0"}
+    made.kube.put({"kind": "Secret", "metadata": {"namespace": "kafka", "name": "login"}, "data": data})
+    made.cluster(LOGIN)
+    return made
+
+
+@pytest.mark.parametrize("dry_run", [False, True])
+async def test_a_replay_of_another_tenants_topic_is_not_even_planned(replay: Stage, dry_run: bool) -> None:
+    replay.cluster(LOGIN, tenants=listed(others="source"))
+    replay.apply(dryRun=dry_run)
+    assert "topic source (spec.source.topic) belongs to tenant others" in outside(await replay.error())
+    assert "plan" not in replay.status
+    assert replay.kafka.did == []
+
+
+async def test_a_running_replay_loses_its_workers_and_rights_and_goes_on_with_the_list(replay: Stage) -> None:
+    replay.apply()
+    await replay.reconcile(2)
+    assert replay.kafka.acls
+    replay.cluster(LOGIN, tenants=listed(**{JOB.namespace: "source"}))
+    assert "has no workers and no rights" in outside(await replay.error())
+    assert (replay.workers(), replay.kafka.acls) == ([], set())
+    replay.cluster(LOGIN)
+    await replay.reconcile(2)
+    assert replay.status["phase"] == "Running"
+    assert replay.workers()
+
+
+async def test_a_rewind_moves_no_group_of_another_tenant(monkeypatch: pytest.MonkeyPatch) -> None:
+    here = rewind_stage(monkeypatch).stage
+    here.cluster({}, tenants=listed(others="billing"))
+    here.apply(mode="Rewind", rewind={"group": "billing", "to": {"at": "Earliest"}})
+    assert "moves no position" in outside(await here.error())
