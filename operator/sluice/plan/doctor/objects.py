@@ -117,6 +117,9 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
         "kubectl get retentionholds.sluice.dev -A",
     ),
     Reason.HOLD_BROKEN: Advice(Gravity.CRITICAL, "nothing else, but records that were to be kept are lost"),
+    Reason.UNCONSUMED_AT_RISK: Advice(Gravity.WARNING, "nothing yet, but unconsumed records may be deleted soon"),
+    Reason.UNCONSUMED_DELETED: Advice(Gravity.ERROR, "the group: it has missed records"),
+    Reason.LATE_RECORDS: Advice(Gravity.WARNING, "records with old timestamps: Kafka deletes them early"),
     Reason.LAGGING: Advice(Gravity.WARNING, _NOTHING),
     Reason.LAG_UNKNOWN: Advice(Gravity.WARNING, "nothing, but the group's lag isn't known", passing=True),
     Reason.POSITION_OUT_OF_RANGE: Advice(Gravity.ERROR, "the group: it may skip records, or stop"),
@@ -163,6 +166,9 @@ def of_object(body: Body, now: datetime) -> Iterator[Finding]:
     lag = conditions.get("LagWithinObjective")
     if lag is not None and lag["status"] == "False" and lag["reason"] != ready["reason"]:
         yield from _unready(key, lag, now)
+    for promise in filter(None, map(conditions.get, ("KeptUntilConsumed", "FloorKept"))):
+        if promise["reason"] not in (Reason.KEPT, ready["reason"]):
+            yield from _unready(key, promise, now)
     if key.kind == "MessagingCluster" and ready["status"] == "True":
         yield from _postponed(body, key, ready)
         yield from _relocated(body, key, ready, conditions.get("Reconciling"), now)

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from functools import cached_property
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from sluice.api.base import ConditionType
 from sluice.api.duration import milliseconds
@@ -28,6 +28,15 @@ _DISK_WARNING: Final = 5
 """Percentage points below ``whileDiskBelow`` from which Sluice warns."""
 _LATEST_MS: Final = 253_402_300_799_000
 """The last second that Python can tell."""
+
+
+def trimmed_after(topic_id: str, topics: Iterable[Mapping[str, Any]]) -> int | None:
+    """Milliseconds after which Sluice deletes consumed records of a topic, by the bodies of Topics; None: never."""
+    for body in topics:
+        status = body.get("status") or {}
+        if status.get("topicId") == topic_id and "untilConsumedBy" in (status.get("retention") or {}):
+            return milliseconds(status["retention"]["keep"])
+    return None
 
 
 class Disk(NamedTuple):
@@ -181,20 +190,20 @@ def _lost(backlog: Backlog, deleted: Positions, last: RetentionWatch | None, now
 def _state(backlog: Backlog, kept: Positions, due_at: datetime | None, now: datetime) -> tuple[Reason, str]:
     """How it stands with the records that are kept for groups, which are those before ``kept``."""
     rule = backlog.rule
-    if not kept:
-        return Reason.KEPT, f"no record older than {backlog.keep} waits for {named('group', sorted(rule.groups))}"
-    groups = named("group", needing(backlog.groups, backlog.ends, kept))
-    state = f"records older than {backlog.keep} are kept for {groups}"
+    state = f"no record older than {backlog.keep} waits for {named('group', sorted(rule.groups))}"
+    if kept:
+        groups = named("group", needing(backlog.groups, backlog.ends, kept))
+        state = f"records older than {backlog.keep} are kept for {groups}"
     risks = []
     if due_at is not None:
         state += f". Kafka can delete the oldest from {stamp(due_at)} on (atMost: {rule.at_most})"
         if (due_at - now).total_seconds() * 1000 <= (milliseconds(rule.at_most) - milliseconds(backlog.keep)) / 2:
             risks.append("raise untilConsumedBy.atMost")
-    if near := [backlog.disks[place] for place in kept if backlog.is_full(place, _DISK_WARNING)]:
+    if near := [backlog.disks[place] for place in backlog.ends if backlog.is_full(place, _DISK_WARNING)]:
         disk = max(near)
         state += (
-            f". The disk of broker {disk.broker} is {disk.percent}% full, and Sluice deletes these records at"
-            f" {rule.while_disk_below}"
+            f". The disk of broker {disk.broker} is {disk.percent}% full, and from {rule.while_disk_below} on Sluice"
+            f" deletes unconsumed records older than {backlog.keep}"
         )
         risks.append("add disk space")
     if not risks:

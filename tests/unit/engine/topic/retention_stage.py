@@ -52,6 +52,13 @@ class Stage(World):
         """Commit offsets of groups."""
         self.kafka.offsets |= {group: {PLACE: offset} for group, offset in offsets.items()}
 
+    def replay(self, name: str, position: int, phase: str = "Running") -> None:
+        """Have a replay copy the first four records."""
+        key = self.put("ReplayJob", name, {"source": {"topic": "orders"}})
+        plan = {"sourceTopicId": self.kafka.topics["orders"].id, "partitions": [{"partition": 0, "start": 0, "end": 4}]}
+        status = {"phase": phase, "plan": plan, "progress": {"positions": [position]}}
+        self.context.index.put(self.kube.put({**self.kube.objects[key], "status": status}))
+
     def disk(self, percent: int, size: int = 4096) -> None:
         """Fill the disk that has the partition; another broker's is always full."""
         replica = LogDirReplica(0, "orders", 0, size, 0)

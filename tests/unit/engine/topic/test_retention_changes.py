@@ -29,13 +29,6 @@ async def stage() -> Stage:
     return made
 
 
-def replay(stage: Stage, name: str, position: int, phase: str = "Running") -> None:
-    key = stage.put("ReplayJob", name, {"source": {"topic": "orders"}})
-    plan = {"sourceTopicId": stage.kafka.topics["orders"].id, "partitions": [{"partition": 0, "start": 0, "end": 4}]}
-    status = {"phase": phase, "plan": plan, "progress": {"positions": [position]}}
-    stage.context.index.put(stage.kube.put({**stage.kube.objects[key], "status": status}))
-
-
 def of_cluster(stage: Stage, of: dict[str, str]) -> str:
     [told] = keeping_longer(Retention.model_validate({"classes": [of]}), [stage.kube.objects[KEY]])
     return told
@@ -43,9 +36,9 @@ def of_cluster(stage: Stage, of: dict[str, str]) -> str:
 
 async def test_topic_cluster_and_command_show_what_a_lower_class_deletes_and_who_needs_it(stage: Stage) -> None:
     stage.commit(billing=2, audit=3)
-    replay(stage, "slow", 1)
-    replay(stage, "past", 3)
-    replay(stage, "cancelled", 0, "Cancelled")
+    stage.replay("slow", 1)
+    stage.replay("past", 3)
+    stage.replay("cancelled", 0, "Cancelled")
     stage.classes(LOWERED)
     effect = "This deletes up to 3 records (about 3Ki). Still needed by group billing and by replay ns/slow"
     assert effect in await stage.refused()

@@ -13,7 +13,7 @@ from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.plan.group.lag import Ends
 from sluice.plan.kafka_types import LogDir
-from sluice.plan.topic.until_consumed import Backlog, Disk, to_delete
+from sluice.plan.topic.until_consumed import Backlog, Disk, to_delete, trimmed_after
 from tests.unit.engine.kafka_fakes import refusal
 from tests.unit.engine.topic.retention_stage import DAY, KEY, PLACE, STANDARD, Stage
 
@@ -128,6 +128,22 @@ async def test_a_full_disk_ends_the_wait_after_a_warning_and_never_before_keep(s
     assert "up to 3 unconsumed records" in stage.message(KEY, TYPE)
 
 
+async def test_a_disk_that_leaves_no_room_to_wait_is_told_before_any_record_is_due(stage: Stage) -> None:
+    stage.commit(billing=4)
+    stage.disk(85)
+    await stage.look()
+    assert stage.condition(KEY, TYPE) == ("True", "UnconsumedAtRisk")
+    assert "from 80% on Sluice deletes unconsumed records older than 7d" in stage.told("UnconsumedAtRisk")[0]
+
+
+async def test_a_replay_keeps_what_it_has_yet_to_copy_and_replays_into_the_topic_know_keep(stage: Stage) -> None:
+    stage.commit(billing=6)
+    stage.replay("slow", 1)
+    await stage.look()
+    assert stage.start == 1
+    assert trimmed_after(stage.kafka.topics["orders"].id, [stage.kube.objects[KEY]]) == 7 * DAY
+
+
 async def test_a_loss_is_told_by_the_next_operator_if_this_one_dies_after_the_deletion(stage: Stage) -> None:
     stage.commit(billing=1)
     await stage.look()
@@ -161,7 +177,7 @@ async def test_a_commit_marker_at_the_groups_offset_stays_and_is_no_unconsumed_r
     assert stage.start == 5
     stage.kafka.starts[PLACE] = 6
     await stage.look(7)
-    assert (stage.condition(KEY, TYPE), stage.events) == (("True", "Kept"), [])
+    assert (stage.condition(KEY, TYPE)[0], stage.told("UnconsumedDeleted")) == ("True", [])
 
 
 async def test_a_hold_stops_the_deletion_from_the_moment_its_object_exists(stage: Stage) -> None:

@@ -118,7 +118,16 @@ class TestObjects:
                 assert one.since == datetime(2026, 11, 25, 10, tzinfo=UTC)
 
     def test_reasons_that_only_objects_that_are_well_have_need_no_advice(self) -> None:
-        silent = {"Ready", "Paused", "Running", "WithinObjective", "Completed", "AlreadyCompleted", "Undone"} | {
+        silent = {
+            "Ready",
+            "Paused",
+            "Running",
+            "Kept",
+            "WithinObjective",
+            "Completed",
+            "AlreadyCompleted",
+            "Undone",
+        } | {
             "Enforced",
             "Watched",
             "Released",
@@ -194,6 +203,12 @@ class TestObjects:
         lag = {"type": "LagWithinObjective", "status": "False", "reason": "Lagging", "lastTransitionTime": OLD}
         group["status"]["conditions"].append(lag)
         assert found(objects=[group]) == [(Gravity.WARNING, "Lagging")]
+
+    def test_a_topic_that_has_lost_unconsumed_records_though_its_object_is_ready(self) -> None:
+        topic = thing("Topic", status="True")
+        lost = {"type": "KeptUntilConsumed", "status": "False", "reason": "UnconsumedDeleted"}
+        topic["status"]["conditions"] += [lost, {"type": "FloorKept", "status": "True", "reason": "Kept"}]
+        assert found(objects=[topic]) == [(Gravity.ERROR, "UnconsumedDeleted")]
 
     def test_nodes_that_wait_for_a_maintenance_window_and_levels_that_wait_for_a_word_are_notes(self) -> None:
         cluster = thing("MessagingCluster", status="True")

@@ -25,6 +25,7 @@ from sluice.plan.replay.planning.size import too_large
 from sluice.plan.replay.planning.topics import parts_of
 from sluice.plan.replay.position.counts import Counts
 from sluice.plan.schema.schema import Schemas
+from sluice.plan.topic.until_consumed import trimmed_after
 from sluice.worker.concurrent_tasks import run_concurrently
 
 
@@ -78,6 +79,7 @@ async def _look(
 
     async def look(part: ReplayJob) -> Observed:
         found = await observe(kafkas, part, notes, now, known, len(parts))
+        found = replace(found, target_keep_ms=trimmed_after(found.target.id, context.index.list("Topic")))
         schemas = schemas_of(context, part, everywhere=everywhere)
         return replace(found, schemas=schemas, boundary=boundary_of(context, part, everywhere=everywhere))
 

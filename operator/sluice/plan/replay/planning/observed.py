@@ -86,6 +86,8 @@ class Observed:
     """Further warnings, as of the credentials."""
     dead_letters: TopicDescription | None = None
     """The dead-letter topic, if the replay has one."""
+    target_keep_ms: int | None = None
+    """Age from which Sluice deletes consumed records of the target (``untilConsumedBy``)."""
     one_kafka: str | None = None
     """Id of the Kafka cluster that is both the source's and the target's, though the spec names two."""
     boundary: Boundary = ANYWHERE

@@ -127,6 +127,12 @@ def age_warnings(observed: Observed, ranges: Ranges, now: datetime) -> list[str]
             f"records are as old as {when}, but topic {observed.target.name} keeps records for "
             f"{in_words(timedelta(milliseconds=retention))}: {_VANISHES}; raise its retention"
         )
+    elif observed.target_keep_ms is not None and observed.target_keep_ms < age:
+        found.append(
+            f"records are as old as {when}, but topic {observed.target.name} keeps consumed records for "
+            f"{in_words(timedelta(milliseconds=observed.target_keep_ms))}: Sluice deletes them as soon as the groups "
+            "in its untilConsumedBy have committed them; set a longer retention class"
+        )
     if age > int(config.get("message.timestamp.before.max.ms", NO_LIMIT)):
         found.append(
             f"records are as old as {when}, but topic {observed.target.name} refuses such timestamps: raise "
