@@ -139,7 +139,6 @@ NEEDED = [
     ("create", "poddisruptionbudgets.policy"),
     ("delete", "tlsroutes.gateway.networking.k8s.io"),
     ("get", "gateways.gateway.networking.k8s.io"),
-    ("list", "storageclasses.storage.k8s.io"),
 ]
 NEEDED_OF_MACHINES = [("get", "nodes"), ("list", "nodes"), ("get", "persistentvolumes")]
 """To tell whether a node's machine is lost. An operator that watches a list of namespaces does without."""
@@ -190,6 +189,7 @@ def test_with_a_list_of_namespaces_it_may_do_nothing_elsewhere(release: Release,
     release.upgrade({"watchNamespaces": [watched]})
     assert [need for need in NEEDED if not allowed(api_client, release, *need, watched)] == []
     assert [need for need in NEEDED + NEEDED_OF_MACHINES if allowed(api_client, release, *need, "elsewhere")] == []
+    assert allowed(api_client, release, "list", "storageclasses.storage.k8s.io", ""), "they have no namespace"
     own = release.namespace
     assert allowed(api_client, release, "patch", "secrets", own, f"{release.name}-sluice-webhook")
     assert not allowed(api_client, release, "get", "secrets", own, "another")

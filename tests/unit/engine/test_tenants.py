@@ -10,8 +10,11 @@ import pytest
 from sluice.api.base import PAUSED_ANNOTATION
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
+from sluice.api.retention_hold import RetentionHoldSpec
 from sluice.engine.group.reconciler import ConsumerGroupReconciler
+from sluice.engine.hold.refusal import on_apply
 from sluice.engine.runtime.errors import UserError, WaitingError
+from sluice.engine.runtime.loop import Workers
 from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.kafka.errors import KafkaUnreachableError
 from tests.unit.engine.hold import test_reconciler as holds
@@ -172,6 +175,32 @@ async def test_a_hold_in_force_stays_and_a_new_one_holds_nothing() -> None:
     holds.release(world, old)
     await world.settle(old)
     assert holds.policy(world) == "compact,delete"
+
+
+async def test_applying_a_hold_does_not_tell_which_topics_others_have() -> None:
+    world = holds.made()
+    tenants(world, legal="legal.")
+    for name in ("orders", "missing"):
+        said = {"clusterRef": {"name": CLUSTER.name, "namespace": CLUSTER.namespace}, "topics": [name], "reason": "a"}
+        assert await on_apply(world.context, RetentionHoldSpec.model_validate(said), "legal") is None
+
+
+async def test_a_topic_that_is_left_alone_no_longer_says_that_records_are_kept() -> None:
+    world = World(TopicReconciler)
+    key = world.put("Topic", "shop.a", {"replicas": 1})
+    kept = {
+        "type": "KeptUntilConsumed",
+        "status": "True",
+        "reason": "Kept",
+        "lastTransitionTime": "2026-01-01T00:00:00Z",
+    }
+    world.context.index.put(world.kube.put(world.kube.objects[key] | {"status": {"conditions": [kept]}}))
+    tenants(world, shop="shop.")
+    workers = Workers(concurrency=1, queue_limit=10)
+    workers.equip(world.context, [world.reconciler])
+    await workers._settle_all(await world.reconcile(key))
+    assert world.condition(key) == ("False", "OutsideTenant")
+    assert world.condition(key, "KeptUntilConsumed") == ("Unknown", "OutsideTenant")
 
 
 @pytest.fixture

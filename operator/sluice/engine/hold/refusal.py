@@ -21,6 +21,7 @@ from sluice.kube.errors import KubeError
 from sluice.plan.hold.held_topics import announced, names_of
 from sluice.plan.hold.refusal import NOTHING_HELD, absent, refused_spec, refused_topics
 from sluice.plan.ownership import name_in_kafka
+from sluice.plan.tenant.limits import Tenancy
 
 _RETRY_SECONDS: Final = 60.0
 _ASK_SECONDS: Final = 3.0
@@ -41,6 +42,9 @@ async def on_apply(context: Context, spec: RetentionHoldSpec, namespace: str) ->
     cluster = cluster_key(spec.cluster_ref, namespace)
     try:
         async with asyncio.timeout(_ASK_SECONDS):
+            tenancy = Tenancy(context.clusters.resolve(spec.cluster_ref, namespace))
+            if not all(tenancy.may_claim("Topic", namespace, name) for name in spec.topics):
+                return None  # validation says so, and a tenant mustn't learn here which topics others have
             admin = await context.clusters.connect(spec.cluster_ref, namespace)
             described = await admin.each_topic(spec.topics)
     except ClusterRefusesNamespaceError:

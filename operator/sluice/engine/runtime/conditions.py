@@ -166,6 +166,14 @@ def not_measured(resource: AnyResource, why: str) -> list[Condition]:
     return [condition(type_, None, Reason.LAG_UNKNOWN, f"the group's lag isn't known: {why}")]
 
 
+def not_watched(resource: AnyResource) -> list[Condition]:
+    """Conditions of a Topic that say that records are kept, once Sluice no longer looks at its topic."""
+    types = (ConditionType.KEPT_UNTIL_CONSUMED, ConditionType.FLOOR_KEPT)
+    holding = {c.type for c in resource.status.conditions if c.status == "True"}
+    why = "Sluice doesn't look at the topic's records while the Topic uses names outside of spec.tenants"
+    return [condition(type_, None, Reason.OUTSIDE_TENANT, why) for type_ in types if type_.value in holding]
+
+
 async def write_conditions(context: Context, resource: AnyResource, conditions: Sequence[Condition]) -> bool:
     """Write conditions only: those of other types that the object has are kept, but Reconciling and Stalled."""
     types = {c.type for c in conditions} | {ConditionType.RECONCILING.value, ConditionType.STALLED.value}

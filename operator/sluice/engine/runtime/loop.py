@@ -318,6 +318,7 @@ class Workers:
         build = status.stalled if stalled else status.reconciling
         before = {(c.type, c.status, c.reason) for c in resource.status.conditions}
         own = status.not_measured(resource, message)
+        own += status.not_watched(resource) if reason is Reason.OUTSIDE_TENANT else []
         conditions = build(resource, self.context.clock(), reason, message, own=own)
         await status.write_conditions(self.context, resource, conditions)
         if stalled and not before.issuperset((c.type, c.status, c.reason) for c in conditions):
