@@ -23,7 +23,7 @@ from pathlib import Path
 from e2e.cluster.progress import step
 from hack.builders import DEBIAN, GLIBC_MINOR, JAVA, PYTHON, Base, Builder, find_builder
 from hack.cache import ROOT, cached_folder, locked
-from hack.jars import kafka_jars
+from hack.jars import broker_jars
 from hack.supervisor import supervisor
 
 sys.path.insert(0, str(ROOT / "operator"))
@@ -74,7 +74,7 @@ def operator_image() -> Image:
 def broker_image(kafka: str) -> Image:
     """A Kafka node of version ``kafka``."""
     folder = ROOT / "broker_image"
-    files = {"jars": kafka_jars(kafka), "supervisor": supervisor()}
+    files = {"jars": broker_jars(kafka), "supervisor": supervisor()}
     files |= {
         path.name: path for path in (*folder.glob("*.sh"), folder / "log4j2.properties", folder / "java.security")
     }

@@ -7,8 +7,8 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from hack import kafka_corrections
-from hack.cache import ROOT, cached_folder
+from hack import kafka_corrections, logins_jar
+from hack.cache import ROOT, cached_folder, cached_state
 
 POM = ROOT / "broker_image" / "pom.xml"
 
@@ -25,6 +25,20 @@ def kafka_jars(version: str) -> Path:
 
     made_of = POM.read_bytes() + Path(kafka_corrections.__file__).read_bytes()
     return cached_folder(f"kafka-jars-{version}", hashlib.sha256(made_of).hexdigest(), fill)
+
+
+def broker_jars(version: str) -> Path:
+    """Folder with all jars of a broker: those of `kafka_jars`, and Sluice's own. Errors as there."""
+    kafka = kafka_jars(version)
+
+    def fill(folder: Path) -> None:
+        for jar in kafka.glob("*.jar"):
+            shutil.copy(jar, folder)
+        logins_jar.add_to(folder)
+
+    made_of = [kafka / ".stamp", Path(logins_jar.__file__), *logins_jar.SOURCES]
+    stamp = hashlib.sha256(b"".join(file.read_bytes() for file in made_of)).hexdigest()
+    return cached_state(f"broker-jars-{version}", stamp, fill)
 
 
 def resolved(pom: Path, wanted: str, version: str, name: str) -> Path:

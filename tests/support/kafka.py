@@ -18,8 +18,9 @@ from kafka import KafkaAdminClient
 from kafka.errors import KafkaError
 
 from e2e.support.waiting import wait_until
+from hack import logins_jar
 from hack.cache import ROOT, cached_state
-from hack.jars import kafka_jars
+from hack.jars import broker_jars
 from hack.supervisor import supervisor
 from sluice.versions import DEFAULT_KAFKA_VERSION
 from tests.support.certificates import CertificateAuthority, KeyPair
@@ -48,7 +49,7 @@ def image_folder(version: str) -> Path:
         (folder / "config").mkdir()
         for file in ("log4j2.properties", "java.security"):
             shutil.copy(BROKER_IMAGE / file, folder / "config")
-        (folder / "libs").symlink_to(kafka_jars(version))
+        (folder / "libs").symlink_to(broker_jars(version))
         command = [str(folder / "bin" / "archive-classes.sh"), str(folder / "classes.jsa")]
         done = subprocess.run(command, env={**os.environ, "KAFKA_HOME": str(folder)}, capture_output=True, text=True)
         if done.returncode != 0:
@@ -60,7 +61,7 @@ def image_folder(version: str) -> Path:
     digest.update(supervisor().read_bytes())
     # The JVM leaves an archive alone that another one made, or of jars that have changed since.
     digest.update(subprocess.run([_program(), "-version"], capture_output=True, check=True).stderr)
-    digest.update(str((kafka_jars(version) / ".stamp").stat().st_mtime_ns).encode())
+    digest.update(str((broker_jars(version) / logins_jar.NAME).stat().st_mtime_ns).encode())
     return cached_state(f"kafka-{version}", digest.hexdigest(), fill)
 
 

@@ -121,3 +121,31 @@ webhooks:
     sideEffects: None
     # Above what the operator gives the API server to say what somebody may do.
     timeoutSeconds: 10
+  # Records who rotates or revokes a User's credentials.
+  - name: guard-users.sluice.dev
+    admissionReviewVersions: [v1]
+    clientConfig:
+      service:
+        name: {{ include "sluice.fullname" . }}-webhook
+        namespace: {{ .Release.Namespace }}
+        path: /guard-users
+        port: 443
+    failurePolicy: Fail
+    matchConditions:
+      - name: changes-what-is-guarded
+        expression: >-
+          ['rotate', 'revoke', 'rotated-by', 'revoked-by'].exists(name,
+          (has(object.metadata.annotations) ? object.metadata.annotations[?'sluice.dev/' + name].orValue('') : '') !=
+          (oldObject != null && has(oldObject.metadata.annotations) ?
+          oldObject.metadata.annotations[?'sluice.dev/' + name].orValue('') : ''))
+    matchPolicy: Equivalent
+    {{- include "sluice.namespaceSelector" . | nindent 4 }}
+    reinvocationPolicy: Never
+    rules:
+      - apiGroups: [sluice.dev]
+        apiVersions: [v1alpha1]
+        operations: [CREATE, UPDATE]
+        resources: [users]
+        scope: Namespaced
+    sideEffects: None
+    timeoutSeconds: {{ .Values.webhook.timeoutSeconds }}

@@ -22,6 +22,7 @@ from sluice.api.base import (
 from sluice.api.broker_config import OWNED_MESSAGE, RETENTION_DEFAULTS, owned_rule
 from sluice.api.external import ExternalCluster
 from sluice.api.failover import Failover, UncleanElectionRecord
+from sluice.api.keys import ClusterKeys
 from sluice.api.kubernetes import NetworkPolicyPeer, ResourceRequirements
 from sluice.api.listener import Listener
 from sluice.api.maintenance import ROLL_ANNOTATION, MaintenanceWindow
@@ -222,6 +223,14 @@ class MessagingClusterSpec(Model):
             "self.listeners.all(a, !(a.name in ['controller', 'replication']))",
             "the listener names controller and replication are the operator's own: choose another name",
         ),
+        cel(
+            "!has(self.external) || !has(self.keys)",
+            "keys needs Sluice's classes in the brokers, which an external cluster doesn't have: leave out keys",
+        ),
+        cel(
+            "!has(self.keys) || !has(self.keys.users) || !has(self.keys.users.inMaintenanceWindows) || !self.keys.users.inMaintenanceWindows || (has(self.maintenanceWindows) && size(self.maintenanceWindows) > 0)",
+            "keys.users.inMaintenanceWindows would wait for ever: add maintenanceWindows, or leave it out",
+        ),
         *CLUSTER_RULES,
     )
 
@@ -294,6 +303,10 @@ class MessagingClusterSpec(Model):
     )
     replay_policy: ReplayPolicy | None = Field(default=None, description="What replays on this cluster need.")
     retention: Retention | None = Field(default=None, description="How long topics keep records, by classes.")
+    keys: ClusterKeys | None = Field(
+        default=None,
+        description="Rotation and revocation of Users' credentials; `{}` allows both on request. Setting it for the first time restarts the nodes once.",
+    )
     regions: list[Region] | None = Field(
         default=None,
         min_length=1,
@@ -359,6 +372,10 @@ class MessagingClusterStatus(Status):
         default_factory=list, description="Unclean elections that were allowed, and their results."
     )
     ca_secret_name: str | None = Field(default=None, description="Secret whose `ca.crt` clients trust.")
+    logins: bool | None = Field(
+        default=None,
+        description="True when all nodes understand logins, so that Users' credentials can be rotated and revoked (`spec.keys`). It stays true.",
+    )
     upgrade: UpgradeStatus | None = Field(default=None, description="The latest upgrade.")
     features: list[FeatureChange] = Field(
         default_factory=list,

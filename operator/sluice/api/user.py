@@ -8,6 +8,7 @@ from typing import Final
 from pydantic import Field
 
 from sluice.api.base import ClusterReference, Model, Status, Timestamp, cel, rules, worded
+from sluice.api.keys import REVOKE_ANNOTATION, ROTATE_ANNOTATION, FormerLogin, Login, NextLogin, UserKeys
 
 USER_NAME: Final = "^[a-zA-Z0-9._-]{1,64}$"
 """Names of principals that Sluice makes credentials for."""
@@ -132,6 +133,10 @@ class UserSpec(Model):
             "userName has a character that isn't allowed, or more than 64: use only letters, digits and the characters "
             '"." "_" "-" (with authentication: External it can be any principal\'s)',
         ),
+        cel(
+            "!has(self.keys) || self.authentication != 'External'",
+            "with authentication: External, Sluice has no credentials to rotate: leave out keys",
+        ),
     )
 
     cluster_ref: ClusterReference = Field(description="The cluster that the user connects to.")
@@ -164,6 +169,10 @@ class UserSpec(Model):
         description="Consent to taking over a principal that has passwords (SCRAM), ACLs or quotas in Kafka that Sluice didn't create. Its password is replaced (not with `authentication: External`), so clients with the former password can't connect any more. Its ACLs and quotas are replaced with those of this object. Without this consent, such a User is refused (`Conflict`). Sluice's own principal can't be taken over.",
     )
     quotas: Quotas | None = Field(default=None, description="Limits for this user.")
+    keys: UserKeys | None = Field(
+        default=None,
+        description="When the credentials are rotated. Each field replaces that of the cluster's `spec.keys.users`. The cluster needs `spec.keys`.",
+    )
     secret_name: str | None = Field(
         default=None,
         min_length=1,
@@ -187,4 +196,16 @@ class UserStatus(Status):
     secret_name: str | None = Field(default=None, description="Secret with credentials and client configurations.")
     certificate_not_after: Timestamp | None = Field(
         default=None, description="When the client certificate expires. It is renewed before that."
+    )
+    login: Login | None = Field(default=None, description="The login in the Secret, if the cluster has `spec.keys`.")
+    next_login: NextLogin | None = Field(default=None, description="The login that is about to replace it.")
+    former_logins: list[FormerLogin] = Field(
+        default_factory=list, description="Logins that were replaced, and are still valid."
+    )
+    rotate: str | None = Field(
+        default=None, description=f"Last value of the annotation `{ROTATE_ANNOTATION}` that Sluice has carried out."
+    )
+    revoke: str | None = Field(
+        default=None,
+        description=f"Last value of the annotation `{REVOKE_ANNOTATION}` that Sluice has carried out on every broker that serves.",
     )

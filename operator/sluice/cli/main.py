@@ -19,6 +19,7 @@ MODULES: Final = (
     "sluice.cli.import_command",
     "sluice.cli.retention",
     "sluice.cli.hold",
+    "sluice.cli.keys",
     "sluice.cli.topic",
 )
 """Modules that have commands, in the order of the help."""

@@ -140,4 +140,5 @@ def _reachability(body: Mapping[str, Any] | None) -> object:
         (body.get("spec") or {}).get(name)
         for name in ("external", "allowedNamespaces", "tenants", "replayPolicy", "retention")
     ]
-    return ready, nodes, said, "deletionTimestamp" in body["metadata"]
+    logins = [(body.get("spec") or {}).get(name) for name in ("keys", "maintenanceWindows")], status.get("logins")
+    return ready, nodes, said, logins, "deletionTimestamp" in body["metadata"]

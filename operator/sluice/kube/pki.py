@@ -151,6 +151,14 @@ def end_of(pem: str) -> datetime | None:
         return None
 
 
+def start_of(pem: str) -> datetime | None:
+    """When `issue` made the first certificate of a text; None if there is none that can be read."""
+    try:
+        return x509.load_pem_x509_certificate(pem.encode()).not_valid_before_utc + _BACKDATED
+    except ValueError:
+        return None
+
+
 def _names_of(certificate: x509.Certificate) -> frozenset[str]:
     try:
         found = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value

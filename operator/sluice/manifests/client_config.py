@@ -14,6 +14,9 @@ from sluice.manifests import labels
 USER_LABEL: Final = f"{GROUP}/user"
 USER_ANNOTATION: Final = f"{GROUP}/user"
 """Namespace and name of the User that a Secret belongs to; also where the name is too long for a label."""
+_WITH_LOGIN: Final = " (with a login)"
+"""Follows the name if the credentials are of a login. The first release then takes the Secret for somebody else's,
+instead of replacing them with credentials that brokers refuse."""
 LONGEST_LABEL: Final = 63
 
 _JAVA: Final[dict[str, str]] = {
@@ -134,6 +137,7 @@ def user_secret(
     annotations: Mapping[str, str],
 ) -> dict[str, Any]:
     """The Secret of a User. It has no owner, since it may outlive the object: one of the same name adopts it."""
+    suffix = _WITH_LOGIN if "~" in data.get("username", "") else ""
     metadata: dict[str, Any] = {
         "name": name,
         "namespace": namespace,
@@ -142,7 +146,7 @@ def user_secret(
             **_label(labels.CLUSTER, cluster),
             **_label(USER_LABEL, user),
         },
-        "annotations": {USER_ANNOTATION: f"{namespace}/{user}", **annotations},
+        "annotations": {USER_ANNOTATION: f"{namespace}/{user}{suffix}", **annotations},
     }
     return {
         "apiVersion": "v1",
@@ -156,7 +160,7 @@ def user_secret(
 def belongs_to(secret: Mapping[str, Any], namespace: str, user: str) -> bool:
     """Whether a Secret is the one of this User."""
     annotations = secret["metadata"].get("annotations") or {}
-    return bool(annotations.get(USER_ANNOTATION) == f"{namespace}/{user}")
+    return bool(annotations.get(USER_ANNOTATION, "").removesuffix(_WITH_LOGIN) == f"{namespace}/{user}")
 
 
 def _label(key: str, value: str) -> dict[str, str]:

@@ -23,9 +23,9 @@ from sluice.api.topic import TopicSpec
 from sluice.api.user import UserSpec
 from sluice.plan.cluster.broker_config import copies_refused
 from sluice.plan.cluster.identity import version_key
-from sluice.plan.cluster.maintenance_windows import refused
 from sluice.plan.cluster.spec_conflicts import known_conflicts
 from sluice.plan.cluster.volumes import quantity
+from sluice.plan.maintenance_windows import refused
 from sluice.plan.ownership import allows_namespace
 from sluice.plan.replay.planning import range, redrive, selection
 from sluice.plan.schema import schema

@@ -747,6 +747,36 @@ webhooks:
     scope: Namespaced
   sideEffects: None
   timeoutSeconds: 10
+- name: guard-users.sluice.dev
+  admissionReviewVersions:
+  - v1
+  clientConfig:
+    service:
+      name: sluice-webhook
+      namespace: chart
+      path: /guard-users
+      port: 443
+  failurePolicy: Fail
+  matchConditions:
+  - name: changes-what-is-guarded
+    expression: '[''rotate'', ''revoke'', ''rotated-by'', ''revoked-by''].exists(name, (has(object.metadata.annotations) ?
+      object.metadata.annotations[?''sluice.dev/'' + name].orValue('''') : '''') != (oldObject != null && has(oldObject.metadata.annotations)
+      ? oldObject.metadata.annotations[?''sluice.dev/'' + name].orValue('''') : ''''))'
+  matchPolicy: Equivalent
+  reinvocationPolicy: Never
+  rules:
+  - apiGroups:
+    - sluice.dev
+    apiVersions:
+    - v1alpha1
+    operations:
+    - CREATE
+    - UPDATE
+    resources:
+    - users
+    scope: Namespaced
+  sideEffects: None
+  timeoutSeconds: 5
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy

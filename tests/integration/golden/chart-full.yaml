@@ -1053,6 +1053,43 @@ webhooks:
     scope: Namespaced
   sideEffects: None
   timeoutSeconds: 10
+- name: guard-users.sluice.dev
+  admissionReviewVersions:
+  - v1
+  clientConfig:
+    service:
+      name: sluice-webhook
+      namespace: chart
+      path: /guard-users
+      port: 443
+  failurePolicy: Fail
+  matchConditions:
+  - name: changes-what-is-guarded
+    expression: '[''rotate'', ''revoke'', ''rotated-by'', ''revoked-by''].exists(name, (has(object.metadata.annotations) ?
+      object.metadata.annotations[?''sluice.dev/'' + name].orValue('''') : '''') != (oldObject != null && has(oldObject.metadata.annotations)
+      ? oldObject.metadata.annotations[?''sluice.dev/'' + name].orValue('''') : ''''))'
+  matchPolicy: Equivalent
+  namespaceSelector:
+    matchExpressions:
+    - key: kubernetes.io/metadata.name
+      operator: In
+      values:
+      - chart-a
+      - chart-b
+  reinvocationPolicy: Never
+  rules:
+  - apiGroups:
+    - sluice.dev
+    apiVersions:
+    - v1alpha1
+    operations:
+    - CREATE
+    - UPDATE
+    resources:
+    - users
+    scope: Namespaced
+  sideEffects: None
+  timeoutSeconds: 5
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor

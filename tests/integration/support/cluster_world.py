@@ -206,7 +206,7 @@ class World:
         self.pods = pods
         identity = decode(await self.outside.get("v1", "Secret", self.namespace, "demo-identity"))
         directories = json.loads(identity.get("directories", "{}"))
-        self.kafka.directories = {int(node): name for node, name in directories.items()}
+        self.kafka.directories = {int(node): name for node, name in directories.items() if node.isdigit()}
 
     def ready_ids(self) -> set[int]:
         return {

@@ -2608,6 +2608,82 @@ spec:
                 required:
                 - classes
                 type: object
+              keys:
+                description: Rotation and revocation of Users' credentials; `{}` allows both on request. Setting it for the
+                  first time restarts the nodes once.
+                properties:
+                  users:
+                    description: Defaults for `spec.keys` of the cluster's Users.
+                    properties:
+                      passwordLifetime:
+                        maxLength: 32
+                        type: string
+                        description: 'Age at which a password is replaced, such as `30d`. Default: only on request.'
+                        x-kubernetes-validations:
+                        - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
+                          message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
+                      certificateLifetime:
+                        maxLength: 32
+                        type: string
+                        description: 'Age at which a client certificate is replaced, such as `30d`. Default: two thirds of
+                          a year.'
+                        x-kubernetes-validations:
+                        - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
+                          message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
+                      unusedFor:
+                        maxLength: 32
+                        type: string
+                        description: 'A former login ends when no broker has had a connection with it for this long. Default:
+                          `1d`.'
+                        x-kubernetes-validations:
+                        - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
+                          message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
+                      maxOverlap:
+                        maxLength: 32
+                        type: string
+                        description: 'A former login ends this long after it was replaced, even if clients still use it. Default:
+                          no limit.'
+                        x-kubernetes-validations:
+                        - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
+                          message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
+                      inMaintenanceWindows:
+                        type: boolean
+                        description: 'Whether credentials that have reached their lifetime wait for one of the cluster''s
+                          `maintenanceWindows`. Default: false.'
+                    type: object
+                    x-kubernetes-validations:
+                    - message: 'passwordLifetime has to be between 10m and 3650d: clients need time to read a new password'
+                      rule: '!has(self.passwordLifetime) || !self.passwordLifetime.matches(''^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$'')
+                        || (((self.passwordLifetime.contains(''d'') ? int(self.passwordLifetime.substring(0, self.passwordLifetime.indexOf(''d'')))
+                        * 86400000 : 0) + duration(self.passwordLifetime.substring(self.passwordLifetime.indexOf(''d'') +
+                        1) + ''0s'').getMilliseconds()) >= 600000 && ((self.passwordLifetime.contains(''d'') ? int(self.passwordLifetime.substring(0,
+                        self.passwordLifetime.indexOf(''d''))) * 86400000 : 0) + duration(self.passwordLifetime.substring(self.passwordLifetime.indexOf(''d'')
+                        + 1) + ''0s'').getMilliseconds()) <= 315360000000)'
+                    - message: 'certificateLifetime has to be between 10m and 240d: certificates are always renewed after
+                        two thirds of a year'
+                      rule: '!has(self.certificateLifetime) || !self.certificateLifetime.matches(''^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$'')
+                        || (((self.certificateLifetime.contains(''d'') ? int(self.certificateLifetime.substring(0, self.certificateLifetime.indexOf(''d'')))
+                        * 86400000 : 0) + duration(self.certificateLifetime.substring(self.certificateLifetime.indexOf(''d'')
+                        + 1) + ''0s'').getMilliseconds()) >= 600000 && ((self.certificateLifetime.contains(''d'') ? int(self.certificateLifetime.substring(0,
+                        self.certificateLifetime.indexOf(''d''))) * 86400000 : 0) + duration(self.certificateLifetime.substring(self.certificateLifetime.indexOf(''d'')
+                        + 1) + ''0s'').getMilliseconds()) <= 20736000000)'
+                    - message: 'unusedFor has to be between 10m and 3650d: a client that restarts is without a connection
+                        for a while'
+                      rule: '!has(self.unusedFor) || !self.unusedFor.matches(''^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$'')
+                        || (((self.unusedFor.contains(''d'') ? int(self.unusedFor.substring(0, self.unusedFor.indexOf(''d'')))
+                        * 86400000 : 0) + duration(self.unusedFor.substring(self.unusedFor.indexOf(''d'') + 1) + ''0s'').getMilliseconds())
+                        >= 600000 && ((self.unusedFor.contains(''d'') ? int(self.unusedFor.substring(0, self.unusedFor.indexOf(''d'')))
+                        * 86400000 : 0) + duration(self.unusedFor.substring(self.unusedFor.indexOf(''d'') + 1) + ''0s'').getMilliseconds())
+                        <= 315360000000)'
+                    - message: 'maxOverlap has to be between 1m and 3650d: to end logins at once, run kubectl sluice revoke
+                        user'
+                      rule: '!has(self.maxOverlap) || !self.maxOverlap.matches(''^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$'')
+                        || (((self.maxOverlap.contains(''d'') ? int(self.maxOverlap.substring(0, self.maxOverlap.indexOf(''d'')))
+                        * 86400000 : 0) + duration(self.maxOverlap.substring(self.maxOverlap.indexOf(''d'') + 1) + ''0s'').getMilliseconds())
+                        >= 60000 && ((self.maxOverlap.contains(''d'') ? int(self.maxOverlap.substring(0, self.maxOverlap.indexOf(''d'')))
+                        * 86400000 : 0) + duration(self.maxOverlap.substring(self.maxOverlap.indexOf(''d'') + 1) + ''0s'').getMilliseconds())
+                        <= 315360000000)'
+                type: object
               regions:
                 items:
                   maxLength: 63
@@ -2702,6 +2778,11 @@ spec:
               rule: self.listeners.all(a, self.listeners.filter(b, a.port == b.port).size() == 1)
             - message: 'the listener names controller and replication are the operator''s own: choose another name'
               rule: self.listeners.all(a, !(a.name in ['controller', 'replication']))
+            - message: 'keys needs Sluice''s classes in the brokers, which an external cluster doesn''t have: leave out keys'
+              rule: '!has(self.external) || !has(self.keys)'
+            - message: 'keys.users.inMaintenanceWindows would wait for ever: add maintenanceWindows, or leave it out'
+              rule: '!has(self.keys) || !has(self.keys.users) || !has(self.keys.users.inMaintenanceWindows) || !self.keys.users.inMaintenanceWindows
+                || (has(self.maintenanceWindows) && size(self.maintenanceWindows) > 0)'
             - message: 'a container in sidecars or initContainers uses the port of a listener, and all containers of a pod
                 share its ports: choose another port'
               rule: '!has(self.template) || ((!has(self.template.sidecars) || self.template.sidecars.all(c, !has(c.ports)
@@ -2930,6 +3011,10 @@ spec:
               caSecretName:
                 type: string
                 description: Secret whose `ca.crt` clients trust.
+              logins:
+                type: boolean
+                description: True when all nodes understand logins, so that Users' credentials can be rotated and revoked
+                  (`spec.keys`). It stays true.
               upgrade:
                 description: The latest upgrade.
                 properties:

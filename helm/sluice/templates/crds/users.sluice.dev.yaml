@@ -179,6 +179,76 @@ spec:
                     description: Share of a broker's request threads, in per cent of one thread.
                     format: int64
                 type: object
+              keys:
+                description: When the credentials are rotated. Each field replaces that of the cluster's `spec.keys.users`.
+                  The cluster needs `spec.keys`.
+                properties:
+                  passwordLifetime:
+                    maxLength: 32
+                    type: string
+                    description: 'Age at which a password is replaced, such as `30d`. Default: only on request.'
+                    x-kubernetes-validations:
+                    - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
+                      message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
+                  certificateLifetime:
+                    maxLength: 32
+                    type: string
+                    description: 'Age at which a client certificate is replaced, such as `30d`. Default: two thirds of a year.'
+                    x-kubernetes-validations:
+                    - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
+                      message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
+                  unusedFor:
+                    maxLength: 32
+                    type: string
+                    description: 'A former login ends when no broker has had a connection with it for this long. Default:
+                      `1d`.'
+                    x-kubernetes-validations:
+                    - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
+                      message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
+                  maxOverlap:
+                    maxLength: 32
+                    type: string
+                    description: 'A former login ends this long after it was replaced, even if clients still use it. Default:
+                      no limit.'
+                    x-kubernetes-validations:
+                    - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
+                      message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
+                  inMaintenanceWindows:
+                    type: boolean
+                    description: 'Whether credentials that have reached their lifetime wait for one of the cluster''s `maintenanceWindows`.
+                      Default: false.'
+                type: object
+                x-kubernetes-validations:
+                - message: 'passwordLifetime has to be between 10m and 3650d: clients need time to read a new password'
+                  rule: '!has(self.passwordLifetime) || !self.passwordLifetime.matches(''^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$'')
+                    || (((self.passwordLifetime.contains(''d'') ? int(self.passwordLifetime.substring(0, self.passwordLifetime.indexOf(''d'')))
+                    * 86400000 : 0) + duration(self.passwordLifetime.substring(self.passwordLifetime.indexOf(''d'') + 1) +
+                    ''0s'').getMilliseconds()) >= 600000 && ((self.passwordLifetime.contains(''d'') ? int(self.passwordLifetime.substring(0,
+                    self.passwordLifetime.indexOf(''d''))) * 86400000 : 0) + duration(self.passwordLifetime.substring(self.passwordLifetime.indexOf(''d'')
+                    + 1) + ''0s'').getMilliseconds()) <= 315360000000)'
+                - message: 'certificateLifetime has to be between 10m and 240d: certificates are always renewed after two
+                    thirds of a year'
+                  rule: '!has(self.certificateLifetime) || !self.certificateLifetime.matches(''^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$'')
+                    || (((self.certificateLifetime.contains(''d'') ? int(self.certificateLifetime.substring(0, self.certificateLifetime.indexOf(''d'')))
+                    * 86400000 : 0) + duration(self.certificateLifetime.substring(self.certificateLifetime.indexOf(''d'')
+                    + 1) + ''0s'').getMilliseconds()) >= 600000 && ((self.certificateLifetime.contains(''d'') ? int(self.certificateLifetime.substring(0,
+                    self.certificateLifetime.indexOf(''d''))) * 86400000 : 0) + duration(self.certificateLifetime.substring(self.certificateLifetime.indexOf(''d'')
+                    + 1) + ''0s'').getMilliseconds()) <= 20736000000)'
+                - message: 'unusedFor has to be between 10m and 3650d: a client that restarts is without a connection for
+                    a while'
+                  rule: '!has(self.unusedFor) || !self.unusedFor.matches(''^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$'')
+                    || (((self.unusedFor.contains(''d'') ? int(self.unusedFor.substring(0, self.unusedFor.indexOf(''d'')))
+                    * 86400000 : 0) + duration(self.unusedFor.substring(self.unusedFor.indexOf(''d'') + 1) + ''0s'').getMilliseconds())
+                    >= 600000 && ((self.unusedFor.contains(''d'') ? int(self.unusedFor.substring(0, self.unusedFor.indexOf(''d'')))
+                    * 86400000 : 0) + duration(self.unusedFor.substring(self.unusedFor.indexOf(''d'') + 1) + ''0s'').getMilliseconds())
+                    <= 315360000000)'
+                - message: 'maxOverlap has to be between 1m and 3650d: to end logins at once, run kubectl sluice revoke user'
+                  rule: '!has(self.maxOverlap) || !self.maxOverlap.matches(''^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$'')
+                    || (((self.maxOverlap.contains(''d'') ? int(self.maxOverlap.substring(0, self.maxOverlap.indexOf(''d'')))
+                    * 86400000 : 0) + duration(self.maxOverlap.substring(self.maxOverlap.indexOf(''d'') + 1) + ''0s'').getMilliseconds())
+                    >= 60000 && ((self.maxOverlap.contains(''d'') ? int(self.maxOverlap.substring(0, self.maxOverlap.indexOf(''d'')))
+                    * 86400000 : 0) + duration(self.maxOverlap.substring(self.maxOverlap.indexOf(''d'') + 1) + ''0s'').getMilliseconds())
+                    <= 315360000000)'
               secretName:
                 maxLength: 253
                 minLength: 1
@@ -198,6 +268,8 @@ spec:
             - message: 'userName has a character that isn''t allowed, or more than 64: use only letters, digits and the characters
                 "." "_" "-" (with authentication: External it can be any principal''s)'
               rule: '!has(self.userName) || self.authentication == ''External'' || self.userName.matches(''^[a-zA-Z0-9._-]{1,64}$'')'
+            - message: 'with authentication: External, Sluice has no credentials to rotate: leave out keys'
+              rule: '!has(self.keys) || self.authentication != ''External'''
           status:
             description: What exists for the user.
             properties:
@@ -265,6 +337,83 @@ spec:
                 format: date-time
                 type: string
                 description: When the client certificate expires. It is renewed before that.
+              login:
+                description: The login in the Secret, if the cluster has `spec.keys`.
+                properties:
+                  name:
+                    description: User name for SCRAM, or common name of the certificate.
+                    type: string
+                  since:
+                    description: When its credentials were created.
+                    format: date-time
+                    type: string
+                  rotateAt:
+                    format: date-time
+                    type: string
+                    description: When Sluice replaces it.
+                required:
+                - name
+                - since
+                type: object
+              nextLogin:
+                description: The login that is about to replace it.
+                properties:
+                  name:
+                    description: Its name.
+                    type: string
+                  cause:
+                    description: Why it is created.
+                    enum:
+                    - First
+                    - Rotation
+                    - Revocation
+                    type: string
+                  revoke:
+                    type: string
+                    description: Value of `sluice.dev/revoke` when this began.
+                required:
+                - name
+                - cause
+                type: object
+              formerLogins:
+                description: Logins that were replaced, and are still valid.
+                items:
+                  description: A login that was replaced, and is still valid.
+                  properties:
+                    name:
+                      description: Its name.
+                      type: string
+                    replacedAt:
+                      description: When it was replaced.
+                      format: date-time
+                      type: string
+                    inUse:
+                      type: boolean
+                      description: Whether a broker has had a connection with it in the last ten minutes. Not set if that
+                        isn't known.
+                    lastUsed:
+                      format: date-time
+                      type: string
+                      description: Last minute in which a connection was seen.
+                    lastClient:
+                      type: string
+                      description: Address from which that connection came.
+                    endsAtLatest:
+                      format: date-time
+                      type: string
+                      description: When it ends even if it is in use, by `maxOverlap`.
+                  required:
+                  - name
+                  - replacedAt
+                  type: object
+                type: array
+              rotate:
+                type: string
+                description: Last value of the annotation `sluice.dev/rotate` that Sluice has carried out.
+              revoke:
+                type: string
+                description: Last value of the annotation `sluice.dev/revoke` that Sluice has carried out on every broker
+                  that serves.
             type: object
         x-kubernetes-validations:
         - rule: has(self.spec.userName) || !self.metadata.name.startsWith('sluice-')

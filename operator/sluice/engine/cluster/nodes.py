@@ -238,6 +238,7 @@ class NodeBuilder:
             controllers=self._controllers(desired),
             brokers=desired.brokers,
             config=self._cluster.spec.config,
+            logins=self._cluster.spec.keys is not None or self._identity.logins or bool(self._cluster.status.logins),
         )
         advertised = desired.addresses.advertised.get(node.id, {})
         endpoints = broker_config.endpoints(node, self._cluster.spec.listeners, advertised)

@@ -11,6 +11,7 @@ from sluice.api.cluster import NodeStatus
 from sluice.api.reasons import Reason
 from sluice.engine.cluster.encryption import NO_VOLUMES, at_rest
 from sluice.engine.cluster.identity import Keys, ensure_identity
+from sluice.engine.cluster.logins import note_logins
 from sluice.engine.cluster.nodes import NodeBuilder, nodes_present, stopped
 from sluice.engine.cluster.objects import ClusterObjects, record
 from sluice.engine.cluster.replicas.reassignment import wanted_transfers
@@ -24,11 +25,11 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.manifests import names
 from sluice.plan.cluster import identity
 from sluice.plan.cluster.identity import Identity
-from sluice.plan.cluster.maintenance_windows import refused
 from sluice.plan.cluster.nodes import HELD_UPGRADE, OTHER_AUTHORITY, fleet, too_long, without_new
 from sluice.plan.cluster.restart_gate import Health
 from sluice.plan.cluster.upgrade import steps
 from sluice.plan.cluster.versions import config_problem, target_version
+from sluice.plan.maintenance_windows import refused
 from sluice.plan.problem import Problem
 from sluice.plan.replicas import broker_transfers
 
@@ -90,6 +91,7 @@ async def ensure_nodes(objects: ClusterObjects, seen: Observation) -> Observatio
                 refusal = error
     if seen.version != known.version and not seen.view.stale:
         known = await record(objects, identity.changed(known, version=seen.version))
+    known = await note_logins(objects, known, seen.view)
     return dataclasses.replace(seen, identity=known, refused=refusal)
 
 

@@ -41,6 +41,7 @@ def _of_all(spec: MessagingClusterSpec) -> dict[str, Any]:
             {key: value for key, value in listener.said().items() if key not in _OF_SERVICES}
             for listener in spec.listeners
         ],
+        **({} if spec.keys is None else {"logins": True}),
     }
 
 

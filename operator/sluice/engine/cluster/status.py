@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from datetime import datetime
+from typing import Final
 
 from sluice.api.base import Condition, ConditionType
 from sluice.api.cluster import ListenerStatus, MessagingClusterStatus
@@ -14,6 +15,11 @@ from sluice.engine.cluster.progress import Report
 from sluice.engine.runtime import conditions
 from sluice.manifests import names
 from sluice.plan.cluster.spec_conflicts import conflicts
+
+_LOGINS_STAY: Final = (
+    "spec.keys was removed, but nodes keep the classes for logins, because Users' credentials and revocations depend on"
+    " them"
+)
 
 
 def status_of(cluster: Cluster, report: Report, now: datetime) -> MessagingClusterStatus:
@@ -38,6 +44,7 @@ def status_of(cluster: Cluster, report: Report, now: datetime) -> MessagingClust
         storage=list(before.storage if kafka.storage is None else kafka.storage),
         unclean_elections=list(kafka.elections.records if kafka.elections else before.unclean_elections),
         ca_secret_name=names.ca_cert_secret(cluster.name),
+        logins=kafka.identity.logins or None,
         upgrade=view.upgrade,
         features=list(before.features if kafka.features is None else kafka.features),
         finalize=kafka.finalized or before.finalize,
@@ -71,4 +78,5 @@ def _conditions(cluster: Cluster, report: Report, now: datetime) -> list[Conditi
 
 def _with_notes(cluster: Cluster, report: Report, message: str) -> str:
     """Add conflicts within the spec. The cluster works for now, so admission refuses them in new specs only."""
-    return ". ".join([message, *conflicts(cluster.spec), *report.notes])
+    kept = [_LOGINS_STAY] if report.kafka.identity.logins and cluster.spec.keys is None else []
+    return ". ".join([message, *conflicts(cluster.spec), *kept, *report.notes])

@@ -21,11 +21,11 @@ from sluice.engine.runtime.errors import ClusterNotReadyError, UserError, Waitin
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.settings import with_port
 from sluice.kube.compare import differs
-from sluice.kube.pki import AuthorityError, KeyPair, inspect, issue
+from sluice.kube.pki import AuthorityError, KeyPair, inspect, issue, start_of
 from sluice.manifests import labels, names
 from sluice.manifests.client_config import ClientAccess, belongs_to, secret_data, user_secret
 from sluice.manifests.metadata import decode
-from sluice.plan.certificates import renew_at, why_renew
+from sluice.plan.certificates import CertificateFacts, renew_at, why_renew
 from sluice.plan.cluster.listeners import listener_at, listener_for
 from sluice.plan.user.changes import user_name
 from sluice.plan.user.origin import SecretOrigin
@@ -34,6 +34,8 @@ logger = logging.getLogger(__name__)
 
 APPLIED_ANNOTATION: Final = f"{GROUP}/scram-applied"
 """On a User's Secret: digest of the password that Kafka was told, so that a changed or half-made one is seen."""
+LOGIN_ANNOTATION: Final = f"{GROUP}/login"
+"""On a User's Secret, where the cluster understands logins: `sluice.plan.user.rotation.Issued` as JSON."""
 NO_CLUSTER: Final = "none"
 """On a User's Secret, in the place of Kafka's cluster id: Sluice has deleted the principal."""
 PASSWORD_LENGTH: Final = 32
@@ -66,7 +68,17 @@ class Held:
     @property
     def applied(self) -> str | None:
         """Digest of the password that Kafka has been given."""
-        value: str | None = _annotations(self.body).get(APPLIED_ANNOTATION)
+        return self.annotation(APPLIED_ANNOTATION)
+
+    @property
+    def since(self) -> datetime | None:
+        """When the certificate was made, or else the Secret."""
+        created = ((self.body or {}).get("metadata") or {}).get("creationTimestamp")
+        return start_of(self.data.get("user.crt", "")) or (datetime.fromisoformat(created) if created else None)
+
+    def annotation(self, name: str) -> str | None:
+        """Value of an annotation."""
+        value: str | None = _annotations(self.body).get(name)
         return value
 
     def listener_in(self, cluster: Cluster) -> str | None:
@@ -125,9 +137,14 @@ async def store(
     access: ClientAccess,
     cluster_id: str,
     applied: str | None,
+    login: str | None = None,
 ) -> None:
-    """Bring the Secret to what the User connects with; ``applied`` is the digest of the password that Kafka has."""
+    """Bring the Secret to what the User connects with; ``applied`` is the digest of the password that Kafka has.
+
+    ``login``: value of `LOGIN_ANNOTATION`.
+    """
     notes = {
+        LOGIN_ANNOTATION: login,
         labels.CLUSTER_ID_ANNOTATION: cluster_id,
         APPLIED_ANNOTATION: applied,
         labels.LISTENER: access.listener,
@@ -163,12 +180,15 @@ def digest_of(access: ClientAccess, cluster_id: str = "") -> str:
 
 
 async def access_of(
-    context: Context, cluster: Cluster, user: User, secret: Held
+    context: Context, cluster: Cluster, user: User, secret: Held, login: str | None = None, *, anew: bool = False
 ) -> tuple[ClientAccess, tuple[datetime, datetime] | None]:
     """How the user connects, with the credentials that it has, or new ones; and when a certificate is renewed and
-    ends."""
-    name, data = user_name(user), secret.data
-    where = await _where(context, cluster, user, secret)
+    ends.
+
+    ``login``: its name, if that isn't the principal's. ``anew``: the credentials in the Secret aren't used again.
+    """
+    name, data = login or user_name(user), {} if anew else secret.data
+    where = replace(await _where(context, cluster, user, secret), user_name=name)
     if user.spec.authentication is AuthenticationType.SCRAM_SHA_512:
         return replace(where, password=data.get("password") or new_password()), None
     authority = await clients_authority(context, cluster)
@@ -183,6 +203,12 @@ async def access_of(
         raise AuthorityError("a certificate that was just made can't be read")
     access = replace(where, cert_pem=pair.cert_pem, key_pem=pair.key_pem)
     return access, (renew_at(certificate), certificate.not_after)
+
+
+async def certificate_of(context: Context, cluster: Cluster, secret: Held) -> CertificateFacts | None:
+    """What matters of the certificate in a Secret; None if it has none that can be read."""
+    pair = KeyPair(secret.data.get("user.crt", ""), secret.data.get("user.key", ""))
+    return inspect(pair, (await clients_authority(context, cluster)).cert_pem)
 
 
 async def _where(context: Context, cluster: Cluster, user: User, secret: Held) -> ClientAccess:

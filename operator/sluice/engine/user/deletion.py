@@ -48,7 +48,8 @@ async def _take_all(context: Context, users: Sequence[User]) -> Errors:
     if not reached:
         return errors
     going = [user for user in users if user.key in reached]
-    observed = await observe(reached[going[0].key][1], going)
+    cluster, admin = reached[going[0].key]
+    observed = await observe(admin, going, cluster)
     answers = await each(going, lambda user: _take(context, *reached[user.key], user, observed[user.key]))
     failed = zip(going, answers, strict=True)
     return errors | {user.key: answer for user, answer in failed if isinstance(answer, Exception)}

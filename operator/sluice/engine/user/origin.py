@@ -16,6 +16,7 @@ from sluice.kafka.settings import ConnectionSettings
 from sluice.kube.pki import KeyPair, certificates_in, inspect
 from sluice.plan.cluster.listeners import listener_for
 from sluice.plan.user.changes import SCRAM, user_name
+from sluice.plan.user.login_names import is_login_of
 from sluice.plan.user.origin import Origin, origin_by_secret, origin_by_status
 
 logger = logging.getLogger(__name__)
@@ -68,7 +69,7 @@ async def _are_good(context: Context, cluster: Cluster, user: User, secret: Held
     if cluster.spec.external is None and "user.crt" in data:
         pair = KeyPair(data["user.crt"], data.get("user.key", ""))
         facts = inspect(pair, (await clients_authority(context, cluster)).cert_pem)
-        return facts is not None and facts.trusted and facts.common_name == user_name(user)
+        return facts is not None and facts.trusted and is_login_of(user_name(user), facts.common_name)
     login = await _login(context, cluster, data)
     if login is None:
         return False

@@ -10,12 +10,12 @@ from typing import Final
 
 from sluice.api.objects import Cluster, Key, User
 from sluice.api.reasons import Reason
-from sluice.api.user import AuthenticationType, UserStatus
+from sluice.api.user import AuthenticationType, UserOrigin, UserStatus
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.bulk import confirm, each, readable
 from sluice.engine.runtime.claims import Claims, check_owner
-from sluice.engine.runtime.errors import ClusterRefusesNamespaceError, UserError, WaitingError
-from sluice.engine.runtime.finalizers import finalizer_of, hold
+from sluice.engine.runtime.errors import ClusterNotReadyError, ClusterRefusesNamespaceError, UserError, WaitingError
+from sluice.engine.runtime.finalizers import finalizer_of, fresh, hold
 from sluice.engine.runtime.kafka_id import kafka_id
 from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.engine.user.acl_propagation import Hearing
@@ -31,6 +31,8 @@ from sluice.engine.user.credentials import (
     store,
 )
 from sluice.engine.user.deletion import leave
+from sluice.engine.user.login_brokers import LoginBrokers
+from sluice.engine.user.logins import UserLogins
 from sluice.engine.user.open_access import OpenAccess
 from sluice.engine.user.origin import created_by_sluice, note_principal
 from sluice.engine.user.rights import all_acls, grant, observe
@@ -48,6 +50,7 @@ from sluice.plan.user.acl_names import problems_of
 from sluice.plan.user.changes import (
     PASSWORD_ITERATIONS,
     SCRAM,
+    AclChanges,
     ObservedUser,
     acl_changes,
     desired_acls,
@@ -58,8 +61,10 @@ from sluice.plan.user.changes import (
     scram_mechanisms,
     user_name,
 )
+from sluice.plan.user.login_names import is_login_of
 from sluice.plan.user.open_access import Existing
-from sluice.plan.user.origin import recorded_origin
+from sluice.plan.user.origin import SecretOrigin, recorded_origin
+from sluice.plan.user.rotation import not_done, without_logins
 
 logger = logging.getLogger(__name__)
 
@@ -78,12 +83,14 @@ class Kafka:
         admin: its client.
         cluster_id: Kafka's cluster id.
         hearing: waits until its brokers know of new ACLs.
+        brokers: asks them about logins.
         existing: ACLs that it has, as far as they matter for others.
     """
 
     admin: KafkaAdmin
     cluster_id: str
     hearing: Hearing
+    brokers: LoginBrokers
     existing: Existing
 
 
@@ -124,12 +131,12 @@ class UserReconciler:
         results.update(refused)
         if admin is None:
             return results
-        observed = await observe(admin, live)
         cluster = self._context.clusters.resolve(live[0].spec.cluster_ref, live[0].namespace)
+        observed = await observe(admin, live, cluster)
         existing = await self._acls_of_others(admin, live)
-        kafka = Kafka(admin, await kafka_id(cluster, admin), Hearing(admin), existing)
+        kafka = Kafka(admin, await kafka_id(cluster, admin), Hearing(admin), LoginBrokers(admin), existing)
         with reading_once():
-            outcomes = await each(live, lambda user: self._bring(kafka, user, observed[user.key]))
+            outcomes = await each(live, lambda user: self._bring(kafka, cluster, user, observed[user.key]))
         results.update(zip((user.key for user in live), outcomes, strict=True))
         return results
 
@@ -185,9 +192,9 @@ class UserReconciler:
 
     # Users that live
 
-    async def _bring(self, kafka: Kafka, user: User, observed: ObservedUser) -> Outcome:
+    async def _bring(self, kafka: Kafka, cluster: Cluster, user: User, observed: ObservedUser) -> Outcome:
         name, admin, cluster_id = user_name(user), kafka.admin, kafka.cluster_id
-        cluster = self._context.clusters.resolve(user.spec.cluster_ref, user.namespace)
+        self._context.clusters.resolve(user.spec.cluster_ref, user.namespace)  # the namespace may be refused by now
         external = user.spec.authentication is AuthenticationType.EXTERNAL
         secret = Held("", None) if external else await held(self._context, user)
         ours = await created_by_sluice(self._context, cluster, user, [secret], cluster_id) if observed.traces else False
@@ -200,6 +207,10 @@ class UserReconciler:
                 " spec says)",
             )
         origin = recorded_origin(user, cluster, cluster_id, found=bool(observed.traces) and not ours)
+        if cluster.status.logins and not external:
+            logins = UserLogins(self._context, admin, kafka.brokers, cluster, cluster_id, user, secret, observed)
+            return await self._bring_with_logins(kafka, logins, origin, ours=ours)
+        _check_no_login(cluster, cluster_id, name, secret.origin)
         if external:
             access, times = ClientAccess(name, ""), None
         else:
@@ -235,15 +246,9 @@ class UserReconciler:
             await admin.upsert_scram(name, access.password or "", SCRAM)
             await note_applied(self._context, user, secret, applied)
         await admin.delete_scram(name, sorted(unwanted))
-        await grant(admin, rights)
-        if quotas:
-            await admin.alter_user_quotas(name, quotas)
-        if rights.create or rights.delete or quotas:
-            counts = len(rights.create), len(rights.delete), len(quotas)
-            logger.info("%s: %d ACLs made, %d removed, %d quotas changed", user.key, *counts)
-        if rights.create:  # who is told that a user is ready may log in at once
-            await kafka.hearing.wait(rights.create[-1])
+        await _change_rights(kafka, user, rights, quotas)
         notes = [await self._lockout_warning(cluster, access, acls, kafka.existing), *problems_of(user.spec.acls)]
+        notes += [not_done(user, cluster), without_logins(user, observed.logins)]
         message = ". ".join(filter(None, notes))
         status = UserStatus(
             user_name=name,
@@ -253,6 +258,30 @@ class UserReconciler:
             certificate_not_after=times[1] if times else None,
         )
         return await self._report(user, status, times, message)
+
+    async def _bring_with_logins(
+        self, kafka: Kafka, logins: UserLogins, origin: UserOrigin | None, *, ours: bool
+    ) -> Outcome:
+        """The login comes first: a revocation waits for nothing else, and a former holder never meets new rights."""
+        user, observed, name = logins.user, logins.observed, user_name(logins.user)
+        present = await logins.provide(origin, ours=ours)
+        rights = acl_changes(allowed_acls(logins.cluster, user), set(observed.acls or ()))
+        quotas = quota_changes(user.spec, observed.quotas)
+        if rights.create or rights.delete or quotas:
+            await fresh(self._context, user)
+            await note_principal(self._context, logins.cluster, user, kafka.cluster_id, origin)
+        await _change_rights(kafka, user, rights, quotas)
+        told = await logins.follow(present)
+        notes = [*told.notes, not_done(user, logins.cluster), *problems_of(user.spec.acls)]
+        status = UserStatus(
+            user_name=name,
+            cluster_id=kafka.cluster_id,
+            origin=origin,
+            secret_name=logins.secret.name,
+            certificate_not_after=present.times[1] if present.times else None,
+            **told.fields,
+        )
+        return await self._report(user, status, present.times, ". ".join(filter(None, notes)), told.look_at)
 
     async def _lockout_warning(
         self, cluster: Cluster, access: ClientAccess, acls: set[AclBinding], existing: Existing
@@ -269,7 +298,12 @@ class UserReconciler:
         return await self._open_access.warning(cluster.key, access.user_name, login, acls, existing)
 
     async def _report(
-        self, user: User, status: UserStatus, times: tuple[datetime, datetime] | None, message: str
+        self,
+        user: User,
+        status: UserStatus,
+        times: tuple[datetime, datetime] | None,
+        message: str,
+        look_at: datetime | None = None,
     ) -> Outcome:
         now = self._context.clock()
         written = status.model_copy(update={"conditions": applied_conditions(self._context, user, message)})
@@ -282,9 +316,20 @@ class UserReconciler:
         if times is not None:
             ends[user.key.kind, user.namespace, user.name, secret] = times[1].timestamp()
         metrics.replace(user.key, metrics.certificate_end, ends)
-        if times is None:
+        if (again := look_at or (times and times[0])) is None:
             return Outcome()
-        return Outcome(requeue_after=min(LONGEST_SLEEP, max(1.0, (times[0] - now).total_seconds())))
+        return Outcome(requeue_after=min(LONGEST_SLEEP, max(1.0, (again - now).total_seconds())))
+
+
+async def _change_rights(kafka: Kafka, user: User, rights: AclChanges, quotas: Mapping[str, float | None]) -> None:
+    await grant(kafka.admin, rights)
+    if quotas:
+        await kafka.admin.alter_user_quotas(user_name(user), quotas)
+    if rights.create or rights.delete or quotas:
+        counts = len(rights.create), len(rights.delete), len(quotas)
+        logger.info("%s: %d ACLs made, %d removed, %d quotas changed", user.key, *counts)
+    if rights.create:  # who is told that a user is ready may log in at once
+        await kafka.hearing.wait(rights.create[-1])
 
 
 def _check(user: User, cluster: Cluster, owner: Key) -> None:
@@ -321,3 +366,10 @@ def _check_login(user: User, admin: KafkaAdmin) -> None:
             f"{user_name(user)} is the name by which Sluice itself logs in to this cluster: another password or other"
             " ACLs would lock it out. Make a User with another userName",
         )
+
+
+def _check_no_login(cluster: Cluster, cluster_id: str, name: str, secret: SecretOrigin) -> None:
+    """Brokers would refuse the credentials that replace a login, while the cluster's status is merely lost."""
+    if secret.cluster_id == cluster_id and secret.user_name != name and is_login_of(name, secret.user_name):
+        why = f"this User has the login {secret.user_name}, which needs nodes that Sluice runs with spec.keys"
+        raise ClusterNotReadyError(cluster.namespace, cluster.name, why)

@@ -90,7 +90,11 @@ async def confine(context: Context, results: Mapping[Key, Outcome | Exception]) 
 
 async def _confine(context: Context, cluster: Cluster, users: Sequence[User]) -> dict[Key, Exception]:
     _, admin = await context.clusters.to_take_back(cluster.key)
-    cluster_id, observed, tenancy = await kafka_id(cluster, admin), await observe(admin, users), Tenancy(cluster)
+    cluster_id, observed, tenancy = (
+        await kafka_id(cluster, admin),
+        await observe(admin, users, cluster),
+        Tenancy(cluster),
+    )
 
     async def one(user: User) -> None:
         if origin_by_status(user, cluster, cluster_id) is not Origin.SLUICE or user_name(user) in own_names(

@@ -41,7 +41,7 @@ async def withdraw(context: Context, refused: Sequence[User]) -> dict[Key, Excep
     try:
         await insist_on_refusal(context, key, {user.namespace for user in having})
         cluster, admin = await context.clusters.to_take_back(key)
-        observed = await observe(admin, having)
+        observed = await observe(admin, having, cluster)
     except (KafkaError, WaitingError) as error:
         return answers | {user.key: _still_with_rights(key, user, error) for user in having}
     results = await each(having, lambda user: _withdraw(context, cluster, admin, user, observed[user.key]))

@@ -135,9 +135,9 @@ class SecurityAdmin(Channel):
         """Mechanisms for which each user has a password; users without any are left out."""
         return {user: frozenset(found) for user, found in (await self.describe_passwords(users)).items()}
 
-    async def describe_passwords(self, users: Sequence[str]) -> dict[str, dict[str, int]]:
-        """Iterations of each user's passwords, by mechanism; users without any are left out."""
-        return await self._describe_scram(users) if users else {}
+    async def describe_passwords(self, users: Sequence[str], *, node: int | None = None) -> dict[str, dict[str, int]]:
+        """Iterations of each user's passwords, by mechanism; users without any are left out. ``node``: as for ACLs."""
+        return await self._describe_scram(users, node) if users else {}
 
     async def describe_scram_of(self, prefix: str) -> dict[str, frozenset[str]]:
         """As `describe_scram`, for all users whose names begin with ``prefix``; Kafka tells all that there are."""
@@ -148,11 +148,11 @@ class SecurityAdmin(Channel):
         """As `describe_passwords`, for all users."""
         return await self._describe_scram(None)
 
-    async def _describe_scram(self, users: Sequence[str] | None) -> dict[str, dict[str, int]]:
+    async def _describe_scram(self, users: Sequence[str] | None, node: int | None = None) -> dict[str, dict[str, int]]:
         name = DescribeUserScramCredentialsRequest.UserName
         named = None if users is None else [name(name=user) for user in users]
         request = DescribeUserScramCredentialsRequest(users=named)
-        response = await self.read(request, "SCRAM credentials")
+        response = await self.read(request, "SCRAM credentials", node=node)
         check(response.error_code, "SCRAM credentials", response.error_message)
         mechanisms = {number: mechanism for mechanism, number in SCRAM_MECHANISMS.items()}
         found: dict[str, dict[str, int]] = {}

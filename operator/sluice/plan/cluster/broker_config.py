@@ -102,6 +102,12 @@ COPIES: Final[Mapping[str, str]] = {
 WHOLE: Final = re.compile(r"[1-9][0-9]{0,4}")
 """A number of copies."""
 
+LOGIN_CLASSES: Final[Mapping[str, str]] = {
+    "authorizer.class.name": "dev.sluice.kafka.LoginAuthorizer",
+    "principal.builder.class": "dev.sluice.kafka.LoginPrincipalBuilder",
+}
+"""Classes of the broker image by which a principal has several logins."""
+
 _NOT_OURS: Final = ("leader.replication.throttled.", "follower.replication.throttled.")
 """Dynamic keys that reassignments set and remove: left alone."""
 
@@ -147,11 +153,13 @@ class ClusterConfig:
         controllers: ``host:port`` of every controller.
         brokers: number of brokers.
         config: the user's, static keys only are used here.
+        logins: whether nodes have `LOGIN_CLASSES`.
     """
 
     controllers: Sequence[str]
     brokers: int
     config: Mapping[str, str] = field(default_factory=dict)
+    logins: bool = False
 
 
 def endpoints(node: Node, listeners: Sequence[Listener], advertised: Mapping[str, str]) -> list[Endpoint]:
@@ -335,9 +343,16 @@ def server_properties(
         settings["broker.rack"] = node.pool.rack
     for endpoint in keyed:
         settings |= _security(endpoint, layout)
+    if cluster.logins:
+        settings |= LOGIN_CLASSES
     settings |= defaults(cluster.brokers)
     settings |= static(cluster.config)
     return "".join(f"{key}={_escape(value)}\n" for key, value in sorted(settings.items()))
+
+
+def has_logins(properties: str) -> bool:
+    """Whether a node with this ``server.properties`` understands logins."""
+    return {f"{key}={value}" for key, value in LOGIN_CLASSES.items()} <= set(properties.splitlines())
 
 
 def _silence_borne(controller: int) -> int:

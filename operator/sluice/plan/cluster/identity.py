@@ -19,6 +19,9 @@ from sluice.versions import KAFKA_VERSIONS
 
 FIRST_IDS_APART = 100
 """Node ids of a pool start at a multiple of it; a pool has at most so many nodes."""
+_NEEDS_LOGINS = "Users have logins that this release of Sluice would break. Keep this Secret, and upgrade Sluice again"
+"""A key among the directories. The first release stops at it and quotes it, instead of restarting nodes without the
+classes for logins, which would lock clients out and make revoked certificates valid again."""
 
 
 class IdentityError(Exception):
@@ -37,6 +40,7 @@ class Identity:
         format_version: Kafka version whose features the cluster was formatted with.
         version: Kafka version that was decided on last.
         bootstrapped: the first quorum has been seen complete: from then on nobody makes a new one.
+        logins: all nodes understand logins, so Users may have some: from then on every node needs the classes.
     """
 
     cluster_id: str
@@ -46,13 +50,15 @@ class Identity:
     format_version: str
     version: str
     bootstrapped: bool = False
+    logins: bool = False
 
     def data(self) -> dict[str, str]:
         """Values of the Secret."""
+        directories = {str(node): self.directories[node] for node in sorted(self.directories)}
         return {
             "cluster-id": self.cluster_id,
             "pools": json.dumps(dict(self.pools), sort_keys=True),
-            "directories": json.dumps({str(node): self.directories[node] for node in sorted(self.directories)}),
+            "directories": json.dumps(directories | ({_NEEDS_LOGINS: ""} if self.logins else {})),
             "initial-controllers": self.initial_controllers,
             "format-version": self.format_version,
             "version": self.version,
@@ -131,14 +137,16 @@ def read(data: Mapping[str, str]) -> Identity:
         IdentityError: a value is missing or damaged.
     """
     try:
+        directories = json.loads(data["directories"])
         identity = Identity(
             cluster_id=data["cluster-id"].strip(),
             pools={str(pool): int(first) for pool, first in json.loads(data["pools"]).items()},
-            directories={int(node): str(name) for node, name in json.loads(data["directories"]).items()},
+            directories={int(node): str(name) for node, name in directories.items() if node != _NEEDS_LOGINS},
             initial_controllers=data["initial-controllers"].strip(),
             format_version=data["format-version"].strip(),
             version=data.get("version", data["format-version"]).strip(),
             bootstrapped=data["bootstrapped"].strip() == "true",
+            logins=_NEEDS_LOGINS in directories,
         )
     except (KeyError, ValueError, TypeError, AttributeError) as error:
         raise IdentityError(

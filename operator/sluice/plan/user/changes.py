@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from itertools import groupby
 from typing import Final
 
@@ -34,16 +34,23 @@ class ObservedUser:
         acls: None where the cluster has no authorizer.
         scram: iterations of its passwords, by mechanism.
         quotas: its limits, by Kafka's names.
+        logins: its logins that have an ACL, each with its passwords as in ``scram``.
     """
 
     acls: frozenset[AclBinding] | None
     scram: Mapping[str, int]
     quotas: Mapping[str, float]
+    logins: Mapping[str, Mapping[str, int]] = field(default_factory=dict)
 
     @property
     def traces(self) -> list[str]:
         """What shows that there is such a principal, in words."""
-        found = (("passwords (SCRAM)", self.scram), ("ACLs", self.acls), ("quotas", self.quotas))
+        found = (
+            ("passwords (SCRAM)", self.scram),
+            ("ACLs", self.acls),
+            ("quotas", self.quotas),
+            ("logins", self.logins),
+        )
         return [what for what, there in found if there]
 
 

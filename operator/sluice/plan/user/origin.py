@@ -9,6 +9,7 @@ from sluice.api.objects import Cluster, User
 from sluice.api.user import UserOrigin
 from sluice.plan.status_origin import is_about
 from sluice.plan.user.changes import user_name
+from sluice.plan.user.login_names import is_login_of
 
 
 @dataclass(frozen=True)
@@ -16,7 +17,7 @@ class SecretOrigin:
     """The principal that the credentials in a User's Secret are for.
 
     Attributes:
-        user_name: name of the principal.
+        user_name: name of the principal, or of one of its logins.
         cluster: name of the MessagingCluster; None if the Secret doesn't tell.
         cluster_id: Kafka's cluster id; None in Secrets that the first release wrote.
     """
@@ -58,7 +59,7 @@ def origin_by_secret(user: User, cluster: Cluster, cluster_id: str, secret: Secr
     The Secret is written before the principal is created, and is kept with the data of a deleted cluster. In another
     namespace than the cluster's, somebody else may have written it: there only its credentials count.
     """
-    if secret.user_name != user_name(user):
+    if not is_login_of(user_name(user), secret.user_name):
         return Origin.UNKNOWN
     if secret.cluster_id == cluster_id and user.namespace == cluster.namespace:
         return Origin.SLUICE

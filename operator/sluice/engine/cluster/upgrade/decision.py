@@ -15,10 +15,10 @@ from sluice.engine.cluster.upgrade.measurements import UpgradeWatches
 from sluice.engine.cluster.upgrade.restarts import cold
 from sluice.engine.probe.targets import Probing
 from sluice.engine.runtime.reconciler import Context
-from sluice.plan.cluster.maintenance_windows import Permission, permission
 from sluice.plan.cluster.restart_gate import Health
 from sluice.plan.cluster.upgrade import steps
 from sluice.plan.cluster.upgrade.steps import Record, Seen
+from sluice.plan.maintenance_windows import Permission, permission
 
 
 async def decide(

@@ -12,7 +12,6 @@ from hypothesis import strategies as st
 
 from sluice.api.upgrade import UpgradeCause, UpgradePhase
 from sluice.api.upgrade_analysis import Analysis, Query
-from sluice.plan.cluster.maintenance_windows import ALWAYS, Permission
 from sluice.plan.cluster.restart_gate import Done, Health, NodeState, Wait
 from sluice.plan.cluster.upgrade import steps
 from sluice.plan.cluster.upgrade.load_analysis import Load, Loads
@@ -21,6 +20,7 @@ from sluice.plan.cluster.upgrade.prometheus_analysis import Answers, Question
 from sluice.plan.cluster.upgrade.soak import Member, soak_seconds
 from sluice.plan.cluster.upgrade.steps import Pending, Record, Soak
 from sluice.plan.cluster.upgrade.verdict import Judgement
+from sluice.plan.maintenance_windows import ALWAYS, Permission
 from tests.unit.plan.cluster.upgrade.upgrade_fleet import BEGIN, POLICY, WELL, Fleet
 
 

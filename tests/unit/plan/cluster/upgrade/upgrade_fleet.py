@@ -8,13 +8,13 @@ from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from sluice.api.upgrade import Canary, Step, Upgrade, UpgradePhase, UpgradeStatus
-from sluice.plan.cluster.maintenance_windows import ALWAYS, Permission
 from sluice.plan.cluster.restart_gate import Done, Health, KafkaState, NodeState, PartitionState, Restart
 from sluice.plan.cluster.upgrade import steps
 from sluice.plan.cluster.upgrade.probe_analysis import Measured, Window
 from sluice.plan.cluster.upgrade.soak import Member
 from sluice.plan.cluster.upgrade.steps import Advance, Decision, Record, Seen
 from sluice.plan.kafka_types import QuorumDescription, QuorumReplica, TopicPartition
+from sluice.plan.maintenance_windows import ALWAYS, Permission
 
 BEGIN = datetime(2026, 11, 25, tzinfo=UTC)
 POLICY = Upgrade(canary=Canary(soak_seconds=30, steps=[Step(count=1, soak_seconds=20)]), soak_seconds=30)

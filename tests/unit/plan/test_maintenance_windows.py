@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from sluice.api.maintenance import MaintenanceWindow
-from sluice.plan.cluster.maintenance_windows import permission, refused
+from sluice.plan.maintenance_windows import permission, refused
 
 SATURDAYS = MaintenanceWindow(schedule="0 2 * * 6", duration_minutes=180, time_zone="Europe/Berlin")
 

@@ -1,0 +1,63 @@
+package dev.sluice.kafka;
+
+import java.io.Closeable;
+import java.util.Map;
+import org.apache.kafka.common.Configurable;
+import org.apache.kafka.common.security.auth.AuthenticationContext;
+import org.apache.kafka.common.security.auth.KafkaPrincipal;
+import org.apache.kafka.common.security.auth.KafkaPrincipalBuilder;
+import org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder;
+import org.apache.kafka.common.security.ssl.SslPrincipalMapper;
+
+/**
+ * Gives all logins of a principal that principal, and notes which of them have connections.
+ *
+ * <p>Kafka makes a builder for each connection, uses it in that connection's thread, and closes it at the end.
+ */
+public final class LoginPrincipalBuilder implements KafkaPrincipalBuilder, Configurable, Closeable {
+    private DefaultKafkaPrincipalBuilder standard = new DefaultKafkaPrincipalBuilder(null, null);
+    private Logins.Connection connection;
+    private boolean closed;
+
+    @Override
+    public void configure(Map<String, ?> configs) {
+        Object rules = configs.get("ssl.principal.mapping.rules");
+        SslPrincipalMapper mapper = SslPrincipalMapper.fromRules(rules == null ? "DEFAULT" : rules.toString());
+        standard = new DefaultKafkaPrincipalBuilder(null, mapper);
+    }
+
+    @Override
+    public KafkaPrincipal build(AuthenticationContext context) {
+        String login = standard.build(context).getName();
+        if (!closed && (connection == null || !connection.login.equals(login))) {
+            disconnect();
+            connection = Logins.OF_NODE.opened(login, context.clientAddress());
+        }
+        String principal = Logins.OF_NODE.principalOf(login);
+        return new LoginPrincipal(principal == null ? login : principal, login);
+    }
+
+    /** For a request that is forwarded: the controller authorizes it, and doesn't learn the login. */
+    @Override
+    public byte[] serialize(KafkaPrincipal principal) {
+        return standard.serialize(LoginPrincipal.checked(principal));
+    }
+
+    @Override
+    public KafkaPrincipal deserialize(byte[] bytes) {
+        return standard.deserialize(bytes);
+    }
+
+    @Override
+    public void close() {
+        closed = true;
+        disconnect();
+    }
+
+    private void disconnect() {
+        if (connection != null) {
+            Logins.OF_NODE.closed(connection);
+            connection = null;
+        }
+    }
+}

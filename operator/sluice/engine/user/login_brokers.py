@@ -1,0 +1,76 @@
+"""Asks each broker which logins it accepts, and when it has last seen them."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Awaitable, Callable, Collection
+from typing import Final, TypeVar
+
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.errors import KafkaError
+from sluice.plan.kafka_types import Broker
+from sluice.plan.user.former_logins import Reports
+from sluice.plan.user.login_names import Use, use_principal, uses_in
+
+logger = logging.getLogger(__name__)
+
+T = TypeVar("T")
+SECONDS: Final = 3.0
+"""Time that a broker has for an answer."""
+_PAUSE: Final = 0.05
+
+
+class LoginBrokers:
+    """Brokers of one cluster, for one reconciliation. One that is late isn't waited for again by the other Users."""
+
+    def __init__(self, admin: KafkaAdmin) -> None:
+        self._admin = admin
+        self._brokers: tuple[Broker, ...] | None = None
+        self._listing = asyncio.Lock()
+        self._late: set[int] = set()
+
+    async def reports(self, user: str) -> Reports:
+        """What each registered broker says of a user's logins."""
+        brokers = await self._all()
+        answers = await asyncio.gather(*(self._ask(one, lambda node: self._uses(user, node)) for one in brokers))
+        return {broker.id: answer or {} for broker, answer in zip(brokers, answers, strict=True)}
+
+    async def behind(self, user: str, login: str, *, alone: bool, password: bool) -> list[int]:
+        """Wait until brokers that serve accept a login (``alone``: and no other); those that don't soon."""
+
+        async def caught_up(node: int) -> bool:
+            while not (  # noqa: ASYNC110 - Kafka has no watch for this
+                _accepts(await self._uses(user, node), login, alone=alone)
+                and (not password or await self._admin.describe_passwords([login], node=node))
+            ):
+                await asyncio.sleep(_PAUSE)
+            return True
+
+        serving = [broker for broker in await self._all() if not broker.fenced]
+        answers = await asyncio.gather(*(self._ask(broker, caught_up) for broker in serving))
+        return [broker.id for broker, answer in zip(serving, answers, strict=True) if not answer]
+
+    async def _all(self) -> tuple[Broker, ...]:
+        async with self._listing:
+            if self._brokers is None:
+                self._brokers = (await self._admin.describe_cluster()).brokers
+            return self._brokers
+
+    async def _uses(self, user: str, node: int) -> dict[str, Use]:
+        return uses_in(await self._admin.describe_acls(use_principal(user), node=node))
+
+    async def _ask(self, broker: Broker, question: Callable[[int], Awaitable[T]]) -> T | None:
+        if broker.fenced or broker.id in self._late:
+            return None
+        try:
+            async with asyncio.timeout(SECONDS):
+                return await question(broker.id)
+        except (TimeoutError, KafkaError) as error:
+            logger.info("broker %d doesn't report on logins: %s", broker.id, str(error) or "it is late")
+            self._late.add(broker.id)
+            return None
+
+
+def _accepts(valid: Collection[str], login: str, *, alone: bool) -> bool:
+    return login in valid and not (alone and len(valid) > 1)

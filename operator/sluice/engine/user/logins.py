@@ -1,0 +1,239 @@
+"""A User's logins on a cluster whose brokers understand them: creates new ones, and ends former ones.
+
+A new login is made in this order: its name in the status, its ACL, the end of the others if they are revoked, its
+password, a confirmation by every broker, the Secret. Until the Secret has it, the next look does all of that again.
+"""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from datetime import datetime, timedelta
+from typing import Any, Final
+
+from pydantic import ValidationError
+
+from sluice.api.keys import REVOKE_ANNOTATION, ROTATE_ANNOTATION, Cause, Login, NextLogin
+from sluice.api.objects import Cluster, User
+from sluice.api.reasons import Reason
+from sluice.api.user import AuthenticationType, UserOrigin
+from sluice.engine.runtime.conditions import write_fields
+from sluice.engine.runtime.errors import WaitingError
+from sluice.engine.runtime.finalizers import fresh, hold
+from sluice.engine.runtime.reconciler import Context
+from sluice.engine.user.credentials import (
+    LOGIN_ANNOTATION,
+    Held,
+    access_of,
+    certificate_of,
+    digest_of,
+    store,
+)
+from sluice.engine.user.login_audit import audit
+from sluice.engine.user.login_brokers import LoginBrokers
+from sluice.engine.user.rights import end_logins
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.manifests.client_config import ClientAccess
+from sluice.plan.certificates import why_renew
+from sluice.plan.text import named
+from sluice.plan.times import in_words
+from sluice.plan.user import former_logins, rotation
+from sluice.plan.user.changes import PASSWORD_ITERATIONS, SCRAM, ObservedUser, user_name
+from sluice.plan.user.login_names import ID_BYTES, is_login_of, login_acl, login_name
+from sluice.plan.user.rotation import Found, Issued, Replacement
+
+_AGAIN: Final = timedelta(seconds=5)
+"""Until the next attempt to write to the audit log."""
+
+
+@dataclass(frozen=True)
+class Present:
+    """The login that a User's Secret has.
+
+    Attributes:
+        issued: its record.
+        access: what the Secret has.
+        times: when its certificate is renewed, and ends.
+        former: the other logins that are valid.
+    """
+
+    issued: Issued
+    access: ClientAccess
+    times: tuple[datetime, datetime] | None
+    former: Sequence[str]
+
+
+@dataclass(frozen=True)
+class Told:
+    """Fields of the User's status, notes for its condition, and when to look again."""
+
+    fields: dict[str, Any]
+    notes: Sequence[str]
+    look_at: datetime | None
+
+
+@dataclass(frozen=True)
+class UserLogins:
+    """The logins of one User, for one look."""
+
+    context: Context
+    admin: KafkaAdmin
+    brokers: LoginBrokers
+    cluster: Cluster
+    cluster_id: str
+    user: User
+    secret: Held
+    observed: ObservedUser
+
+    async def provide(self, origin: UserOrigin | None, *, ours: bool) -> Present:
+        """Make the Secret have a valid login: a new one if that is due.
+
+        Raises:
+            WaitingError: a broker hasn't confirmed the new login, so the Secret doesn't have it yet.
+        """
+        user, name = self.user, user_name(self.user)
+        found = Found(await self._issued(), self.observed.logins.keys(), ours, bool(self.observed.traces) and not ours)
+        replacement = rotation.forced(user, found)
+        if replacement is None and found.issued is not None:
+            replacement = await self._due(found.issued)
+            if replacement is None:
+                return await self._keep(found, found.issued, origin)
+        assert replacement is not None  # noqa: S101 - a User without a login is given one
+        login = rotation.begun_as(user, found, replacement) or login_name(name, secrets.token_bytes(ID_BYTES))
+        begun = NextLogin(name=login, cause=replacement.cause, revoke=user.annotations.get(REVOKE_ANNOTATION))
+        await self._claim(origin, begun)
+        former = await self._list(found, replacement, login)
+        if replacement.ends_others:
+            await end_logins(self.admin, name, {**self.observed.logins, name: self.observed.scram}, but=login)
+            former = []
+        access, times = await access_of(self.context, self.cluster, user, self.secret, login, anew=True)
+        if access.password:
+            await self.admin.upsert_scram(login, access.password, SCRAM)
+        await self._confirm(login, replacement, password=bool(access.password))
+        issued = rotation.issued_now(user, found.issued, replacement, login, self._now)
+        return await self._store(Present(issued, access, times, former))
+
+    async def follow(self, present: Present) -> Told:
+        """Write the audit log, and end former logins whose time is over."""
+        user, issued, now = self.user, present.issued, self.context.clock()
+        name, policy = user_name(user), rotation.policy_of(user, self.cluster)
+        reports = await self.brokers.reports(name) if present.former else {}
+        before = {login.name: login for login in user.status.former_logins}
+        verdicts = [former_logins.judge(one, before.get(one), reports, policy, now) for one in present.former]
+        ending = [verdict for verdict in verdicts if verdict.ends]
+        refused = None
+        if issued.unaudited or ending:
+            refused = await audit(self.context, self.admin, user, issued.unaudited, ending)
+        if refused is None and ending:
+            passwords = {**self.observed.logins, name: self.observed.scram}
+            await end_logins(self.admin, name, {one.login.name: passwords.get(one.login.name, {}) for one in ending})
+            verdicts = [verdict for verdict in verdicts if not verdict.ends]
+        if refused is None and issued.unaudited:
+            await self._store(replace(present, issued=issued.model_copy(update={"unaudited": []})), again=True)
+        due = [rotation.rotate_at(user, self.cluster, issued.since, now), present.times and present.times[0]]
+        rotate_at = min(filter(None, due), default=None)
+        fields = {
+            "login": Login(name=issued.login, since=issued.since, rotate_at=rotate_at),
+            "former_logins": [verdict.login for verdict in verdicts],
+            "rotate": user.annotations.get(ROTATE_ANNOTATION) or issued.rotate,
+            "revoke": user.annotations.get(REVOKE_ANNOTATION) or issued.revoke,
+        }
+        notes = [verdict.note for verdict in verdicts]
+        times = [rotate_at, *(verdict.look_at for verdict in verdicts)]
+        if refused is not None:
+            notes.append(
+                f"Sluice can't write to the audit log, and retries; no former login ends until then: {refused}"
+            )
+            times.append(now + _AGAIN)
+        return Told(fields, notes, min(filter(None, times), default=None))
+
+    @property
+    def _now(self) -> datetime:
+        return self.context.clock().replace(microsecond=0)
+
+    async def _issued(self) -> Issued | None:
+        """The Secret's login. Others may write the Secret, so only a name that belongs to this principal counts."""
+        login, body = self.secret.data.get("username"), self.secret.body
+        if body is None or login is None or not is_login_of(user_name(self.user), login):
+            return None
+        try:
+            issued = Issued.model_validate_json(self.secret.annotation(LOGIN_ANNOTATION) or "")
+        except ValidationError:
+            issued = None
+        if issued is not None and issued.login == login and issued.since.tzinfo is not None:
+            return issued
+        return Issued(login=login, since=self.secret.since or self._now)
+
+    async def _due(self, issued: Issued) -> Replacement | None:
+        """The rotation that the credentials themselves call for."""
+        now, why = self.context.clock(), None
+        if self.user.spec.authentication is AuthenticationType.TLS:
+            certificate = await certificate_of(self.context, self.cluster, self.secret)
+            if flaw := why_renew(certificate, issued.login, (), now):
+                why = f"a new certificate was needed, as {flaw}"
+        elif not self.secret.data.get("password"):
+            why = "the Secret had no password"
+        due = rotation.rotate_at(self.user, self.cluster, issued.since, now)
+        if why is None and due is not None and now >= due:
+            why = f"its credentials were {in_words(now - issued.since)} old"
+        return None if why is None else Replacement(Cause.ROTATION, why)
+
+    async def _keep(self, found: Found, issued: Issued, origin: UserOrigin | None) -> Present:
+        """Keep the login in the Secret; Kafka gets whatever it lacks of it."""
+        login, name = issued.login, user_name(self.user)
+        access, times = await access_of(self.context, self.cluster, self.user, self.secret, login)
+        passwords = self.observed.scram if login == name else self.observed.logins.get(login, {})
+        known = passwords.get(SCRAM) == PASSWORD_ITERATIONS and self.secret.kafka_has_password(access, self.cluster_id)
+        unknown = bool(access.password) and not known
+        unwanted = passwords.keys() - ({SCRAM} if access.password else set())
+        # A password for the principal's own name, though that login has ended.
+        stray = self.observed.scram if login != name and name not in found.listed else {}
+        if unknown or unwanted or stray or rotation.to_list(self.user, found, None, login):
+            await self._claim(origin, None)
+        former = await self._list(found, None, login)
+        if unknown:
+            await self.admin.upsert_scram(login, access.password or "", SCRAM)
+        await self.admin.delete_scram(login, sorted(unwanted))
+        await self.admin.delete_scram(name, sorted(stray))
+        return await self._store(Present(issued, access, times, former))
+
+    async def _claim(self, origin: UserOrigin | None, begun: NextLogin | None) -> None:
+        """Write down that the principal is this User's, before Kafka gets anything of it."""
+        await hold(self.context, self.user)
+        await fresh(self.context, self.user)
+        fields = {
+            "userName": user_name(self.user),
+            "clusterId": self.cluster_id,
+            "origin": origin and origin.value,
+            "nextLogin": begun and begun.model_dump(mode="json"),
+        }
+        await write_fields(self.context, self.user, fields)
+
+    async def _list(self, found: Found, replacement: Replacement | None, login: str) -> list[str]:
+        """Make a login valid. Returns the others that are."""
+        missing = rotation.to_list(self.user, found, replacement, login)
+        for one in missing:  # one at a time: Kafka promises no order within a request
+            await self.admin.create_acls([login_acl(user_name(self.user), one)])
+        return sorted({*found.listed, *missing} - {login})
+
+    async def _confirm(self, login: str, replacement: Replacement, *, password: bool) -> None:
+        alone = replacement.ends_others
+        if behind := await self.brokers.behind(user_name(self.user), login, alone=alone, password=password):
+            brokers = named("broker", [str(broker) for broker in behind], "don't")
+            risk = ", and may still accept the revoked ones" if replacement.cause is Cause.REVOCATION else ""
+            raise WaitingError(
+                Reason.PROGRESSING,
+                f"{brokers} confirm the new login {login} yet{risk}. The Secret gets it when all brokers that serve"
+                " have confirmed it",
+                retry_after=1.0,
+            )
+
+    async def _store(self, present: Present, *, again: bool = False) -> Present:
+        """Write credentials and their record in one update. ``again``: the Secret has been written in this look."""
+        await hold(self.context, self.user)
+        secret = Held(self.secret.name, None) if again else self.secret
+        applied = digest_of(present.access, self.cluster_id) if present.access.password else None
+        record = present.issued.model_dump_json(exclude_defaults=True)
+        await store(self.context, self.user, self.cluster, secret, present.access, self.cluster_id, applied, record)
+        return present

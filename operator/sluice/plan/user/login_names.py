@@ -1,0 +1,78 @@
+"""Logins as Kafka knows them: their names, the ACLs that make them valid, and brokers' reports of their use.
+
+broker_image/README.md has the contract with the brokers.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import re
+from collections.abc import Iterable
+from dataclasses import dataclass
+from datetime import timedelta
+from typing import Final
+
+from sluice.plan.kafka_types import AclBinding
+
+ID_BYTES: Final = 4
+_LONGEST_STEM: Final = 55
+"""A certificate's common name has at most 64 characters."""
+
+
+@dataclass(frozen=True)
+class Use:
+    """A broker's report of a valid login.
+
+    Attributes:
+        idle: time since the last connection was open, or without one, since the broker has known the login.
+        client: address of that connection; None if there was none.
+    """
+
+    idle: timedelta
+    client: str | None = None
+
+
+def login_name(user: str, random: bytes) -> str:
+    """A new login of a principal: ``billing~3fa9c2d1``. No User with credentials has ``~`` in its name."""
+    return f"{_stem(user)}~{random.hex()}"
+
+
+def is_login_of(user: str, login: str | None) -> bool:
+    """Whether a name can be a login of this principal, and so of no other. Its own name is one."""
+    return login == user or re.fullmatch(rf"{re.escape(_stem(user))}~[0-9a-f]{{8}}", login or "") is not None
+
+
+def _stem(user: str) -> str:
+    if len(user) <= _LONGEST_STEM:
+        return user
+    return f"{user[:22]}~{hashlib.sha256(user.encode()).hexdigest()[:32]}"
+
+
+def logins_principal(user: str) -> str:
+    """Principal of the ACLs that list a user's valid logins."""
+    return f"Login:{user}"
+
+
+def use_principal(user: str) -> str:
+    """Principal whose ACLs a broker answers with the use of a user's logins."""
+    return f"LoginUse:{user}"
+
+
+def login_acl(user: str, login: str) -> AclBinding:
+    """The ACL that makes a login valid. Once a user has one, its own name needs one, too."""
+    return AclBinding("User", login, "Literal", logins_principal(user), "*", "Describe", "Allow")
+
+
+def logins_in(user: str, acls: Iterable[AclBinding]) -> list[str]:
+    """Logins of a user that these ACLs make valid."""
+    return sorted(acl.name for acl in acls if acl == login_acl(user, acl.name) and is_login_of(user, acl.name))
+
+
+def uses_in(answer: Iterable[AclBinding]) -> dict[str, Use]:
+    """Use by login, from a broker's answer about `use_principal`."""
+    found = {}
+    for acl in answer:
+        idle, _, client = acl.host.partition(" ")
+        if idle.isdigit():
+            found[acl.name] = Use(timedelta(milliseconds=int(idle)), client or None)
+    return found

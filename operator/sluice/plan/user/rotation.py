@@ -1,0 +1,223 @@
+"""Whether a User gets a new login, and whether its other logins end with that.
+
+Kafka knows which logins are valid, and the Secret has the present one. So a Secret from a backup can't make a revoked
+login valid again.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from typing import Final
+
+from pydantic import Field
+
+from sluice.api.base import Model, Timestamp
+from sluice.api.duration import milliseconds
+from sluice.api.keys import ASKED_BY, REVOKE_ANNOTATION, ROTATE_ANNOTATION, Cause, UserKeys
+from sluice.api.objects import Cluster, User
+from sluice.api.user import AuthenticationType
+from sluice.plan.maintenance_windows import permission
+from sluice.plan.text import named
+from sluice.plan.user.changes import external, user_name
+
+_LONGEST_REASON: Final = 500
+
+
+class Act(Model):
+    """A rotation or revocation, as the audit log gets it."""
+
+    cause: Cause
+    login: str
+    at: Timestamp
+    why: str
+    by: str | None = None
+
+
+class Issued(Model):
+    """The record in an annotation of the Secret, which is written together with the credentials.
+
+    Attributes:
+        login: the login that it is about.
+        since: when its credentials were created.
+        rotate: value of the User's annotation that they have answered.
+        revoke: likewise.
+        unaudited: acts that the audit log may not have yet.
+    """
+
+    login: str
+    since: Timestamp
+    rotate: str | None = None
+    revoke: str | None = None
+    unaudited: list[Act] = Field(default_factory=list)
+
+
+@dataclass(frozen=True)
+class Found:
+    """What a User has.
+
+    Attributes:
+        issued: the login in its Secret; None if that has none of this principal.
+        listed: logins that Kafka has ACLs for. Without any, the principal's own name is valid.
+        ours: Kafka has something of the principal, which Sluice created for this User.
+        adopting: Kafka has something of the principal, which somebody else created.
+    """
+
+    issued: Issued | None
+    listed: Collection[str]
+    ours: bool
+    adopting: bool = False
+
+
+@dataclass(frozen=True)
+class Replacement:
+    """A new login is due. ``why`` is for the audit log, ``by`` is who asked."""
+
+    cause: Cause
+    why: str
+    by: str | None = None
+
+    @property
+    def ends_others(self) -> bool:
+        """Whether all other logins end at once. Before a first one, those are a former holder's of the name."""
+        return self.cause is not Cause.ROTATION
+
+
+def policy_of(user: User, cluster: Cluster) -> UserKeys:
+    """The User's keys, with the cluster's for what it leaves out."""
+    defaults = (cluster.spec.keys and cluster.spec.keys.users) or UserKeys()
+    return defaults.model_copy(update=user.spec.keys.model_dump(exclude_none=True) if user.spec.keys else {})
+
+
+def length_of(duration: str) -> timedelta:
+    """Length of a duration of a spec."""
+    return timedelta(milliseconds=milliseconds(duration))
+
+
+def forced(user: User, found: Found) -> Replacement | None:
+    """The new login that is needed whatever the present credentials are like; None if there is no such need."""
+    begun, issued = user.status.next_login, found.issued
+    if found.adopting or (begun and begun.cause is Cause.FIRST and (issued is None or issued.login != begun.name)):
+        return Replacement(Cause.FIRST, "the User is new")
+    if issued is None and not found.ours:
+        return Replacement(Cause.FIRST, "the User is new")
+    if _is_new(user.annotations.get(REVOKE_ANNOTATION), user.status.revoke, issued.revoke if issued else None):
+        return _asked(Cause.REVOCATION, user.annotations, REVOKE_ANNOTATION)
+    if issued is None:
+        return Replacement(Cause.ROTATION, "the Secret was deleted, or had no login of this User")
+    if not _is_valid(user, found, issued.login):
+        return Replacement(Cause.ROTATION, f"the Secret had the login {issued.login}, which had ended")
+    if _is_new(user.annotations.get(ROTATE_ANNOTATION), user.status.rotate, issued.rotate):
+        return _asked(Cause.ROTATION, user.annotations, ROTATE_ANNOTATION)
+    return None
+
+
+def _is_new(token: str | None, *done: str | None) -> bool:
+    return bool(token) and token not in done
+
+
+def _asked(cause: Cause, annotations: Mapping[str, str], name: str) -> Replacement:
+    reason = annotations[name].partition(" ")[2].strip()[:_LONGEST_REASON]
+    return Replacement(cause, reason or "it was requested without a reason", annotations.get(ASKED_BY[name]))
+
+
+def _is_valid(user: User, found: Found, login: str) -> bool:
+    if found.listed:
+        return login in found.listed
+    # Never rotated, or all ACLs were taken while its namespace wasn't allowed: the status knows the last login.
+    return user.status.login is None or user.status.login.name == login
+
+
+def to_list(user: User, found: Found, replacement: Replacement | None, login: str) -> list[str]:
+    """Logins that need an ACL, in this order, so that ``login`` is valid and clients keep what they may keep."""
+    name = user_name(user)
+    if found.listed:
+        return [] if login in found.listed else [login]
+    if replacement is None:
+        return [] if login == name else [login]
+    former = name if found.issued is None else found.issued.login
+    return [login] if replacement.ends_others or not _is_valid(user, found, former) else [former, login]
+
+
+def begun_as(user: User, found: Found, replacement: Replacement) -> str | None:
+    """Name of the login that an interrupted attempt at this replacement has chosen; nobody has its credentials."""
+    begun = user.status.next_login
+    if begun is None or (found.issued is not None and found.issued.login == begun.name):
+        return None
+    same = begun.cause is replacement.cause and begun.revoke == user.annotations.get(REVOKE_ANNOTATION)
+    # Without a Secret, a deleted one may have had it.
+    return begun.name if same and (found.issued is not None or begun.cause is not Cause.REVOCATION) else None
+
+
+def rotate_at(user: User, cluster: Cluster, since: datetime, now: datetime) -> datetime | None:
+    """When credentials of this age are replaced by their lifetime: in the past if they are due; None if never."""
+    policy = policy_of(user, cluster)
+    by_password = user.spec.authentication is AuthenticationType.SCRAM_SHA_512
+    lifetime = policy.password_lifetime if by_password else policy.certificate_lifetime
+    if lifetime is None:
+        return None
+    due = since + length_of(lifetime)
+    if not policy.in_maintenance_windows:
+        return due
+    window = permission(cluster.spec.maintenance_windows, None, None, max(due, now))
+    return due if window.open else window.opens
+
+
+def issued_now(user: User, before: Issued | None, replacement: Replacement, login: str, now: datetime) -> Issued:
+    """The record for new credentials. They answer every request that there is."""
+    act = Act(cause=replacement.cause, login=login, at=now, why=replacement.why, by=replacement.by)
+    earlier = before.unaudited if before else []
+    return Issued(
+        login=login,
+        since=now,
+        rotate=user.annotations.get(ROTATE_ANNOTATION) or user.status.rotate,
+        revoke=user.annotations.get(REVOKE_ANNOTATION) or user.status.revoke,
+        unaudited=earlier if replacement.cause is Cause.FIRST else [*earlier, act],
+    )
+
+
+def unsupported(user: User, cluster: Cluster) -> str | None:
+    """Why the User's credentials can't be rotated or revoked, and what to do; None if they can."""
+    if external(user.spec):
+        return (
+            "Sluice doesn't have the credentials of a User with authentication: External. To stop it, remove its acls"
+        )
+    if cluster.spec.external is not None:
+        return (
+            f"MessagingCluster {cluster.name} is external, so its brokers don't have Sluice's classes for logins."
+            " Change the password in the Secret instead"
+        )
+    if cluster.status.logins:
+        return None
+    if cluster.spec.keys is None:
+        return f"MessagingCluster {cluster.name} has no spec.keys: set keys: {{}} there, which restarts its nodes once"
+    return f"not all nodes of MessagingCluster {cluster.name} have been restarted for spec.keys: see its conditions"
+
+
+def not_done(user: User, cluster: Cluster) -> str:
+    """What a User asks for in vain, for its condition; empty if nothing."""
+    asked = [
+        *(["spec.keys"] if user.spec.keys is not None else []),
+        *(f"the annotation {name}" for name in ASKED_BY if user.annotations.get(name)),
+    ]
+    if (why := unsupported(user, cluster)) is not None:
+        return f"no effect of {' and '.join(asked)}: {why}" if asked else ""
+    if policy_of(user, cluster).in_maintenance_windows and not cluster.spec.maintenance_windows:
+        return (
+            f"credentials aren't rotated by their lifetime: MessagingCluster {cluster.name} has no maintenanceWindows."
+            " Add one, or leave out keys.inMaintenanceWindows"
+        )
+    return ""
+
+
+def without_logins(user: User, listed: Collection[str]) -> str:
+    """What a User with external credentials has to know of logins that Sluice gave it before; empty if nothing."""
+    if not listed:
+        return ""
+    name = user_name(user)
+    own = "" if name in listed else f", and brokers refuse credentials for the name {name} itself"
+    return (
+        f"{named('login', sorted(listed), 'stay')} valid from before authentication: External{own}. To end that,"
+        " delete this User and create it again"
+    )

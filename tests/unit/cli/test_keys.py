@@ -1,0 +1,37 @@
+"""``kubectl sluice rotate user`` and ``revoke user`` succeed only if it was done."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from sluice.api.objects import parse
+from sluice.cli.keys_request import request
+from tests.unit.engine.user.login_fakes import LoginsWorld
+
+
+async def revoke(world: LoginsWorld) -> int:
+    kube: Any = world.kube
+    return await request(kube, parse(world.kube.objects[world.key]), "", 0, revoke=True)
+
+
+@pytest.mark.parametrize(
+    ("authentication", "told"), [("TLS", "has no spec.keys: set keys: {}"), ("External", "remove its acls")]
+)
+async def test_what_cannot_be_revoked_is_not_asked_for(
+    authentication: str, told: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    world = LoginsWorld()
+    world.define(authentication)
+    assert await revoke(world) == 1
+    assert told in capsys.readouterr().err
+    assert not world.kube.writes
+
+
+async def test_a_revocation_that_no_operator_confirms_is_a_failure(capsys: pytest.CaptureFixture[str]) -> None:
+    world = LoginsWorld()
+    world.run_by_sluice(keys={})
+    world.define()
+    assert await revoke(world) == 1
+    assert "so its credentials may still work" in capsys.readouterr().err
