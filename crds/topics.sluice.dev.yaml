@@ -171,6 +171,14 @@ spec:
                 - Delete
                 type: string
                 default: Retain
+              deletionWindow:
+                maxLength: 32
+                type: string
+                description: 'With `deletionPolicy: Delete`: time for which the topic stays, and can be restored, after this
+                  object was deleted, such as `7d`. If its retention class has a window too, the longer one counts.'
+                x-kubernetes-validations:
+                - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
+                  message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
               allowRemovalOf:
                 maxLength: 30
                 minLength: 1
@@ -252,6 +260,9 @@ spec:
               rule: has(self.topicName) == has(oldSelf.topicName) && (!has(self.topicName) || self.topicName == oldSelf.topicName)
             - message: 'clusterRef can''t be changed: create another Topic'
               rule: self.clusterRef == oldSelf.clusterRef
+            - message: 'deletionWindow has no effect, because deletionPolicy is Retain, with which the topic is never deleted:
+                set deletionPolicy: Delete, or remove deletionWindow'
+              rule: '!has(self.deletionWindow) || self.deletionPolicy == ''Delete'''
             - message: 'topicName can''t start with __ or sluice-: such topics are reserved for Kafka and Sluice; choose another
                 name'
               rule: '!has(self.topicName) || (!self.topicName.startsWith(''__'') && !self.topicName.startsWith(''sluice-''))'
@@ -489,6 +500,43 @@ spec:
                 - seenAt
                 - ends
                 type: object
+              deletionWindow:
+                type: string
+                description: Time for which the topic stays, and can be restored, if this object is deleted.
+              floors:
+                description: Promises of the topic's class, and of its former ones. Until they are kept, Sluice neither deletes
+                  the topic nor shortens its retention.
+                items:
+                  description: The `atLeast` of a retention class under which records were written.
+                  properties:
+                    class:
+                      description: Name of the class.
+                      type: string
+                    atLeast:
+                      description: Its `atLeast`.
+                      maxLength: 32
+                      type: string
+                      x-kubernetes-validations:
+                      - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
+                        message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
+                    keep:
+                      description: Its `keep`.
+                      maxLength: 32
+                      type: string
+                      x-kubernetes-validations:
+                      - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
+                        message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
+                    leftAt:
+                      format: date-time
+                      type: string
+                      description: When the topic left the class. `atLeast` counts from then.
+                  required:
+                  - class
+                  - atLeast
+                  - keep
+                  type: object
+                maxItems: 1000
+                type: array
               configKeys:
                 description: Configuration keys that Sluice has set. If you remove one of them from the spec, Sluice resets
                   it to the cluster's default. Sluice doesn't touch other keys.

@@ -15,7 +15,7 @@ from e2e.support.kubectl import Body, Kubectl, KubectlError, condition
 from e2e.support.waiting import wait_until
 from tests.integration.support.holds import tried
 
-CLASSES = [{"name": "payments", "keep": "2h", "atLeast": "1h"}]
+CLASSES = [{"name": "payments", "keep": "2h", "atLeast": "1h"}, {"name": "standard", "keep": "2h"}]
 DAY_MS = 86_400_000
 
 
@@ -61,7 +61,7 @@ def test_a_class_with_a_floor_refuses_records_that_kafka_would_delete_too_early(
 def test_a_hold_keeps_records_topic_cluster_and_namespaces_until_it_is_released(
     classified: KafkaCluster, legal: Kubectl
 ) -> None:
-    legal.apply(of_class("evidence", classified, "payments", deletionPolicy="Delete"))
+    legal.apply(of_class("evidence", classified, "standard", deletionPolicy="Delete"))
     legal.wait_ready("topic", "evidence")
     classified.produce("evidence", numbered(100))
     with pytest.raises(KubectlError, match="topic evidense doesn't exist"):

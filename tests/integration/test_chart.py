@@ -173,7 +173,13 @@ class TestRendered:
         }
         assert paths == {kind.plural: f"/validate-{kind.plural}" for kind in KINDS.values()}
         called = [w["clientConfig"]["service"]["path"] for w in mutating["webhooks"]]
-        assert called == ["/guard-replayjobs", "/mutate-replayjobs", "/guard-retentionholds", "/guard-users"]
+        assert called == [
+            "/guard-replayjobs",
+            "/mutate-replayjobs",
+            "/guard-topics",
+            "/guard-retentionholds",
+            "/guard-users",
+        ]
         for webhook in validating["webhooks"] + mutating["webhooks"]:
             assert webhook["failurePolicy"] == ("Fail" if webhook["name"].startswith("guard-") else "Ignore")
             assert webhook["clientConfig"]["service"]["name"] == service["metadata"]["name"]

@@ -109,6 +109,13 @@ namespaceSelector:
 - apiGroups: [sluice.dev]
   resources: [replayjobs]
   verbs: [delete]
+# It creates these itself, for topics in their deletion windows.
+- apiGroups: [sluice.dev]
+  resources: [deletedtopics]
+  verbs: [get, list, watch, create, patch, delete]
+- apiGroups: [sluice.dev]
+  resources: [deletedtopics/status]
+  verbs: [get, patch]
 - apiGroups: [sluice.dev]
   resources:
     - messagingclusters/status

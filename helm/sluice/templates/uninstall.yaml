@@ -41,6 +41,9 @@ rules:
   - apiGroups: [sluice.dev]
     resources: [messagingclusters, topics, consumergroups, replayjobs, users, retentionholds]
     verbs: [get, list, patch]
+  - apiGroups: [sluice.dev]
+    resources: [deletedtopics]
+    verbs: [get, list, patch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

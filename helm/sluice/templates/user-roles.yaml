@@ -11,6 +11,9 @@ rules:
   - apiGroups: [sluice.dev]
     resources: [messagingclusters, topics, consumergroups, replayjobs, users, retentionholds]
     verbs: [get, list, watch]
+  - apiGroups: [sluice.dev]
+    resources: [deletedtopics]
+    verbs: [get, list, watch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -24,6 +27,10 @@ rules:
   - apiGroups: [sluice.dev]
     resources: [messagingclusters, topics, consumergroups, replayjobs, users]
     verbs: [get, list, watch, create, update, patch, delete, deletecollection]
+  # To restore a topic, one reads its DeletedTopic and creates a Topic.
+  - apiGroups: [sluice.dev]
+    resources: [deletedtopics]
+    verbs: [get, list, watch]
 ---
 # These two join no other role: who lets replays begin is decided for each namespace, by a RoleBinding. Both acts are
 # annotations, hence patch.

@@ -8,7 +8,7 @@ metadata:
   labels:
     {{- include "sluice.labels" . | nindent 4 }}
 webhooks:
-  {{- range list "messagingclusters" "topics" "consumergroups" "replayjobs" "users" "retentionholds" }}
+  {{- range list "messagingclusters" "topics" "consumergroups" "replayjobs" "users" "deletedtopics" "retentionholds" }}
   - name: validate-{{ . }}.sluice.dev
     admissionReviewVersions: [v1]
     clientConfig:
@@ -90,6 +90,34 @@ webhooks:
         apiVersions: [v1alpha1]
         operations: [CREATE, UPDATE]
         resources: [replayjobs]
+        scope: Namespaced
+    sideEffects: None
+    timeoutSeconds: {{ .Values.webhook.timeoutSeconds }}
+  # Records who restores a topic. No other write of a Topic waits for it.
+  - name: guard-topics.sluice.dev
+    admissionReviewVersions: [v1]
+    clientConfig:
+      service:
+        name: {{ include "sluice.fullname" . }}-webhook
+        namespace: {{ .Release.Namespace }}
+        path: /guard-topics
+        port: 443
+    failurePolicy: Fail
+    matchConditions:
+      - name: restores-a-topic
+        expression: >-
+          ['restore', 'restored-by'].exists(name,
+          (has(object.metadata.annotations) ? object.metadata.annotations[?'sluice.dev/' + name].orValue('') : '') !=
+          (oldObject != null && has(oldObject.metadata.annotations) ?
+          oldObject.metadata.annotations[?'sluice.dev/' + name].orValue('') : ''))
+    matchPolicy: Equivalent
+    {{- include "sluice.namespaceSelector" . | nindent 4 }}
+    reinvocationPolicy: Never
+    rules:
+      - apiGroups: [sluice.dev]
+        apiVersions: [v1alpha1]
+        operations: [CREATE, UPDATE]
+        resources: [topics]
         scope: Namespaced
     sideEffects: None
     timeoutSeconds: {{ .Values.webhook.timeoutSeconds }}

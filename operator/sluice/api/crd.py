@@ -97,6 +97,13 @@ COLUMNS: Final[Mapping[str, tuple[Schema, ...]]] = {
         _column("Replicas", ".status.replicas", "integer"),
         _column("Topic", ".status.topicName", wide=True),
     ),
+    "DeletedTopic": (
+        _CLUSTER_COLUMN,
+        _column("Topic", ".spec.topicName"),
+        _column("From", ".spec.former.namespace", wide=True, text="Namespace of the Topic that was deleted"),
+        _column("Until", ".status.until"),
+        _column("Remaining", ".status.remaining"),
+    ),
     "ConsumerGroup": (
         _CLUSTER_COLUMN,
         _column(

@@ -11,6 +11,7 @@ from pydantic import ValidationError
 
 from sluice.api.base import API_VERSION, PAUSED_ANNOTATION, ClusterReference, Model, Status, problems
 from sluice.api.cluster import MessagingClusterSpec, MessagingClusterStatus
+from sluice.api.deleted_topic import DeletedTopicSpec, DeletedTopicStatus
 from sluice.api.group import ConsumerGroupSpec, ConsumerGroupStatus
 from sluice.api.reading import read, read_what_is_known, unknown_fields
 from sluice.api.replay import ReplayJobSpec, ReplayJobStatus
@@ -52,6 +53,7 @@ KINDS: Final[dict[str, Kind]] = {
         Kind("ReplayJob", "replayjobs", "srj", ReplayJobSpec, ReplayJobStatus, whole=True),
         Kind("User", "users", "sus", UserSpec, UserStatus),
         Kind("RetentionHold", "retentionholds", "srh", RetentionHoldSpec, RetentionHoldStatus),
+        Kind("DeletedTopic", "deletedtopics", "sdt", DeletedTopicSpec, DeletedTopicStatus),
     )
 }
 
@@ -113,6 +115,7 @@ class Resource(Generic[SpecT, StatusT]):
 
 Cluster = Resource[MessagingClusterSpec, MessagingClusterStatus]
 Topic = Resource[TopicSpec, TopicStatus]
+DeletedTopic = Resource[DeletedTopicSpec, DeletedTopicStatus]
 ConsumerGroup = Resource[ConsumerGroupSpec, ConsumerGroupStatus]
 ReplayJob = Resource[ReplayJobSpec, ReplayJobStatus]
 User = Resource[UserSpec, UserStatus]

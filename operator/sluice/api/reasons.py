@@ -68,6 +68,11 @@ class Reason(StrEnum):
     REASSIGNING = "Reassigning"
     SCHEMA_INVALID = "SchemaInvalid"
     HELD = "Held"
+    IN_DELETION_WINDOW = "InDeletionWindow"
+    BELOW_FLOOR = "BelowFloor"
+    # DeletedTopic
+    RESTORED = "Restored"
+    RETAINED = "Retained"
     # ConsumerGroup
     WITHIN_OBJECTIVE = "WithinObjective"
     LAGGING = "Lagging"

@@ -78,6 +78,11 @@ class RetentionClass(Model):
         "default with `atLeast`: the producer gets an error for the whole batch. `Accept`: Kafka takes them, and the "
         "Topic's condition `FloorKept` reports those that may be gone before `atLeast` is over.",
     )
+    deletion_window: Duration | None = Field(
+        default=None,
+        description="Time for which a topic stays, and can be restored, after its Topic with `deletionPolicy: Delete` "
+        "was deleted. Its producers are refused meanwhile.",
+    )
     allow_shorter_keep: Duration | None = Field(
         default=None,
         description="Consent to lowering `keep` to this value, and to no other: Kafka deletes older records of topics "

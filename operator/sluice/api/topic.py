@@ -20,6 +20,8 @@ from sluice.api.base import (
     rules,
     worded,
 )
+from sluice.api.duration import Duration
+from sluice.api.floor import MAX_FLOORS, Floor
 from sluice.api.replay_policy import ReplayPolicy
 from sluice.api.retention import TRIMMING_KEYS, AppliedRetention, TopicRetention
 from sluice.api.retention_status import RetentionWatch, Shortening
@@ -82,6 +84,11 @@ class TopicSpec(Model):
             "topicName can't be changed: create another Topic",
         ),
         cel("self.clusterRef == oldSelf.clusterRef", "clusterRef can't be changed: create another Topic"),
+        cel(
+            "!has(self.deletionWindow) || self.deletionPolicy == 'Delete'",
+            "deletionWindow has no effect, because deletionPolicy is Retain, with which the topic is never deleted: set "
+            "deletionPolicy: Delete, or remove deletionWindow",
+        ),
         cel(
             "!has(self.topicName) || (!self.topicName.startsWith('__') && !self.topicName.startsWith('sluice-'))",
             "topicName can't start with __ or sluice-: such topics are reserved for Kafka and Sluice; choose "
@@ -174,6 +181,11 @@ class TopicSpec(Model):
         default=DeletionPolicy.RETAIN,
         description="What happens to the topic in Kafka, and to all its records, when this object is deleted.",
     )
+    deletion_window: Duration | None = Field(
+        default=None,
+        description="With `deletionPolicy: Delete`: time for which the topic stays, and can be restored, after this object"
+        " was deleted, such as `7d`. If its retention class has a window too, the longer one counts.",
+    )
     allow_removal_of: str | None = Field(
         default=None,
         min_length=1,
@@ -222,6 +234,15 @@ class TopicStatus(Status):
     )
     retention_watch: RetentionWatch | None = Field(
         default=None, description="With `untilConsumedBy`, or `lateRecords: Accept` in the class: an earlier look."
+    )
+    deletion_window: str | None = Field(
+        default=None, description="Time for which the topic stays, and can be restored, if this object is deleted."
+    )
+    floors: list[Floor] = Field(
+        default_factory=list,
+        max_length=MAX_FLOORS,
+        description="Promises of the topic's class, and of its former ones. Until they are kept, Sluice neither deletes"
+        " the topic nor shortens its retention.",
     )
     config_keys: list[str] = Field(
         default_factory=list,

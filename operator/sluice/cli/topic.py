@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from typing import Annotated
+
 import typer
 
-from sluice.cli.kubectl_flags import Group
+from sluice.cli.kubectl_flags import Command, Group, with_kubeconfig
+from sluice.cli.user_commands import Context, Namespace, Output
 
 
 def register(app: typer.Typer) -> None:
@@ -12,3 +15,19 @@ def register(app: typer.Typer) -> None:
     topic = typer.Typer(cls=Group, no_args_is_help=True, help="Act on the records of a topic.")
     topic.callback()(lambda: None)  # a group, however few commands it has
     app.add_typer(topic, name="topic")
+    topic.command(cls=Command)(with_kubeconfig(restore))
+
+
+def restore(
+    topic: Annotated[str, typer.Argument(metavar="TOPIC", help="Name of the deleted Topic, or of its topic in Kafka.")],
+    output: Annotated[
+        Output | None, typer.Option("--output", "-o", help="Change nothing, and print the Topic that restores it.")
+    ] = None,
+    timeout: Annotated[int, typer.Option(min=0, metavar="SECONDS", help="How long to wait for the operator.")] = 120,
+    namespace: Namespace = None,
+    context: Context = None,
+) -> None:
+    """Bring a topic back from its deletion window: its Topic, records, settings, producers and groups' offsets."""
+    from sluice.cli.topic_restore import run_restore
+
+    raise typer.Exit(run_restore(topic, output.value if output else None, timeout, namespace, context))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Mapping, Sequence
+from datetime import UTC, datetime
 from typing import Any, Final
 
 from sluice.api.base import ConditionType
@@ -15,6 +16,7 @@ from sluice.engine.runtime.resync import Resync
 from sluice.plan.admission import ClusterView, judge
 from sluice.plan.ownership import name_in_kafka
 from sluice.plan.tenant.admission import accepted_names, effects
+from sluice.plan.window.windows import Windows
 
 MANAGED_BY: Final = "app.kubernetes.io/managed-by"
 _OWNERS: Final = {
@@ -83,7 +85,7 @@ class Edge:
     def _view(self, body: Mapping[str, Any]) -> ClusterView:
         spec = body.get("spec") or {}
         if body["kind"] == "MessagingCluster":
-            return ClusterView(topics=self._index.of_cluster(key_of(body), "Topic"))
+            return ClusterView(topics=self._index.of_cluster(key_of(body), "Topic"), now=datetime.now(UTC))
         key, cluster = self._named(body, spec)
         if key is None:
             return ClusterView()
@@ -95,7 +97,10 @@ class Edge:
                 neighbours.append(parse(other))
             except InvalidSpecError:
                 continue
-        return ClusterView(cluster, neighbours)
+        windows = Windows(self._index.claiming(key, "DeletedTopic", [name_in_kafka(body)]))
+        return ClusterView(
+            cluster, neighbours, windows=windows.of(key, name_in_kafka(body), None), now=datetime.now(UTC)
+        )
 
     def _named(self, body: Mapping[str, Any], part: Any) -> tuple[Key | None, Cluster | None]:
         """Key of the cluster that a part of a spec refers to, and the cluster if it is there, and can be read."""

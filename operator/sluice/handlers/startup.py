@@ -32,6 +32,7 @@ from sluice.engine.runtime.served_crds import await_crds
 from sluice.engine.runtime.settings import Settings
 from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.engine.user.reconciler import UserReconciler
+from sluice.engine.window.reconciler import DeletedTopicReconciler
 from sluice.handlers.admission_server import ReviewServer
 from sluice.handlers.certificate import WebhookCertificate
 from sluice.handlers.dispatch import MANAGED_BY, Edge
@@ -157,6 +158,7 @@ class Operator:
         return [
             ClusterReconciler(self.context, self.probing),
             TopicReconciler(self.context),
+            DeletedTopicReconciler(self.context),
             UserReconciler(self.context),
             ConsumerGroupReconciler(self.context),
             ReplayJobReconciler(self.context),

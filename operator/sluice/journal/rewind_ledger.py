@@ -154,6 +154,17 @@ def snapshot_key(namespace: str, name: str) -> str:
     return f"{namespace}/{name}"
 
 
+def snapshot_record(namespace: str, snapshot: Snapshot) -> tuple[str, str]:
+    """Key and value of a snapshot in the ledger."""
+    return f"{_SNAPSHOT}:{snapshot_key(namespace, snapshot.name)}", _snapshot_to(snapshot)
+
+
+def snapshots_from(values: Mapping[str, str], namespace: str, prefix: str) -> list[Snapshot]:
+    """Those of a namespace's snapshots among the ledger's values whose names begin with ``prefix``."""
+    start = f"{_SNAPSHOT}:{snapshot_key(namespace, prefix)}"
+    return [_snapshot_from(key.rsplit("/", 1)[-1], text) for key, text in values.items() if key.startswith(start)]
+
+
 def _entry_key(state: RewindState, key: str) -> str:
     return f"{state.value}:{key}"
 

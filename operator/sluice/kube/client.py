@@ -36,6 +36,7 @@ PLURALS: Final[dict[str, tuple[str, bool]]] = {
     # kind: (plural, namespaced)
     "MessagingCluster": ("messagingclusters", True),
     "Topic": ("topics", True),
+    "DeletedTopic": ("deletedtopics", True),
     "ConsumerGroup": ("consumergroups", True),
     "ReplayJob": ("replayjobs", True),
     "User": ("users", True),

@@ -16,7 +16,7 @@ from pydantic import ValidationError
 
 from sluice.api.base import ClusterReference, Model, problems
 from sluice.api.cluster import MessagingClusterSpec, Role
-from sluice.api.objects import KINDS, Cluster, Resource, cluster_key, key_of
+from sluice.api.objects import KINDS, Cluster, DeletedTopic, Resource, cluster_key, key_of
 from sluice.api.reading import breaks_own_rules, read
 from sluice.api.replay import ReplayJobSpec
 from sluice.api.topic import TopicSpec
@@ -33,6 +33,7 @@ from sluice.plan.tenant.admission import own_namespace_refused, refused_names
 from sluice.plan.text import count
 from sluice.plan.topic import classes
 from sluice.plan.user.changes import name_refused, refused_from_elsewhere
+from sluice.plan.window import admission as window_admission
 from sluice.versions import KAFKA_VERSIONS
 
 MAX_TOPIC_NAME: Final = 249
@@ -51,6 +52,10 @@ class ClusterView:
     """The one that a replay's target refers to, if it names another."""
     topics: Sequence[Mapping[str, Any]] = ()
     """Bodies of the Topics that refer to it, if the object is a MessagingCluster."""
+    windows: Sequence[DeletedTopic] = ()
+    """DeletedTopics of its name in Kafka, if the object is a Topic."""
+    now: datetime.datetime | None = None
+    """The time, for what depends on forecasts."""
 
 
 def judge(body: Mapping[str, Any], old_body: Mapping[str, Any] | None, view: ClusterView) -> list[str]:
@@ -75,8 +80,11 @@ def judge(body: Mapping[str, Any], old_body: Mapping[str, Any] | None, view: Clu
         found += [*_shrinking_refused(old_body, spec), *own_namespace_refused(body, old_body, spec)]
         found += sorted(known_conflicts(body) - known_conflicts(old_body))
         found += classes.refused_in_cluster(old_body, spec, view.topics)
+        found += window_admission.refused_in_cluster(old_body, spec, view.now) if view.now else ()
     elif isinstance(spec, TopicSpec):
         found += _topic_refused(body, old_body, spec, view)
+        if view.now is not None:
+            found += window_admission.refused_in_topic(old_body, body, spec, view.cluster, view.windows, view.now)
     elif isinstance(spec, ReplayJobSpec) and not unknown:  # which may give the rest another meaning
         ranges = [part.source.range for part in spec.parts if part.source_ is not None]
         internal = redrive.internal_source(spec) if old_body is None and ranges else None

@@ -13,7 +13,7 @@ EVERY_NAMESPACE: Final = "*"
 
 Body = Mapping[str, Any]
 
-_NAMED_BY: Final = {"Topic": "topicName", "User": "userName", "ConsumerGroup": "groupId"}
+_NAMED_BY: Final = {"Topic": "topicName", "DeletedTopic": "topicName", "User": "userName", "ConsumerGroup": "groupId"}
 """Field with the name in Kafka: in the spec, if it isn't the object's own, and in the status once it was applied."""
 
 

@@ -32,6 +32,14 @@ GOOD: dict[str, Spec] = {
         "upgrade": {"analysis": {"prometheus": ASKED}},
     },
     "Topic": {"clusterRef": REF, "partitions": 6, "config": {"min.insync.replicas": "2"}},
+    "DeletedTopic": {
+        "clusterRef": REF,
+        "topicName": "orders",
+        "topicId": "t2Zq0bXKQeKx3m1c9yVf4w",
+        "deletedAt": "2026-12-01T00:00:00Z",
+        "window": "30d",
+        "former": {"namespace": "shop", "name": "orders", "spec": {"clusterRef": REF}},
+    },
     "ConsumerGroup": {"clusterRef": REF, "topics": ["orders"]},
     "ReplayJob": {
         "clusterRef": REF,

@@ -92,6 +92,24 @@ rules:
 - apiGroups:
   - sluice.dev
   resources:
+  - deletedtopics
+  verbs:
+  - get
+  - list
+  - watch
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - sluice.dev
+  resources:
+  - deletedtopics/status
+  verbs:
+  - get
+  - patch
+- apiGroups:
+  - sluice.dev
+  resources:
   - messagingclusters/status
   - topics/status
   - consumergroups/status
@@ -250,6 +268,14 @@ rules:
   - get
   - list
   - watch
+- apiGroups:
+  - sluice.dev
+  resources:
+  - deletedtopics
+  verbs:
+  - get
+  - list
+  - watch
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -282,6 +308,14 @@ rules:
   - patch
   - delete
   - deletecollection
+- apiGroups:
+  - sluice.dev
+  resources:
+  - deletedtopics
+  verbs:
+  - get
+  - list
+  - watch
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -717,6 +751,36 @@ webhooks:
     scope: Namespaced
   sideEffects: None
   timeoutSeconds: 5
+- name: guard-topics.sluice.dev
+  admissionReviewVersions:
+  - v1
+  clientConfig:
+    service:
+      name: sluice-webhook
+      namespace: chart
+      path: /guard-topics
+      port: 443
+  failurePolicy: Fail
+  matchConditions:
+  - name: restores-a-topic
+    expression: '[''restore'', ''restored-by''].exists(name, (has(object.metadata.annotations) ? object.metadata.annotations[?''sluice.dev/''
+      + name].orValue('''') : '''') != (oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations[?''sluice.dev/''
+      + name].orValue('''') : ''''))'
+  matchPolicy: Equivalent
+  reinvocationPolicy: Never
+  rules:
+  - apiGroups:
+    - sluice.dev
+    apiVersions:
+    - v1alpha1
+    operations:
+    - CREATE
+    - UPDATE
+    resources:
+    - topics
+    scope: Namespaced
+  sideEffects: None
+  timeoutSeconds: 5
 - name: guard-retentionholds.sluice.dev
   admissionReviewVersions:
   - v1
@@ -988,6 +1052,33 @@ webhooks:
     scope: Namespaced
   sideEffects: None
   timeoutSeconds: 5
+- name: validate-deletedtopics.sluice.dev
+  admissionReviewVersions:
+  - v1
+  clientConfig:
+    service:
+      name: sluice-webhook
+      namespace: chart
+      path: /validate-deletedtopics
+      port: 443
+  failurePolicy: Ignore
+  matchConditions:
+  - name: changes-the-spec
+    expression: oldObject == null || !has(object.spec) || !has(oldObject.spec) || object.spec != oldObject.spec
+  matchPolicy: Equivalent
+  rules:
+  - apiGroups:
+    - sluice.dev
+    apiVersions:
+    - v1alpha1
+    operations:
+    - CREATE
+    - UPDATE
+    resources:
+    - deletedtopics
+    scope: Namespaced
+  sideEffects: None
+  timeoutSeconds: 5
 - name: validate-retentionholds.sluice.dev
   admissionReviewVersions:
   - v1
@@ -1054,6 +1145,14 @@ rules:
   - replayjobs
   - users
   - retentionholds
+  verbs:
+  - get
+  - list
+  - patch
+- apiGroups:
+  - sluice.dev
+  resources:
+  - deletedtopics
   verbs:
   - get
   - list

@@ -143,6 +143,14 @@ rules:
   - get
   - list
   - watch
+- apiGroups:
+  - sluice.dev
+  resources:
+  - deletedtopics
+  verbs:
+  - get
+  - list
+  - watch
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -175,6 +183,14 @@ rules:
   - patch
   - delete
   - deletecollection
+- apiGroups:
+  - sluice.dev
+  resources:
+  - deletedtopics
+  verbs:
+  - get
+  - list
+  - watch
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -369,6 +385,24 @@ rules:
 - apiGroups:
   - sluice.dev
   resources:
+  - deletedtopics
+  verbs:
+  - get
+  - list
+  - watch
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - sluice.dev
+  resources:
+  - deletedtopics/status
+  verbs:
+  - get
+  - patch
+- apiGroups:
+  - sluice.dev
+  resources:
   - messagingclusters/status
   - topics/status
   - consumergroups/status
@@ -534,6 +568,24 @@ rules:
   - replayjobs
   verbs:
   - delete
+- apiGroups:
+  - sluice.dev
+  resources:
+  - deletedtopics
+  verbs:
+  - get
+  - list
+  - watch
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - sluice.dev
+  resources:
+  - deletedtopics/status
+  verbs:
+  - get
+  - patch
 - apiGroups:
   - sluice.dev
   resources:
@@ -1013,6 +1065,43 @@ webhooks:
     - UPDATE
     resources:
     - replayjobs
+    scope: Namespaced
+  sideEffects: None
+  timeoutSeconds: 5
+- name: guard-topics.sluice.dev
+  admissionReviewVersions:
+  - v1
+  clientConfig:
+    service:
+      name: sluice-webhook
+      namespace: chart
+      path: /guard-topics
+      port: 443
+  failurePolicy: Fail
+  matchConditions:
+  - name: restores-a-topic
+    expression: '[''restore'', ''restored-by''].exists(name, (has(object.metadata.annotations) ? object.metadata.annotations[?''sluice.dev/''
+      + name].orValue('''') : '''') != (oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations[?''sluice.dev/''
+      + name].orValue('''') : ''''))'
+  matchPolicy: Equivalent
+  namespaceSelector:
+    matchExpressions:
+    - key: kubernetes.io/metadata.name
+      operator: In
+      values:
+      - chart-a
+      - chart-b
+  reinvocationPolicy: Never
+  rules:
+  - apiGroups:
+    - sluice.dev
+    apiVersions:
+    - v1alpha1
+    operations:
+    - CREATE
+    - UPDATE
+    resources:
+    - topics
     scope: Namespaced
   sideEffects: None
   timeoutSeconds: 5
@@ -1681,6 +1770,40 @@ webhooks:
     scope: Namespaced
   sideEffects: None
   timeoutSeconds: 5
+- name: validate-deletedtopics.sluice.dev
+  admissionReviewVersions:
+  - v1
+  clientConfig:
+    service:
+      name: sluice-webhook
+      namespace: chart
+      path: /validate-deletedtopics
+      port: 443
+  failurePolicy: Ignore
+  matchConditions:
+  - name: changes-the-spec
+    expression: oldObject == null || !has(object.spec) || !has(oldObject.spec) || object.spec != oldObject.spec
+  matchPolicy: Equivalent
+  namespaceSelector:
+    matchExpressions:
+    - key: kubernetes.io/metadata.name
+      operator: In
+      values:
+      - chart-a
+      - chart-b
+  rules:
+  - apiGroups:
+    - sluice.dev
+    apiVersions:
+    - v1alpha1
+    operations:
+    - CREATE
+    - UPDATE
+    resources:
+    - deletedtopics
+    scope: Namespaced
+  sideEffects: None
+  timeoutSeconds: 5
 - name: validate-retentionholds.sluice.dev
   admissionReviewVersions:
   - v1
@@ -1754,6 +1877,14 @@ rules:
   - replayjobs
   - users
   - retentionholds
+  verbs:
+  - get
+  - list
+  - patch
+- apiGroups:
+  - sluice.dev
+  resources:
+  - deletedtopics
   verbs:
   - get
   - list

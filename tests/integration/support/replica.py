@@ -9,7 +9,7 @@ import signal
 import subprocess
 import sys
 import time
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -85,6 +85,7 @@ def running_replica(
     logs: Path,
     identity: str = "one",
     lease_seconds: int = LEASE_SECONDS,
+    module: Sequence[str] = ("tests.integration.support.engine_operator",),
     **settings: str,
 ) -> Iterator[Replica]:
     """A replica that looks after a namespace, ended by SIGTERM if it still runs; ``settings`` join its environment."""
@@ -101,7 +102,7 @@ def running_replica(
         **settings,
     }
     with (logs / f"{identity}.log").open("ab") as log:
-        command = [sys.executable, "-m", "tests.integration.support.engine_operator"]
+        command = [sys.executable, "-m", *module]
         process = subprocess.Popen(command, env=environment, stdout=log, stderr=log)
     try:
         yield Replica(process, *ports)

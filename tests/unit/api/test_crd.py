@@ -155,6 +155,7 @@ def test_names_of_all_kinds() -> None:
     assert {kind: name["shortNames"] for kind, name in names.items()} == {
         "MessagingCluster": ["smc"],
         "Topic": ["stp"],
+        "DeletedTopic": ["sdt"],
         "ConsumerGroup": ["scg"],
         "ReplayJob": ["srj"],
         "User": ["sus"],
@@ -225,7 +226,7 @@ def defaults(schema: dict[str, Any]) -> Iterator[Any]:
 def test_fields_that_were_added_since_the_first_release_have_their_defaults_in_the_model_alone() -> None:
     found = {kind.kind: len(list(defaults(model_schema(kind.spec, "spec")))) for kind in KINDS.values()}
     first = {"MessagingCluster": 41, "Topic": 4, "ConsumerGroup": 2, "ReplayJob": 27, "User": 5, "RetentionHold": 0}
-    assert found == first, "give a new field `json_schema_extra=unwritten()`: see there"
+    assert found == dict.fromkeys(found, 0) | first, "give a new field `json_schema_extra=unwritten()`: see there"
 
 
 @pytest.mark.parametrize("kind", KINDS.values(), ids=lambda kind: kind.kind)

@@ -10,7 +10,7 @@ from typing import Any
 from sluice.api.objects import Key
 from sluice.cli.retention_report import as_csv
 from sluice.plan.topic.lifetime import Brokers
-from sluice.plan.topic.retention_report import KeptTopic, RetentionFacts, Row, rows, with_holds
+from sluice.plan.topic.retention_report import KeptTopic, RetentionFacts, Row, rows, with_holds, with_window_ends
 
 NOW = datetime(2026, 12, 24, tzinfo=UTC)
 DAY = 86_400_000
@@ -52,6 +52,7 @@ def test_a_topic_without_class_is_shown_with_what_kafka_does() -> None:
         "promisedUntil": "",
         "goneBy": "2027-01-07T01:06:00Z",
         "holds": [],
+        "windowUntil": "",
     }
 
 
@@ -87,8 +88,15 @@ def test_a_held_topic_has_all_its_holds_and_no_promise_beyond_them() -> None:
     assert (row.promised_until, row.gone_by) == ("while held", "")
 
 
+def test_a_topic_in_its_deletion_window_is_not_promised_for_ever() -> None:
+    facts = RetentionFacts(topics={"orders": KeptTopic.of({**CONFIG, "retention.ms": "-1"}, Brokers(), None)})
+    ends = {"orders": "2027-01-24T00:00:00Z", "gone": "unknown"}
+    [row] = rows(with_window_ends(facts, ends), ("kafka", "demo"), [], NOW)
+    assert (row.keeps, row.promised_until, row.window_until) == ("all records", "", "2027-01-24T00:00:00Z")
+
+
 def test_text_stays_text_in_a_spreadsheet() -> None:
     names = ["=1+1", "+1", "-1", "@sum", "orders"]
     cells = list(csv.reader(io.StringIO(as_csv(Row, [Row(topic=name, keeps="7d") for name in names]))))
-    assert cells[0] == ["topic", "class", "keeps", "oldestRecord", "promisedUntil", "goneBy", "holds"]
+    assert cells[0] == ["topic", "class", "keeps", "oldestRecord", "promisedUntil", "goneBy", "holds", "windowUntil"]
     assert [row[0] for row in cells[1:]] == ["'=1+1", "'+1", "'-1", "'@sum", "orders"]

@@ -48,7 +48,7 @@ def test_no_document_is_empty_or_of_an_unknown_kind(path: Path) -> None:
 
 
 def test_the_quickstart_shows_every_kind_but_the_one_that_keeps_it_from_being_deleted() -> None:
-    assert {key.kind for key in of_quickstart()} >= set(KINDS) - {"RetentionHold"}
+    assert {key.kind for key in of_quickstart()} >= set(KINDS) - {"DeletedTopic", "RetentionHold"}
 
 
 def test_the_quickstart_refers_only_to_what_it_has() -> None:

@@ -2557,6 +2557,14 @@ spec:
                           - Refuse
                           - Accept
                           type: string
+                        deletionWindow:
+                          maxLength: 32
+                          type: string
+                          description: 'Time for which a topic stays, and can be restored, after its Topic with `deletionPolicy:
+                            Delete` was deleted. Its producers are refused meanwhile.'
+                          x-kubernetes-validations:
+                          - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
+                            message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
                         allowShorterKeep:
                           maxLength: 32
                           type: string

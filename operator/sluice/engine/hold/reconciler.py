@@ -221,8 +221,9 @@ class RetentionHoldReconciler:
         }
         await conditions.write_fields(self._context, one, fields)
         free = {topic.name for topic in one.status.topics} - memory.topics.keys()
-        for body in self._context.index.claiming(cluster, "Topic", free):
-            self._context.enqueue(key_of(body))  # it may have waited for this
+        for kind in ("Topic", "DeletedTopic"):
+            for body in self._context.index.claiming(cluster, kind, free):
+                self._context.enqueue(key_of(body))  # it may have waited for this
 
     async def _configure(self, state: _State, config: Mapping[str, str | None]) -> None:
         for name, value in config.items():

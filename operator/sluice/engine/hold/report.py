@@ -18,6 +18,7 @@ from sluice.plan.hold.refusal import NOTHING_HELD, refused_spec
 from sluice.plan.hold.release import End, left
 from sluice.plan.hold.text import damage, effect, in_force
 from sluice.plan.text import named
+from sluice.plan.window.windows import ends
 
 CHECK_SECONDS: Final = 30.0
 """How often it is looked whether everything is still in place."""
@@ -32,7 +33,8 @@ async def report(
     if not one.deleting:
         await hold(context, one)  # uninstalling the chart removes finalizers
     found = [readable(context, key_of(body)) for body in context.index.claiming(cluster, "Topic", one.spec.topics)]
-    after = effect(one.status.topics, seen, [topic for topic in found if topic is not None])
+    windows = ends(context.index.claiming(cluster, "DeletedTopic", one.spec.topics))
+    after = effect(one.status.topics, seen, [topic for topic in found if topic is not None], windows)
     message = f"{in_force(one, seen, CHECK_SECONDS, sight.why_watched)}. {after}"
     if outside := outside_tenant(context, one, "The hold was in force before, and stays in force"):
         message += f". Also: {outside.message}"

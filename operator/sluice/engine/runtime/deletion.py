@@ -18,7 +18,12 @@ from sluice.kafka.errors import KafkaError, KafkaUnreachableError
 logger = logging.getLogger(__name__)
 
 Errors = dict[Key, Exception]
-_KEPT: Final = {"Topic": "TopicKept", "User": "PrincipalKept", "RetentionHold": "TopicsStayHeld"}
+_KEPT: Final = {
+    "Topic": "TopicKept",
+    "DeletedTopic": "TopicKept",
+    "User": "PrincipalKept",
+    "RetentionHold": "TopicsStayHeld",
+}
 """Events that tell what an object leaves in Kafka."""
 AGAIN_SECONDS: Final = 12.0
 """Seconds until an object that is being deleted is looked at again; with the engine's jitter never above 15."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Mapping, Sequence
+from functools import partial
 from typing import Any
 
 from sluice.api.objects import Key, Topic, cluster_key
@@ -15,13 +16,14 @@ from sluice.engine.runtime.deletion import Errors
 from sluice.engine.runtime.errors import ClusterRefusesNamespaceError, WaitingError
 from sluice.engine.runtime.holds import all_held
 from sluice.engine.runtime.reconciler import Context
+from sluice.engine.topic.window_opening import open_windows
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.hold.held_topics import Held, not_deleted
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.ownership import owners
 from sluice.plan.tenant.limits import Tenancy
 from sluice.plan.topic.changes import kafka_name
-from sluice.plan.topic.deletion import InKafka, why_kept
+from sluice.plan.topic.deletion import InKafka, not_the_tenants, why_kept
 
 logger = logging.getLogger(__name__)
 
@@ -36,8 +38,19 @@ async def leave(context: Context, cluster: Key, topics: Sequence[Topic]) -> Erro
 
     Returns what failed, as errors that are tried again soon.
     """
-    doomed = [topic for topic in topics if topic.spec.deletion_policy is DeletionPolicy.DELETE]
-    return await deletion.leave(context, cluster, topics, take=doomed, undo=lambda wanted: _delete(context, wanted))
+    take = [topic for topic in topics if topic.spec.deletion_policy is DeletionPolicy.DELETE or topic.status.floors]
+    return await deletion.leave(
+        context, cluster, topics, take=take, undo=lambda wanted: _undo(context, cluster, wanted)
+    )
+
+
+async def _undo(context: Context, key: Key, topics: Sequence[Topic]) -> Errors:
+    """Leave topics with a window or a floor to their DeletedTopics, and delete the others."""
+    cluster = context.clusters.resolve(topics[0].spec.cluster_ref, key.namespace)
+    opened = await open_windows(
+        context, cluster, topics, partial(_managed_elsewhere, context, key), partial(_tell_kept, context)
+    )
+    return opened.errors | await _delete(context, opened.rest)
 
 
 async def _delete(context: Context, topics: Sequence[Topic]) -> Errors:
@@ -122,7 +135,7 @@ def _unclaimed(context: Context, topics: Sequence[Topic]) -> tuple[list[Topic], 
             continue
         why = why_kept(topic, allowed=allowed, successor=(successors or {}).get(kafka_name(topic)))
         if why is None and not Tenancy(cluster).may_claim(topic.key.kind, topic.namespace, kafka_name(topic)):
-            why = f"spec.tenants of its cluster doesn't give this name to namespace {topic.namespace}"
+            why = not_the_tenants(topic)
         if why:
             _tell_kept(context, topic, why)
         elif why is None:

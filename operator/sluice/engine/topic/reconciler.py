@@ -22,6 +22,7 @@ from sluice.engine.topic.replication_factor import slots, takers
 from sluice.engine.topic.retention_effect import with_effects
 from sluice.engine.topic.retention_watch import Watch, Watched
 from sluice.engine.topic.status import forget, report, with_error
+from sluice.engine.topic.windows import claiming, with_restored, with_windows
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.requests import chunks
 from sluice.kafka.errors import KafkaRefusedError
@@ -31,6 +32,7 @@ from sluice.plan.read_only import is_read_only, topic_withheld
 from sluice.plan.topic.changes import TopicPlan, kafka_name, plan_topic
 from sluice.plan.topic.classes import class_of
 from sluice.plan.topic.retention_change import RetentionChange
+from sluice.plan.window.floors import bound, explained
 
 Results = dict[Key, Outcome | Exception]
 
@@ -152,6 +154,7 @@ class TopicReconciler:
         if not owned:
             return results, True
         cluster = self._context.clusters.resolve(owned[0].spec.cluster_ref, owned[0].namespace)
+        owned = with_restored(self._context, cluster.key, owned)
         owned, unclassed = await with_classes(cluster, admin, self._times, owned)
         results.update(unclassed)
         if not owned:
@@ -159,6 +162,8 @@ class TopicReconciler:
         seen = await observe(admin, owned)
         results.update(seen.errors)
         owned = [topic for topic in owned if topic.key in seen.topics]
+        owned, windowed = await with_windows(self._context, admin, cluster, owned, seen)
+        results.update(windowed)
         plans = _plans(cluster, owned, seen, all_held(self._context.index))
         plans = await with_effects(self._context, admin, plans, seen)
         todo = [(topic, plans[topic.key]) for topic in owned if plans[topic.key].due]
@@ -189,7 +194,7 @@ class TopicReconciler:
         cluster = self._context.clusters.resolve(topics[0].spec.cluster_ref, topics[0].namespace)
         topics, outside = within_tenants(cluster, topics, "Until then Sluice leaves the topic in Kafka as it is")
         # An object that is being deleted keeps its name until it is gone.
-        bodies = self._context.index.claiming(cluster.key, self.kind, map(kafka_name, topics))
+        bodies = claiming(self._context, cluster.key, map(kafka_name, topics))
         owner_of = owners(bodies, cluster)
         conflicts: Results = {**outside}
         for topic in topics:
@@ -222,7 +227,8 @@ def _plans(cluster: Cluster, topics: Iterable[Topic], seen: Observation, holds: 
             observed, kept = before_hold(topic.spec, managed, observed, held)
         change = RetentionChange.of(topic, class_of(topic.spec, cluster.spec))
         observed = change.observed(observed)
-        plan = plan_topic(name, change.spec, managed, observed, brokers, resizes=resizes)
+        plan = plan_topic(name, bound(change.spec, topic.status.floors), managed, observed, brokers, resizes=resizes)
+        plan = explained(topic, plan)
         if held is not None:
             plan = waiting(name, plan, kept, held)
         plans[topic.key] = change.explained(topic_withheld(plan, observed) if is_read_only(cluster) else plan, observed)

@@ -54,9 +54,9 @@ async def report(
     if plan.create is not None and found is None:
         raise KafkaUnreachableError(f"topic {kafka_name(topic)} was created, but no broker shows it yet")
     # What the finalizer is for may no longer be wanted, or be wanted from now on.
-    if topic.spec.deletion_policy is DeletionPolicy.DELETE and not plan.due:
+    if topic.status.floors or (topic.spec.deletion_policy is DeletionPolicy.DELETE and not plan.due):
         await hold(context, topic)
-    if topic.spec.deletion_policy is DeletionPolicy.RETAIN:
+    elif topic.spec.deletion_policy is DeletionPolicy.RETAIN:
         await let_go(context, topic)
     now = context.clock()
     moving = plan.reassigning or bool(plan.placements)
@@ -82,6 +82,8 @@ async def report(
             retention=applied(topic, plan.retention, plan.refused),
             shortening=plan.shortening,
             retention_watch=watched.look,
+            deletion_window=topic.status.deletion_window,
+            floors=topic.status.floors,
             config_keys=managed_keys(topic.spec, topic.status.config_keys, plan.refused),
             ignored_config=sorted(plan.ignored),
         )
@@ -114,7 +116,7 @@ async def forget(context: Context, keys: Sequence[Key]) -> dict[Key, Exception]:
     """
     topic = dict.fromkeys(
         ("topicName", "topicId", "origin", "partitions", "replicas", "retention", "configKeys", "ignoredConfig")
-    ) | dict.fromkeys(("shortening", "retentionWatch"))
+    ) | dict.fromkeys(("shortening", "retentionWatch", "deletionWindow", "floors"))
 
     async def write(key: Key) -> None:
         body = context.index.get(key)

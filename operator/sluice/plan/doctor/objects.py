@@ -116,6 +116,12 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
         "one change of the topic, or its deletion, until its last hold ends",
         "kubectl get retentionholds.sluice.dev -A",
     ),
+    Reason.IN_DELETION_WINDOW: Advice(
+        Gravity.ERROR,
+        "the Topic, until it restores the deleted topic, or the window of that ends",
+        "kubectl -n {namespace} get deletedtopics.sluice.dev",
+    ),
+    Reason.BELOW_FLOOR: Advice(Gravity.ERROR, _SPEC),
     Reason.HOLD_BROKEN: Advice(Gravity.CRITICAL, "nothing else, but records that were to be kept are lost"),
     Reason.UNCONSUMED_AT_RISK: Advice(Gravity.WARNING, "nothing yet, but unconsumed records may be deleted soon"),
     Reason.UNCONSUMED_DELETED: Advice(Gravity.ERROR, "the group: it has missed records"),

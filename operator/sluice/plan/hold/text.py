@@ -71,8 +71,13 @@ def damage(hold: RetentionHold, seen: Observed, first_offsets: Mapping[str, int]
     return "; ".join(said) or None
 
 
-def effect(topics: Iterable[HeldTopic], seen: Observed, objects: Sequence[Topic] = ()) -> str:
-    """What happens when the topics' last hold ends; ``objects``: their Topics, whose changes wait for that."""
+def effect(
+    topics: Iterable[HeldTopic], seen: Observed, objects: Sequence[Topic] = (), windows: Mapping[str, str] | None = None
+) -> str:
+    """What happens when the topics' last hold ends.
+
+    ``objects``: their Topics, whose changes wait for that; ``windows``: ends of their deletion windows, by topic.
+    """
     doomed = sorted(
         {kafka_name(one) for one in objects if one.deleting and one.spec.deletion_policy is DeletionPolicy.DELETE}
     )
@@ -86,6 +91,12 @@ def effect(topics: Iterable[HeldTopic], seen: Observed, objects: Sequence[Topic]
         said.append(
             f"After the last hold, Sluice deletes {named('topic', doomed)} with all records, because a Topic with"
             " deletionPolicy: Delete is being deleted"
+        )
+    if windows:
+        ends = some([f"{name}: {end}" for name, end in sorted(windows.items())])
+        said.append(
+            f"After the last hold, Sluice deletes {named('topic', sorted(windows))} with all records, as soon as the"
+            f" deletion window is over ({ends})"
         )
     if deleted:
         said.append(

@@ -74,6 +74,10 @@ FIELDS: Final[Mapping[str, tuple[NameField, ...]]] = {
         NameField(Noun.TOPIC, "topicName", or_own=True),
         NameField(Noun.GROUP, "retention.untilConsumedBy.groups"),
     ),
+    "DeletedTopic": (
+        NameField(Noun.TOPIC, "topicName"),
+        NameField(Noun.GROUP, "former.retention.untilConsumedBy.groups"),
+    ),
     "ConsumerGroup": (NameField(Noun.GROUP, "groupId", or_own=True), NameField(Noun.TOPIC, "topics")),
     "User": (NameField(Noun.PRINCIPAL, "userName", or_own=True),),
     "RetentionHold": (NameField(Noun.TOPIC, "topics"),),

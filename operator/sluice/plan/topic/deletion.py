@@ -46,3 +46,8 @@ def why_kept(topic: Topic, *, allowed: bool, successor: Key | None, seen: InKafk
     if (protected := protection(topic, found)) is not None:
         return f"{protected}. To delete it with all its records: {how_to_delete(topic, found)}"
     return None
+
+
+def not_the_tenants(topic: Topic) -> str:
+    """The reason why a topic stays whose name is outside its namespace's prefixes."""
+    return f"spec.tenants of its cluster doesn't give this name to namespace {topic.namespace}"

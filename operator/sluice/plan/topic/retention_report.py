@@ -38,6 +38,8 @@ class KeptTopic(_Part):
     """Timestamp of the first record, if there is any."""
     holds: tuple[str, ...] = ()
     """RetentionHolds that keep it, each with its end."""
+    window: str = ""
+    """End of its deletion window, if it is in one."""
 
     @classmethod
     def of(cls, config: Mapping[str, str | None], brokers: Brokers, oldest_ms: int | None) -> KeptTopic:
@@ -69,6 +71,8 @@ class Row(Model):
     gone_by: str = ""
     """When it is gone at the latest; empty if there is no limit."""
     holds: list[str] = Field(default_factory=list)
+    window_until: str = ""
+    """End of the deletion window, if the topic's object was deleted."""
 
 
 def with_trimming(facts: RetentionFacts, topics: Iterable[Mapping[str, Any]]) -> RetentionFacts:
@@ -96,6 +100,12 @@ def with_holds(facts: RetentionFacts, cluster: Key, holds: Iterable[Mapping[str,
     return RetentionFacts(topics=topics)
 
 
+def with_window_ends(facts: RetentionFacts, ends: Mapping[str, str]) -> RetentionFacts:
+    """The facts with the ends of deletion windows, which are given by the names of topics."""
+    found = {name: facts.topics[name].model_copy(update={"window": ends[name]}) for name in ends.keys() & facts.topics}
+    return RetentionFacts(topics=facts.topics | found)
+
+
 def rows(
     facts: RetentionFacts, cluster: tuple[str, str], bodies: Iterable[Mapping[str, Any]], now: datetime
 ) -> list[Row]:
@@ -113,11 +123,12 @@ def rows(
         Row(
             topic=name,
             class_=classes.get(name, ""),
-            keeps="all records" if _is_held(kept) else kept.keeps,
+            keeps="all records" if _is_held(kept) or (kept.window and kept.shortest_ms is None) else kept.keeps,
             oldest_record="" if kept.oldest_ms is None else _at(datetime.fromtimestamp(0, UTC), kept.oldest_ms),
             promised_until=_promised(kept, now),
             gone_by="" if kept.longest_ms is None else _at(now, kept.longest_ms),
             holds=list(kept.holds),
+            window_until=kept.window,
         )
         for name, kept in sorted(facts.topics.items())
     ]
@@ -130,7 +141,7 @@ def _is_held(kept: KeptTopic) -> bool:
 def _promised(kept: KeptTopic, now: datetime) -> str:
     if _is_held(kept):
         return WHILE_HELD
-    return "" if kept.shortest_ms == 0 else _at(now, kept.shortest_ms)
+    return "" if kept.shortest_ms == 0 or kept.window else _at(now, kept.shortest_ms)
 
 
 def _applied(body: Mapping[str, Any]) -> str:

@@ -85,10 +85,10 @@ async def test_a_lowered_class_deletes_nothing_until_it_consents_to_the_very_val
 
 
 async def test_a_topic_moves_to_a_shorter_class_by_its_own_consent_only(world: World) -> None:
+    classes(world, {"name": "standard", "keep": "30d", "allowShorterKeep": "30d"}, {"name": "payments", "keep": "400d"})
     key = topic(world, "payments")
     await world.settle(key)
     written(world)
-    classes(world, {"name": "standard", "keep": "30d", "allowShorterKeep": "30d"}, PAYMENTS)
     topic(world)
     message = await refused(world, key)
     assert f'retention.ms: "{30 * DAY}" in spec.allowShorterRetention' in message

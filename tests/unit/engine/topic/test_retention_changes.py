@@ -115,7 +115,7 @@ async def test_a_topic_that_leaves_a_floor_keeps_all_of_it_and_is_told_what_it_w
     stage.topic("payments")
     await stage.look()
     stage.topic(of, **spec)
-    assert "class payments promised atLeast: 365d for the records that the topic has" in await stage.refused()
+    assert "because retention class payments has promised its records until" in await stage.refused()
     assert stage.status(KEY)["retention"]["atLeast"] == "365d"
     assert stage.told("FloorLowered") == []
 

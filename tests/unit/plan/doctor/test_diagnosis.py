@@ -130,6 +130,8 @@ class TestObjects:
         } | {
             "Enforced",
             "Watched",
+            "Restored",
+            "Retained",
             "Released",
             "Expired",
         }

@@ -1,0 +1,121 @@
+"""``kubectl sluice topic restore``: creates the Topic again, with the annotation by which the operator restores it.
+
+It takes no more than the user's own right to create Topics in the namespace that the topic belonged to.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Iterable
+from contextlib import suppress
+from typing import Final, NoReturn
+
+import typer
+
+from sluice.api.base import API_VERSION
+from sluice.api.deleted_topic import RESTORE_ANNOTATION
+from sluice.api.objects import DeletedTopic, Topic, cluster_key, parse
+from sluice.api.reasons import Reason
+from sluice.cli.kubernetes import annotate, current_namespace, kubernetes
+from sluice.cli.printing import printed
+from sluice.cli.status import ready
+from sluice.kube.client import Kube
+from sluice.kube.errors import ForbiddenError
+from sluice.plan.topic.changes import kafka_name
+from sluice.plan.window.opening import KIND, restoring_topic
+from sluice.plan.window.windows import is_open, is_original, readable_ones
+
+_PAUSE: Final = 0.25
+_PASSING: Final = (None, Reason.PROGRESSING.value, Reason.IN_DELETION_WINDOW.value)
+"""Reasons of a Topic that the operator hasn't looked at since the restore."""
+
+
+def run_restore(name: str, output: str | None, seconds: float, namespace: str | None, context: str | None) -> int:
+    """Restore a topic, or print the Topic that does; the exit code is 0 if everything is back."""
+    return asyncio.run(_restore(name, output, seconds, namespace or current_namespace(context), context))
+
+
+async def _restore(name: str, output: str | None, seconds: float, namespace: str, context: str | None) -> int:
+    async with kubernetes(context) as kube:
+        window = await _find(kube, name, namespace)
+        if output is not None:
+            print(printed(restoring_topic(window), output))
+            return 0
+        await _ask(kube, window)
+        return await _await(kube, window, time.monotonic() + seconds)
+
+
+async def _find(kube: Kube, name: str, namespace: str) -> DeletedTopic:
+    found = matching(readable_ones(await kube.list(API_VERSION, KIND, namespace)), name)
+    if not found:  # a namespace that was created again gets its copies within a minute
+        with suppress(ForbiddenError):
+            everywhere = readable_ones(await kube.list(API_VERSION, KIND, None))
+            ours = (one for one in everywhere if is_original(one) and one.spec.former.namespace == namespace)
+            found = matching(ours, name)
+    if not found:
+        _fail(
+            f"namespace {namespace} has no topic {name} in a deletion window: kubectl get deletedtopics.sluice.dev -n"
+            f" {namespace} lists those that it has. If the namespace was just created again, try again in a minute"
+        )
+    if len(found) > 1:
+        names = ", ".join(f"{one.name} (topic {one.spec.topic_name} of {one.spec.cluster_ref.name})" for one in found)
+        _fail(f"{name} can mean several deleted topics. Name one of these instead: {names}")
+    return found[0]
+
+
+def matching(windows: Iterable[DeletedTopic], name: str) -> list[DeletedTopic]:
+    """Open windows by the name of their Topic, of their topic in Kafka, or of their DeletedTopic."""
+    return [one for one in windows if is_open(one) and name in (one.spec.former.name, one.spec.topic_name, one.name)]
+
+
+async def _ask(kube: Kube, window: DeletedTopic) -> None:
+    """Create the Topic; one that waits for the same topic gets the annotation, and keeps its own spec."""
+    former = window.spec.former
+    body = await kube.get(API_VERSION, "Topic", former.namespace, former.name)
+    if body is None:
+        await kube.create(restoring_topic(window))
+        return
+    topic: Topic = parse(body, to_act=False)
+    if topic.deleting:
+        _fail(f"{topic.key} is still being deleted: try again when it is gone")
+    cluster = cluster_key(window.spec.cluster_ref, window.namespace)
+    if (cluster_key(topic.spec.cluster_ref, topic.namespace), kafka_name(topic)) != (cluster, window.spec.topic_name):
+        _fail(
+            f"{topic.key} exists, and is for another topic. Print the former Topic with -o yaml, change its name, set"
+            f" spec.topicName: {window.spec.topic_name}, and apply it"
+        )
+    await annotate(kube, topic, {RESTORE_ANNOTATION: window.name})
+
+
+async def _await(kube: Kube, window: DeletedTopic, end: float) -> int:
+    former = window.spec.former
+    while True:
+        body = await kube.get(API_VERSION, KIND, window.namespace, window.name)
+        topic = await kube.get(API_VERSION, "Topic", former.namespace, former.name)
+        if body is None:
+            _fail(f"topic {window.spec.topic_name} wasn't restored, because its window has just ended")
+        if topic is None:
+            _fail(f"Topic {former.namespace}/{former.name} was deleted again. If Git manages it, put it back there")
+        restored, condition = parse(body, to_act=False).status.restored, ready(topic)
+        if restored is not None and restored.complete and condition.get("reason") not in _PASSING:
+            typer.echo(ready(body).get("message", ""))
+            problems = list(restored.missed)
+            if condition.get("status") != "True":
+                problems.append(f"Topic {former.namespace}/{former.name} isn't ready: {condition.get('message')}")
+            for problem in problems:
+                typer.echo(problem, err=True)
+            return 1 if problems else 0
+        if time.monotonic() >= end:
+            trouble = next((one for one in (ready(body), condition) if one.get("status") == "False"), {})
+            why = trouble.get("message", "the operator hasn't looked at it")
+            _fail(
+                f"topic {window.spec.topic_name} isn't restored yet: {why}. Sluice goes on by itself, and"
+                f" kubectl sluice status -n {former.namespace} shows the result"
+            )
+        await asyncio.sleep(_PAUSE)
+
+
+def _fail(message: str) -> NoReturn:
+    typer.echo(message, err=True)
+    raise typer.Exit(1)

@@ -1,0 +1,155 @@
+"""Topics that are being deleted leave a DeletedTopic behind, if they have a window or a floor.
+
+Mostly that takes no request to Kafka: a namespace can go while Kafka is away, and the window begins later.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import logging
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+
+from sluice.api.floor import Floor
+from sluice.api.objects import Cluster, Key, Topic
+from sluice.api.reasons import Reason
+from sluice.engine.runtime.bulk import confirm, each
+from sluice.engine.runtime.deletion import Errors
+from sluice.engine.runtime.finalizers import finalizer_of
+from sluice.engine.runtime.reconciler import Context
+from sluice.engine.topic.windows import claiming, with_restored
+from sluice.kube.errors import AlreadyExistsError
+from sluice.plan.kafka_types import TopicDescription
+from sluice.plan.ownership import allows_namespace, owners
+from sluice.plan.tenant.limits import Tenancy
+from sluice.plan.topic.changes import is_reserved, kafka_name
+from sluice.plan.topic.deletion import InKafka, not_the_tenants, why_kept
+from sluice.plan.topic.origin import is_open, origin_of
+from sluice.plan.window.floors import floors_of
+from sluice.plan.window.opening import KIND, deleted_topic, name_for, window_of
+from sluice.plan.window.windows import Windows, inherited, open_one
+
+logger = logging.getLogger(__name__)
+
+TellKept = Callable[[Topic, str, TopicDescription], None]
+
+
+@dataclass
+class Opened:
+    """``rest`` are Topics without window and floor, which go as their ``deletionPolicy`` says."""
+
+    rest: list[Topic] = field(default_factory=list)
+    errors: Errors = field(default_factory=dict)
+
+
+async def open_windows(
+    context: Context,
+    cluster: Cluster,
+    topics: Sequence[Topic],
+    managers: Callable[[], Mapping[str, Key]],
+    tell: TellKept,
+) -> Opened:
+    """Create the DeletedTopics of Topics that are being deleted.
+
+    Args:
+        context: the operator's.
+        cluster: that of the Topics.
+        topics: objects that are being deleted.
+        managers: gives the Topics of other MessagingClusters, by the ids of their topics.
+        tell: says why a topic stays for good.
+    """
+    windows, opened, concerned = Windows(context.index.list(KIND)), Opened(), list[Topic]()
+    for topic in with_restored(context, cluster.key, topics):
+        known = windows.of(cluster.key, kafka_name(topic), topic.status.topic_id)
+        window = open_one(known)
+        if window is not None and (window.status.restored is None or topic.status.topic_name is None):
+            continue  # it has opened the window already, or has never got the topic
+        if topic.status.topic_name is None and _is_anothers(context, cluster, topic):
+            continue
+        floors = floors_of(topic, cluster.spec, topic.status.floors, context.clock())
+        (concerned if known or floors or window_of(topic, cluster.spec) else opened.rest).append(topic)
+    if not concerned:
+        return opened
+    opened.errors = await confirm(context, concerned)
+    concerned = [topic for topic in concerned if topic.key not in opened.errors]
+    elsewhere = managers()
+
+    async def leave_behind(topic: Topic) -> None:
+        found = await _topic_of(context, cluster, topic)
+        if found is None or found.internal or is_reserved(found.name):
+            return
+        floors = _floors(context, cluster, topic, found, windows)
+        if not floors and window_of(topic, cluster.spec) is None:
+            opened.rest.append(topic)
+            return
+        allowed, seen = allows_namespace(cluster, topic.namespace), InKafka(found, elsewhere.get(found.id))
+        why = why_kept(topic, allowed=allowed, successor=_successor(context, cluster, topic), seen=seen)
+        if why is None and not Tenancy(cluster).may_claim(topic.key.kind, topic.namespace, found.name):
+            why = not_the_tenants(topic)
+        if why:
+            tell(topic, why, found)
+        if why is None or floors:
+            await _create(context, cluster, _having(topic, found), floors, retained=why is not None)
+
+    for topic, answer in zip(concerned, await each(concerned, leave_behind), strict=True):
+        if isinstance(answer, Exception):
+            opened.errors[topic.key] = answer
+    return opened
+
+
+def _is_anothers(context: Context, cluster: Cluster, topic: Topic) -> bool:
+    """Whether another Topic has the topic with a window or a floor, even one that is being deleted at the same time."""
+    statuses = (body.get("status") or {} for body in claiming(context, cluster.key, [kafka_name(topic)]))
+    return any(status.get("deletionWindow") or status.get("floors") for status in statuses)
+
+
+async def _topic_of(context: Context, cluster: Cluster, topic: Topic) -> TopicDescription | None:
+    """The object's topic: by its status, unless that may lag behind Kafka. The window checks the id by itself."""
+    name = kafka_name(topic)
+    if topic.status.topic_id is not None and not is_open(topic):
+        return TopicDescription(name, topic.status.topic_id, ())
+    _, admin = await context.clusters.to_take_back(cluster.key)
+    return (await admin.each_topic([name])).all().get(name)
+
+
+def _floors(context: Context, cluster: Cluster, topic: Topic, found: TopicDescription, windows: Windows) -> list[Floor]:
+    """Floors of the object's topic. An object that has never had the topic has promised nothing by its class."""
+    known = [*topic.status.floors, *inherited(windows.of(cluster.key, found.name, found.id), found.id)]
+    if topic.status.topic_name is None and not is_open(topic):
+        topic = dataclasses.replace(topic, spec=topic.spec.model_copy(update={"retention": None}))
+    return floors_of(topic, cluster.spec, known, context.clock())
+
+
+def _successor(context: Context, cluster: Cluster, topic: Topic) -> Key | None:
+    """Another Topic that has the topic, or gets it now. One of another namespace doesn't get it by waiting for it."""
+    name = kafka_name(topic)
+    bodies = [
+        body
+        for body in claiming(context, cluster.key, [name])
+        if "deletionTimestamp" not in body["metadata"]
+        and (body["metadata"]["namespace"] == topic.namespace or (body.get("status") or {}).get("topicName") == name)
+    ]
+    return owners(bodies, cluster).get(name)
+
+
+def _having(topic: Topic, found: TopicDescription) -> Topic:
+    status = topic.status.model_copy(update={"topic_id": found.id, "origin": origin_of(topic, found)})
+    return dataclasses.replace(topic, status=status)
+
+
+async def _create(context: Context, cluster: Cluster, topic: Topic, floors: Sequence[Floor], *, retained: bool) -> None:
+    stored = (context.index.get(topic.key) or {}).get("spec") or topic.spec.manifest()
+    body = deleted_topic(topic, stored, cluster, floors, context.clock().replace(microsecond=0), retained=retained)
+    if not retained:
+        body["metadata"]["finalizers"] = [finalizer_of(KIND)]
+    try:
+        context.index.put(await context.kube.create(body))
+    except AlreadyExistsError:
+        return
+    if not retained:
+        message = (
+            f"topic {kafka_name(topic)} isn't deleted yet: {KIND} {name_for(topic)} has the countdown. To undo the"
+            f" deletion: kubectl sluice topic restore {topic.name} -n {topic.namespace}"
+        )
+        logger.warning("%s: %s", topic.key, message)
+        context.events.publish(topic, "Normal", Reason.IN_DELETION_WINDOW, message)

@@ -1,0 +1,99 @@
+"""Topics that live, as far as windows and floors concern them."""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
+
+from sluice.api.deleted_topic import RESTORE_ANNOTATION
+from sluice.api.objects import Cluster, DeletedTopic, Key, Topic
+from sluice.api.reasons import Reason
+from sluice.engine.runtime.errors import UserError, WaitingError
+from sluice.engine.runtime.reconciler import Context
+from sluice.engine.topic.apply import Observation, ever_written
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.plan.kafka_types import TopicDescription
+from sluice.plan.ownership import name_in_kafka
+from sluice.plan.topic.changes import kafka_name
+from sluice.plan.topic.classes import class_of
+from sluice.plan.window.floors import floors_of
+from sluice.plan.window.opening import KIND, window_of
+from sluice.plan.window.windows import (
+    Windows,
+    after_restore,
+    as_owner,
+    inherited,
+    nothing_to_restore,
+    open_one,
+    readable_ones,
+    restores,
+    taken,
+    taken_over,
+)
+
+
+def claiming(context: Context, cluster: Key, names: Iterable[str]) -> list[Mapping[str, Any]]:
+    """Bodies of the Topics that claim names in Kafka; one that restores its topic has it from the start."""
+    bodies = context.index.claiming(cluster, "Topic", names)
+    windows = readable_ones(context.index.claiming(cluster, KIND, map(name_in_kafka, bodies)))
+    return [as_owner(body, windows) for body in bodies]
+
+
+def with_restored(context: Context, cluster: Key, topics: Sequence[Topic]) -> list[Topic]:
+    """Topics, of which those that restore their topic know what the former ones knew."""
+    windows = Windows(context.index.list(KIND))
+    return [taken_over(topic, windows.of(cluster, kafka_name(topic), None)) for topic in topics]
+
+
+async def with_windows(
+    context: Context, admin: KafkaAdmin, cluster: Cluster, topics: Sequence[Topic], seen: Observation
+) -> tuple[list[Topic], dict[Key, Exception]]:
+    """Topics with their floors and windows, and the errors of those that mustn't have their topic.
+
+    What was ``seen`` of a topic that has just been restored is changed to what its spec is to be compared with.
+    """
+    windows, now = Windows(context.index.list(KIND)), context.clock().replace(microsecond=0)
+    ready: list[Topic] = []
+    errors: dict[Key, Exception] = {}
+    leaving = [found for topic in topics if (found := seen.topics[topic.key].topic) and _leaves_floor(topic)]
+    written = await ever_written(admin, leaving)
+    for topic in topics:
+        observed = seen.topics[topic.key]
+        found = observed.topic
+        known = windows.of(cluster.key, kafka_name(topic), found.id if found else None)
+        if (error := _refusal(context, topic, found, open_one(known))) is not None:
+            errors[topic.key] = error
+            continue
+        if known and ((of := class_of(topic.spec, cluster.spec)) is None or of.at_most is None):
+            seen.topics[topic.key] = after_restore(topic, observed, known)
+        former = []
+        if found is not None and written.get(found.name) is not False:
+            own = topic.status.floors if found.id == (topic.status.topic_id or "") else []
+            former = [*own, *inherited(known, found.id)]
+        floors, window = floors_of(topic, cluster.spec, former, now), window_of(topic, cluster.spec)
+        if (floors, window) == (topic.status.floors, topic.status.deletion_window):
+            ready.append(topic)
+        else:
+            status = topic.status.model_copy(update={"floors": floors, "deletion_window": window})
+            ready.append(dataclasses.replace(topic, status=status))
+    return ready, errors
+
+
+def _leaves_floor(topic: Topic) -> bool:
+    named = topic.spec.retention.class_ if topic.spec.retention else None
+    return any(floor.left_at is None and floor.class_ != named for floor in topic.status.floors)
+
+
+def _refusal(
+    context: Context, topic: Topic, found: TopicDescription | None, window: DeletedTopic | None
+) -> Exception | None:
+    if window is None:
+        if found is None and topic.status.topic_name is None and RESTORE_ANNOTATION in topic.annotations:
+            return UserError(Reason.INVALID_SPEC, nothing_to_restore(kafka_name(topic)))
+        return None
+    if restores(window, topic.namespace, topic.annotations):
+        context.enqueue(window.key)
+        message = f"Sluice is restoring topic {kafka_name(topic)}. If that lasts, {KIND} {window.name} says why"
+        return WaitingError(Reason.PROGRESSING, message)
+    return UserError(Reason.IN_DELETION_WINDOW, taken(window, topic.namespace))

@@ -1,0 +1,54 @@
+"""Copies of DeletedTopics in the namespaces of their Topics, whose people may not look into the cluster's."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from sluice.api.base import API_VERSION
+from sluice.api.objects import DeletedTopic, Key, cluster_key
+from sluice.engine.runtime import conditions
+from sluice.engine.runtime.bulk import readable
+from sluice.engine.runtime.reconciler import Context
+from sluice.kube.errors import AlreadyExistsError, ForbiddenError, InvalidError, NotFoundError
+from sluice.plan.window.opening import KIND
+
+
+def copy_key(original: DeletedTopic) -> Key:
+    """Where the copy belongs; the original's own key if the Topic was in the cluster's namespace."""
+    return Key(KIND, original.spec.former.namespace, original.name)
+
+
+async def ensure_copy(context: Context, original: DeletedTopic) -> None:
+    """Create the copy, if the namespace exists, or exists again; have it look at the original."""
+    key = copy_key(original)
+    if key == original.key:
+        return
+    if context.index.get(key) is None:
+        metadata = {"name": key.name, "namespace": key.namespace}
+        body = {"apiVersion": API_VERSION, "kind": KIND, "metadata": metadata, "spec": original.spec.manifest()}
+        # The namespace is gone or going, or the cluster no longer gives it the name: the original is enough then.
+        with suppress(AlreadyExistsError, NotFoundError, ForbiddenError, InvalidError):
+            context.index.put(await context.kube.create(body))
+    if context.index.get(key) is not None:
+        context.enqueue(key)
+
+
+async def mirror(context: Context, copy: DeletedTopic) -> None:
+    """Have a copy say what its original says; delete it if there is none."""
+    home = cluster_key(copy.spec.cluster_ref, copy.namespace).namespace
+    original = readable(context, Key(KIND, home, copy.name))
+    if original is None or copy_key(original) != copy.key:
+        await remove(context, copy.key, copy.uid)
+        return
+    if changes := conditions.merge_patch(copy.spec.manifest(), original.spec.manifest()):
+        patch = {"metadata": {"uid": copy.uid}, "spec": changes}
+        context.index.put(await context.kube.patch(API_VERSION, KIND, copy.namespace, copy.name, patch))
+        return  # the change has it looked at again
+    told = [one.model_copy(update={"observed_generation": copy.generation}) for one in original.status.conditions]
+    await conditions.write_status(context, copy, original.status.model_copy(update={"conditions": told}))
+
+
+async def remove(context: Context, key: Key, uid: str) -> None:
+    """Delete a DeletedTopic that has no finalizer."""
+    await context.kube.delete(API_VERSION, KIND, key.namespace, key.name, uid=uid)
+    context.index.remove(key, uid)

@@ -1,0 +1,120 @@
+"""What a window writes down in Kafka: the offsets of its groups in the ledger, and facts in the audit log."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping
+
+from sluice.api.objects import Cluster, DeletedTopic
+from sluice.engine.runtime.reconciler import Context
+from sluice.journal.audit import TOPIC as AUDIT
+from sluice.journal.audit import Audit
+from sluice.journal.audit_entries import AuditRecord, Fact
+from sluice.journal.internal_topic import keep_others_out
+from sluice.journal.ledger import TOPIC as LEDGER
+from sluice.journal.ledger import Ledger
+from sluice.journal.rewind_ledger import snapshot_record, snapshots_from
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.errors import KafkaRefusedError
+from sluice.plan.group.snapshot import Positions, Snapshot
+from sluice.plan.kafka_types import SHARE
+from sluice.plan.times import stamp
+from sluice.plan.window.offsets import expired, newer_snapshots, not_restored, snapshot_prefix
+
+
+class Journal:
+    """One for each look at a cluster's windows, which share what it has read. Everything here can be repeated."""
+
+    def __init__(self, context: Context, cluster: Cluster, admin: KafkaAdmin) -> None:
+        self._context = context
+        self._admin = admin
+        self._unprotected = cluster.spec.external is None
+        self._ledger = Ledger(admin, context.fence)
+        self._reading = asyncio.Lock()
+        self._values: Mapping[str, str] | None = None
+        self._committed: Mapping[str, Positions] | None = None
+
+    async def tell(self, window: DeletedTopic, fact: Fact, message: str, by: str | None = None) -> None:
+        """Write a fact to the audit log.
+
+        Raises:
+            KafkaError: it can't be written now.
+        """
+        spec = window.spec
+        record = AuditRecord(
+            fact=fact,
+            at=stamp(self._context.clock()),
+            job=f"{spec.former.namespace}/{spec.former.name}",
+            uid=window.uid,
+            run="",
+            plan_hash="",
+            detail={
+                "topics": [spec.topic_name],
+                "topicId": spec.topic_id,
+                "message": message,
+                **({"by": by} if by else {}),
+            },
+        )
+        try:
+            await self._protect()
+            await Audit(self._admin, self._context.fence).write([record])
+        except KafkaRefusedError as error:
+            said = (
+                f"topic {spec.topic_name} stays as it is, because Sluice can't write to the audit log: {error.message}"
+            )
+            raise KafkaRefusedError(error.reason, said, code=error.code) from error
+
+    async def keep_offsets(self, window: DeletedTopic) -> tuple[int, list[str]]:
+        """Save the offsets of the topic's groups, and commit again those that have expired.
+
+        Returns:
+            The number of groups, and a sentence about each one whose expired offsets Kafka refuses.
+
+        Raises:
+            KafkaError: the offsets can't be read or saved now.
+        """
+        saved, committed = await self._saved(window), await self._groups()
+        newer = newer_snapshots(window, saved, committed, stamp(self._context.clock()))
+        for snapshot in newer.values():
+            await self._protect()
+            await self._ledger.put(*snapshot_record(window.spec.former.namespace, snapshot))
+        snapshots, missed = {**saved, **newer}, []
+        for group, snapshot in sorted(snapshots.items()):
+            if lost := expired(snapshot, committed.get(group, {})):
+                try:
+                    await self._admin.alter_group_offsets(group, lost)
+                except KafkaRefusedError as error:
+                    why = "the group has members" if error.code == "UNKNOWN_MEMBER_ID" else error.message
+                    missed.append(not_restored(snapshot, why))
+        return len(snapshots), missed
+
+    async def forget_offsets(self, window: DeletedTopic) -> None:
+        """Remove the snapshots of a topic that is gone. Raises as `keep_offsets`."""
+        for snapshot in (await self._saved(window)).values():
+            key, _ = snapshot_record(window.spec.former.namespace, snapshot)
+            await self._ledger.put(key, "")
+
+    async def _protect(self) -> None:
+        if self._unprotected:
+            await keep_others_out(self._admin, (AUDIT, LEDGER))
+            self._unprotected = False
+
+    async def _saved(self, window: DeletedTopic) -> dict[str, Snapshot]:
+        async with self._reading:
+            if self._values is None:
+                self._values = await self._ledger.values()
+        spec = window.spec
+        found = snapshots_from(self._values, spec.former.namespace, snapshot_prefix(window))
+        return {one.group: one for one in found if one.topic_ids == {spec.topic_name: spec.topic_id}}
+
+    async def _groups(self) -> Mapping[str, Positions]:
+        """Offsets of all groups that Sluice may see. Share groups have none that expire."""
+        async with self._reading:
+            if self._committed is None:
+                names = [name for name, type_ in (await self._admin.list_groups()).items() if type_ != SHARE]
+                answers = await self._admin.each_group_offsets(dict.fromkeys(names))
+                for error in answers.errors.values():
+                    if error.code != "GROUP_AUTHORIZATION_FAILED":
+                        raise error
+                self._committed = answers.found
+        return self._committed

@@ -1,0 +1,79 @@
+"""What Kafka has of the topics in a cluster's windows: asked for all of them at once."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from dataclasses import dataclass
+
+from sluice.api.objects import Cluster, DeletedTopic
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.errors import Answers, KafkaRefusedError, KafkaUnreachableError
+from sluice.plan.hold.rules import EVERYBODY
+from sluice.plan.kafka_types import ConfigValue, TopicDescription, TopicPartition
+from sluice.plan.window.keeping import KEYS, Rules
+
+
+@dataclass(frozen=True)
+class Seen:
+    """Topics by name, their settings, and the first and the next offset of their partitions."""
+
+    topics: Answers[str, TopicDescription]
+    configs: Answers[str, dict[str, ConfigValue]]
+    starts: Answers[TopicPartition, int]
+    ends: Answers[TopicPartition, int]
+    rules: Rules
+
+    def topic(self, window: DeletedTopic) -> TopicDescription | None:
+        """The window's topic; None if there is none with its id.
+
+        Raises:
+            KafkaError: Kafka doesn't say.
+        """
+        name = window.spec.topic_name
+        if name in self.topics.errors:
+            raise self.topics.errors[name]
+        found = self.topics.found.get(name)
+        return found if found is not None and found.id == window.spec.topic_id else None
+
+    def config(self, name: str) -> dict[str, ConfigValue]:
+        """Settings of a topic that exists. Raises as `topic`."""
+        if name not in self.configs.found:
+            raise self.configs.errors.get(name) or KafkaUnreachableError(f"no broker shows the settings of {name}")
+        return self.configs.found[name]
+
+    def offsets(self, topic: TopicDescription) -> tuple[int, int]:
+        """Sums of the first and of the next offsets of a topic's partitions. Raises as `topic`."""
+        places = _places(topic)
+        for place in places:
+            if (error := self.starts.errors.get(place) or self.ends.errors.get(place)) is not None:
+                raise error
+        return sum(self.starts.found[place] for place in places), sum(self.ends.found[place] for place in places)
+
+
+async def observe(cluster: Cluster, admin: KafkaAdmin, names: Collection[str]) -> Seen:
+    """Look at topics.
+
+    Raises:
+        KafkaUnreachableError: the cluster doesn't answer.
+    """
+    topics = await admin.each_topic(sorted(names))
+    configs = await admin.each_topic_config(dict.fromkeys(topics.found, KEYS))
+    places = [place for topic in topics.found.values() for place in _places(topic)]
+    starts = await admin.each_earliest_offset(places, topics.found)
+    ends = await admin.each_latest_offset(places, topics.found)
+    return Seen(topics, configs, starts, ends, await _rules(admin, external=cluster.spec.external is not None))
+
+
+def _places(topic: TopicDescription) -> list[TopicPartition]:
+    return [TopicPartition(topic.name, partition.id) for partition in topic.partitions]
+
+
+async def _rules(admin: KafkaAdmin, *, external: bool) -> Rules:
+    try:
+        acls = await admin.describe_acls(None if external else EVERYBODY)
+    except KafkaRefusedError as error:
+        unsecured = error.code == "SECURITY_DISABLED"
+        return Rules(refused="this Kafka has no authorizer" if unsecured else "Sluice may not see this Kafka's ACLs")
+    if external and not (await admin.describe_cluster()).may_alter:
+        return Rules(acls, external, "Sluice may not create ACLs in this Kafka")
+    return Rules(acls, external)

@@ -1,0 +1,275 @@
+"""The steps of one window. The status remembers before Kafka is changed, so the operator may die after any of them."""
+
+from __future__ import annotations
+
+import dataclasses
+import logging
+from collections.abc import Mapping
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from typing import Final
+
+from sluice.api.deleted_topic import DeletedTopicStatus, Restoration
+from sluice.api.objects import Cluster, DeletedTopic, Key, Topic, key_of
+from sluice.api.reasons import Reason
+from sluice.api.topic import RETENTION_MS
+from sluice.engine.runtime import conditions
+from sluice.engine.runtime.bulk import readable
+from sluice.engine.runtime.errors import WaitingError
+from sluice.engine.runtime.finalizers import fresh, hold, let_go
+from sluice.engine.runtime.holds import all_held
+from sluice.engine.runtime.reconciler import Context, Outcome
+from sluice.engine.topic.configs import alter
+from sluice.engine.window.copies import copy_key, remove
+from sluice.engine.window.journal import Journal
+from sluice.engine.window.observation import Seen
+from sluice.journal.audit_entries import Fact
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.plan.kafka_types import TopicDescription
+from sluice.plan.ownership import allows_namespace
+from sluice.plan.times import stamp
+from sluice.plan.topic.retention_watch import about_to_be_held
+from sluice.plan.window import keeping, text
+from sluice.plan.window.windows import Windows, is_open, open_one, own_retention, restores
+
+logger = logging.getLogger(__name__)
+
+CHECK_SECONDS: Final = 60.0
+"""How often it is looked whether everything is still in place."""
+_OFFSETS_EVERY: Final = timedelta(minutes=10)
+"""It takes the offsets of all groups of the cluster, and the whole ledger."""
+
+
+@dataclass(frozen=True)
+class Look:
+    """One look at the windows of a cluster; ``saved_at`` has when the offsets of each were last saved, by its UID."""
+
+    context: Context
+    cluster: Cluster
+    admin: KafkaAdmin
+    seen: Seen
+    journal: Journal
+    windows: Windows
+    saved_at: dict[str, datetime]
+    now: datetime
+
+    async def advance(self, window: DeletedTopic) -> Outcome:
+        """Do what is due for a window."""
+        found, restored = self.seen.topic(window), window.status.restored
+        if restored is not None and restored.complete:
+            return await self._catch_up(window, found, restored)
+        first = open_one(self._of_topic(window))
+        if first is not None and first.key != window.key:  # deleted again while it was being restored
+            raise WaitingError(Reason.PROGRESSING, f"the topic's former window, {first.key}, is still being closed")
+        if found is None:
+            return await self._gone(window)
+        if restored is None and (topic := self._claimant(window)) is not None:
+            window = await self._decide_for(window, topic)
+        if (restored := window.status.restored) is not None:
+            return await self._restore(window, restored)
+        return await self._keep(window, found)
+
+    async def give_up(self, window: DeletedTopic) -> None:
+        """Undo a window whose DeletedTopic is being deleted: the topic stays, as if it had been retained."""
+        found = self.seen.topic(window)
+        if not is_open(window):
+            await self._own_retention(window, found)
+            return
+        message = f"{window.key} was deleted, so topic {window.spec.topic_name} stays, with its former settings"
+        await self.journal.tell(window, Fact.WINDOW_CANCELLED, message)
+        if found is not None:
+            await self._configure(window, keeping.former_settings(window.status.settings))
+        await self._allow(window)
+
+    # In the window
+
+    async def _keep(self, window: DeletedTopic, found: TopicDescription) -> Outcome:
+        name, rules = found.name, self.seen.rules
+        config, rule = self.seen.config(name), keeping.stop_rule(name)
+        await hold(self.context, window)
+        window = await self._write(window, keeping.remembered(window, config, rules, self._of_topic(window), self.now))
+        await self._configure(window, keeping.to_keep(window, config))
+        stopped = rule in rules.acls
+        if window.status.denies_writes and not stopped and not keeping.why_unstopped(name, rules):
+            await self.admin.create_acls([rule])
+            stopped = True
+        start, end = self.seen.offsets(found)
+        status = keeping.counted(window, end, self.now, empty=start == end)
+        until = status.until or self.now
+        saving = window.uid not in self.saved_at or self.now - self.saved_at[window.uid] >= _OFFSETS_EVERY
+        if saving:
+            groups, _ = await self.journal.keep_offsets(window)  # a restore tries again, and names what is missing
+            status = status.model_copy(update={"groups": groups})
+        opening = window.status.until is None
+        if opening:
+            await self._tell_opened(window, f" until {stamp(until)}")
+        window = dataclasses.replace(window, status=status)
+        # Never at the first look: producers may have written between the look and the rule.
+        due = until <= self.now and not opening
+        if due and (holder := self._holder(window)) is not None:
+            window = await self._report(window, Reason.HELD, text.held(window, holder))
+        else:
+            message = text.in_window(window, until, "" if stopped else keeping.why_unstopped(name, rules))
+            window = await self._report(window, Reason.ENFORCED if stopped else Reason.WATCHED, message)
+            if due:
+                return await self._delete(window)
+        if saving:
+            self.saved_at[window.uid] = self.now
+        return Outcome(CHECK_SECONDS) if due else next_look(until, self.now)
+
+    async def _tell_opened(self, window: DeletedTopic, until: str) -> None:
+        spec = window.spec
+        message = f"the Topic was deleted at {stamp(spec.deleted_at)}; topic {spec.topic_name} stays{until}"
+        await self.journal.tell(window, Fact.WINDOW_OPENED, message)
+
+    def _holder(self, window: DeletedTopic) -> Key | None:
+        """A hold that keeps the topic, or that is so new that it doesn't yet."""
+        index, name = self.context.index, window.spec.topic_name
+        if (held := all_held(index).find(self.cluster.key, name, window.spec.topic_id)) is not None:
+            return held.by
+        bodies = index.of_cluster(self.cluster.key, "RetentionHold")
+        new = (body for body in bodies if "heldSince" not in (body.get("status") or {}))
+        return next((key_of(body) for body in new if name in about_to_be_held([body])), None)
+
+    # Its end
+
+    async def _delete(self, window: DeletedTopic) -> Outcome:
+        await fresh(self.context, window)
+        if self._claimant(window) is not None or self._holder(window) is not None:
+            return Outcome(0.0)  # it has come during this look
+        name, topic_id = window.spec.topic_name, window.spec.topic_id
+        logger.warning("%s: topic %s (id %s) is deleted: its deletion window is over", window.key, name, topic_id)
+        if (error := (await self.admin.delete_topics({name: topic_id})).get(name)) is not None:
+            raise error
+        return await self._gone(window)
+
+    async def _gone(self, window: DeletedTopic) -> Outcome:
+        """Clean up after a topic that no longer exists: its rule would stop the producers of the next one."""
+        name, until = window.spec.topic_name, window.status.until
+        if until is not None and until <= self.now:
+            await self.journal.tell(window, Fact.TOPIC_DELETED, f"topic {name} was deleted after its deletion window")
+        else:
+            message = (
+                f"topic {name} (id {window.spec.topic_id}) can't be restored, because somebody deleted it in Kafka"
+                " before the end of its deletion window"
+            )
+            await self.journal.tell(window, Fact.TOPIC_LOST, message)
+            logger.warning("%s: %s", window.key, message)
+            self.context.events.publish(window, "Warning", "TopicLost", message)
+        await self._allow(window)
+        await self.journal.forget_offsets(window)
+        return await close(self.context, window)
+
+    # A restore
+
+    def _claimant(self, window: DeletedTopic) -> Topic | None:
+        """The Topic that restores the topic, or has it already: a backup may bring back a window that was closed."""
+        for body in self.context.index.claiming(self.cluster.key, "Topic", [window.spec.topic_name]):
+            topic = readable(self.context, key_of(body))
+            if topic is None or topic.deleting or not allows_namespace(self.cluster, topic.namespace):
+                continue
+            if topic.status.topic_id == window.spec.topic_id or restores(window, topic.namespace, topic.annotations):
+                return topic
+        return None
+
+    async def _decide_for(self, window: DeletedTopic, topic: Topic) -> DeletedTopic:
+        """Decide for the restore: from here on it is completed. With its finalizer the Topic gets a window again."""
+        await hold(self.context, topic)
+        restored = keeping.restoration(window, topic, self.now)
+        return await self._write(window, window.status.model_copy(update={"restored": restored}))
+
+    async def _restore(self, window: DeletedTopic, restored: Restoration) -> Outcome:
+        """Offsets first and producers last: whoever sees new records finds the rest in place."""
+        if window.status.until is None:
+            await self._tell_opened(window, " for its deletion window")
+        message = f"{restored.by or 'somebody (not recorded)'} restores topic {window.spec.topic_name}"
+        await self.journal.tell(window, Fact.TOPIC_RESTORED, f"{message} as Topic {restored.name}", restored.by)
+        groups, missed = await self.journal.keep_offsets(window)
+        await self._configure(window, keeping.former_settings(window.status.settings, restored.retention_ms))
+        await self._allow(window)
+        restored = restored.model_copy(update={"complete": True, "missed": missed})
+        changes = {"restored": restored, "groups": groups, "denies_writes": False, "until": None}
+        window = dataclasses.replace(window, status=window.status.model_copy(update=changes))
+        await self._report(window, Reason.RESTORED, text.restored(window, restored))
+        wake_topics(self.context, window)
+        return next_look(restored.until, self.now)
+
+    async def _catch_up(self, window: DeletedTopic, found: TopicDescription | None, restored: Restoration) -> Outcome:
+        """Wait until consumers have had their time."""
+        if found is not None and (self.now < restored.until or self._is_needed(window, restored)):
+            await self._report(window, Reason.RESTORED, text.restored(window, restored))
+            return next_look(restored.until, self.now) if self.now < restored.until else Outcome(CHECK_SECONDS)
+        await self._own_retention(window, found)
+        return await close(self.context, window)
+
+    def _is_needed(self, window: DeletedTopic, restored: Restoration) -> bool:
+        """Whether the Topic, or a later window of its topic, is yet to take over what this window knows."""
+        later = open_one(self._of_topic(window))
+        topic = readable(self.context, Key("Topic", window.spec.former.namespace, restored.name))
+        unaware = topic is not None and topic.uid == restored.uid and topic.status.topic_name is None
+        return unaware or (later is not None and later.status.until is None)
+
+    async def _own_retention(self, window: DeletedTopic, found: TopicDescription | None) -> None:
+        """End the longer retention, unless somebody has set another one since."""
+        if found is not None and (own := own_retention(window, self.seen.config(found.name).get(RETENTION_MS))):
+            await self._configure(window, keeping.former_settings([own]))
+
+    # Effects
+
+    def _of_topic(self, window: DeletedTopic) -> list[DeletedTopic]:
+        spec = window.spec
+        found = self.windows.of(self.cluster.key, spec.topic_name, spec.topic_id)
+        return [one for one in found if one.spec.topic_id == spec.topic_id]
+
+    async def _configure(self, window: DeletedTopic, changes: Mapping[str, str | None]) -> None:
+        if changes:
+            logger.info("%s: settings of topic %s become %s", window.key, window.spec.topic_name, dict(changes))
+            for error in (await alter(self.admin, {window.spec.topic_name: changes})).values():
+                raise error
+
+    async def _allow(self, window: DeletedTopic) -> None:
+        if window.status.denies_writes:
+            await self.admin.delete_acls([keeping.stop_rule(window.spec.topic_name)])
+
+    async def _write(self, window: DeletedTopic, status: DeletedTopicStatus) -> DeletedTopic:
+        """Write what has to be remembered.
+
+        Raises:
+            ChangedError: the object is gone.
+        """
+        if changes := conditions.merge_patch(window.status.manifest(), status.manifest()):
+            await conditions.write_fields(self.context, window, changes)
+        return dataclasses.replace(window, status=status)
+
+    async def _report(self, window: DeletedTopic, reason: Reason, message: str) -> DeletedTopic:
+        return await report(self.context, window, reason, message, self.now)
+
+
+async def report(context: Context, window: DeletedTopic, reason: Reason, message: str, now: datetime) -> DeletedTopic:
+    """Write the status, with the countdown."""
+    until = window.status.until
+    told = conditions.ready(window, now, message, reason=reason)
+    status = window.status.model_copy(update={"conditions": told, "remaining": until and text.remaining(until, now)})
+    await conditions.write_status(context, window, status)
+    return dataclasses.replace(window, status=status)
+
+
+def next_look(until: datetime, now: datetime) -> Outcome:
+    """The next check, or the end if that comes before."""
+    return Outcome(min(CHECK_SECONDS, max(0.0, (until - now).total_seconds()) + 1))
+
+
+async def close(context: Context, window: DeletedTopic) -> Outcome:
+    """Delete a DeletedTopic of which nothing is left in Kafka."""
+    await let_go(context, window)
+    await remove(context, window.key, window.uid)
+    context.enqueue(copy_key(window))
+    wake_topics(context, window)
+    return Outcome()
+
+
+def wake_topics(context: Context, window: DeletedTopic) -> None:
+    """Have the Topics looked at that may have waited for the window's end."""
+    cluster = Key("MessagingCluster", window.namespace, window.spec.cluster_ref.name)
+    for body in context.index.claiming(cluster, "Topic", [window.spec.topic_name]):
+        context.enqueue(key_of(body))

@@ -1,0 +1,27 @@
+"""The kopf handler that records who restores a topic."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, MutableMapping
+from typing import Any
+
+import kopf
+
+from sluice.api.base import GROUP, VERSION
+from sluice.api.deleted_topic import RESTORE_ANNOTATION, RESTORED_BY
+from sluice.handlers.admission import annotations_of, keep_annotation
+
+
+@kopf.on.mutate(GROUP, VERSION, "topics", id="guard-topics", operations=["CREATE", "UPDATE"])
+async def guard(body: kopf.Body, patch: kopf.Patch, **kwargs: Any) -> None:
+    """Record who restores. The API server asks only when one of the two annotations changes, and insists."""
+    restorer(body, kwargs["old"], kwargs["userinfo"], patch)
+
+
+def restorer(
+    body: Mapping[str, Any], old: Mapping[str, Any] | None, userinfo: Mapping[str, Any], patch: MutableMapping[str, Any]
+) -> None:
+    """Make the annotation say who asked for the restore, whatever the object itself says."""
+    before, asked = annotations_of(old), annotations_of(body).get(RESTORE_ANNOTATION)
+    by = before.get(RESTORED_BY) if asked == before.get(RESTORE_ANNOTATION) else userinfo.get("username", "")
+    keep_annotation(body, patch, RESTORED_BY, None if asked is None else by)

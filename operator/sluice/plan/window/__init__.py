@@ -1,0 +1,1 @@
+"""Decisions about deletion windows and floors."""

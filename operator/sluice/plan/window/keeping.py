@@ -1,0 +1,135 @@
+"""What keeps a topic in its window, when the window ends, and what a restore undoes.
+
+A window shares nothing with a hold, so neither undoes the other: a hold empties ``cleanup.policy`` and denies
+``Delete`` and ``AlterConfigs``, a window lifts the limits and denies ``Write``.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from typing import Final
+
+from sluice.api.deleted_topic import RESTORED_BY, DeletedTopicStatus, FormerSetting, Restoration
+from sluice.api.floor import Floor
+from sluice.api.objects import DeletedTopic, Topic
+from sluice.api.topic import CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS
+from sluice.plan.hold.rules import is_ruled, on_topic
+from sluice.plan.kafka_types import AclBinding, ConfigValue
+from sluice.plan.replay.worker_logins import run_of_user
+from sluice.plan.topic.config import holds
+from sluice.plan.user.open_access import SETTING
+from sluice.plan.window.floors import after, end_of
+from sluice.plan.window.windows import own_retention
+
+_LARGEST: Final = 2**63 - 1
+_NO_DELETION: Final = {RETENTION_MS: "-1", RETENTION_BYTES: "-1"}
+_NO_COMPACTION: Final = dict.fromkeys(("min.compaction.lag.ms", "max.compaction.lag.ms"), str(_LARGEST))
+KEYS: Final = (CLEANUP_POLICY, *_NO_DELETION, *_NO_COMPACTION)
+"""Settings that have to be known."""
+_CATCH_UP: Final = (timedelta(hours=1), timedelta(days=7))
+"""Shortest and longest time for which the window doesn't count as age of a restored topic's records."""
+_MS: Final = timedelta(milliseconds=1)
+
+Config = Mapping[str, ConfigValue]
+
+
+@dataclass(frozen=True)
+class Rules:
+    """The ACLs of a cluster that matter; ``refused`` says why Sluice can have none there."""
+
+    acls: Collection[AclBinding] = ()
+    external: bool = False
+    refused: str = ""
+
+
+def stop_rule(name: str) -> AclBinding:
+    """The rule that stops the producers of a topic."""
+    (rule,) = on_topic(name, ["Write"])
+    return rule
+
+
+def why_unstopped(name: str, rules: Rules) -> str:
+    """Why the rule can't be created; empty if it can."""
+    if rules.refused or not rules.external:
+        return rules.refused
+    lasting = [acl for acl in rules.acls if run_of_user(acl.principal.removeprefix("User:")) is None]
+    if is_ruled([stop_rule(name)], lasting):
+        return ""
+    return f"the topic has no ACLs, and the first one would lock out its consumers if {SETTING} is true there"
+
+
+def remembered(
+    window: DeletedTopic, config: Config, rules: Rules, earlier: Iterable[DeletedTopic], now: datetime
+) -> DeletedTopicStatus:
+    """The status that has to be written before anything is changed in Kafka.
+
+    A rule that exists already is somebody else's, and stays after the window. ``earlier`` are the topic's former
+    windows: it may still have the longer retention that follows a restore.
+    """
+    status, name = window.status, window.spec.topic_name
+    denies = status.denies_writes or not (why_unstopped(name, rules) or stop_rule(name) in rules.acls)
+    new = {
+        key: FormerSetting(key=key, value=config[key].value or "", overridden=config[key].overridden)
+        for key in _lifted(window, config).keys() - {one.key for one in status.settings}
+    }
+    paused_at = status.retention_paused_at or (now if new else None)
+    if RETENTION_MS in new:
+        for own in filter(None, (own_retention(one, config[RETENTION_MS]) for one in earlier)):
+            paused_at = now - (int(config[RETENTION_MS].value or 0) - int(own.value)) * _MS
+            new[RETENTION_MS] = own
+    settings = sorted([*status.settings, *new.values()], key=lambda one: one.key)
+    return status.model_copy(update={"denies_writes": denies, "settings": settings, "retention_paused_at": paused_at})
+
+
+def to_keep(window: DeletedTopic, config: Config) -> dict[str, str]:
+    """Settings to change, so that Kafka removes no record."""
+    return {key: value for key, value in _lifted(window, config).items() if not holds(value, config[key])}
+
+
+def _lifted(window: DeletedTopic, config: Config) -> dict[str, str]:
+    """A ceiling is a promise, too: with one, the topic keeps its settings. A held topic doesn't show its policy."""
+    if window.spec.at_most is not None:
+        return {}
+    policy = config[CLEANUP_POLICY].value if CLEANUP_POLICY in config else None
+    lifted = {**({} if policy == "compact" else _NO_DELETION), **({} if policy == "delete" else _NO_COMPACTION)}
+    return {key: value for key, value in lifted.items() if key in config}
+
+
+def counted(window: DeletedTopic, end_offsets: int, now: datetime, *, empty: bool) -> DeletedTopicStatus:
+    """The status with the countdown. It starts again with each record that is written, by a super user for example."""
+    status = window.status
+    stopped_at = status.stopped_at if status.stopped_at and status.end_offsets == end_offsets else now
+    floors = [] if empty else window.spec.floors
+    until = max([after(stopped_at, window.spec.window or "0s"), *(end_of(floor, stopped_at) for floor in floors)])
+    return status.model_copy(update={"stopped_at": stopped_at, "end_offsets": end_offsets, "until": until})
+
+
+def deciding_floor(window: DeletedTopic) -> Floor | None:
+    """The floor because of which the topic stays for longer than its window, if any."""
+    since, until = window.status.stopped_at or window.spec.deleted_at, window.status.until
+    if until is None or until <= after(since, window.spec.window or "0s"):
+        return None
+    return max(window.spec.floors, key=lambda floor: end_of(floor, since), default=None)
+
+
+def restoration(window: DeletedTopic, topic: Topic, now: datetime) -> Restoration:
+    """How the topic is restored.
+
+    With its own ``retention.ms``, Kafka would at once delete the records that have become too old in the window. So the
+    window doesn't count as their age, until consumers have had time to catch up.
+    """
+    shortest, longest = _CATCH_UP
+    own = next((int(one.value) for one in window.status.settings if one.key == RETENTION_MS), -1)
+    paused = max(0, (now - (window.status.retention_paused_at or now)) // _MS)
+    longer = own + paused if own >= 0 and paused and own + paused < _LARGEST else None
+    lasts = shortest if longer is None else max(shortest, min(own, longest // _MS) * _MS)
+    by = topic.annotations.get(RESTORED_BY)
+    return Restoration(name=topic.name, uid=topic.uid, by=by, at=now, retention_ms=longer, until=now + lasts)
+
+
+def former_settings(settings: Iterable[FormerSetting], retention_ms: int | None = None) -> dict[str, str | None]:
+    """Changes that undo `to_keep`; ``retention_ms`` takes the place of the topic's own."""
+    changes = {one.key: one.value if one.overridden else None for one in settings}
+    return changes if retention_ms is None else {**changes, RETENTION_MS: str(retention_ms)}

@@ -1,0 +1,95 @@
+"""The DeletedTopic that a Topic leaves behind, and the Topic that restores it."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Mapping, Sequence
+from datetime import datetime
+from typing import Any, Final
+
+from sluice.api.base import API_VERSION, GROUP, ClusterReference
+from sluice.api.cluster import MessagingClusterSpec
+from sluice.api.deleted_topic import RESTORE_ANNOTATION, DeletedTopicSpec, FormerTopic
+from sluice.api.duration import milliseconds
+from sluice.api.floor import Floor
+from sluice.api.objects import Cluster, DeletedTopic, Topic
+from sluice.api.topic import DeletionPolicy
+from sluice.plan.topic.changes import kafka_name
+from sluice.plan.topic.classes import class_of
+from sluice.plan.window.floors import left
+
+KIND: Final = "DeletedTopic"
+_NAME_LENGTH: Final = 200
+_NOT_RESTORED: Final = (f"{GROUP}/", "kubectl.kubernetes.io/", "argocd.argoproj.io/tracking-id")
+"""Annotations about the former object. With Argo CD's mark, Argo CD would prune the restored one at once."""
+
+
+def window_of(topic: Topic, cluster: MessagingClusterSpec) -> str | None:
+    """The longer of the Topic's window and its class's; None if it has neither, or retains its topic."""
+    if topic.spec.deletion_policy is not DeletionPolicy.DELETE:
+        return None
+    of = class_of(topic.spec, cluster)
+    removed = topic.status.deletion_window if topic.spec.retention is not None else None
+    windows = [one for one in (topic.spec.deletion_window, of.deletion_window if of else removed) if one is not None]
+    longest = max(windows, key=milliseconds, default=None)
+    return longest if longest is not None and milliseconds(longest) > 0 else None
+
+
+def name_for(topic: Topic) -> str:
+    """Name of the object's DeletedTopic: the same whenever it is asked, and another for each object."""
+    return f"{topic.name[:_NAME_LENGTH].rstrip('.-')}-{hashlib.sha256(topic.uid.encode()).hexdigest()[:8]}"
+
+
+def deleted_topic(
+    topic: Topic,
+    spec: Mapping[str, Any],
+    cluster: Cluster,
+    floors: Sequence[Floor],
+    now: datetime,
+    *,
+    retained: bool,
+) -> dict[str, Any]:
+    """The DeletedTopic of a Topic whose status has the id of its topic.
+
+    Args:
+        topic: the object that is being deleted.
+        spec: its spec as it is stored, with fields that only a later release knows.
+        cluster: its cluster, in whose namespace the DeletedTopic outlives the Topic's.
+        floors: its floors.
+        now: the time.
+        retained: whether the topic stays for good, so that only its floors are remembered.
+    """
+    of = class_of(topic.spec, cluster.spec)
+    said = DeletedTopicSpec(
+        cluster_ref=ClusterReference(name=cluster.name, namespace=cluster.namespace),
+        topic_name=kafka_name(topic),
+        topic_id=topic.status.topic_id or "",
+        deleted_at=now,
+        window=None if retained else window_of(topic, cluster.spec) or "0s",
+        floors=left(floors, now) if retained else list(floors),
+        at_most=of.at_most if of else None,
+        former=FormerTopic(
+            namespace=topic.namespace,
+            name=topic.name,
+            labels=dict(topic.labels),
+            annotations={name: said for name, said in topic.annotations.items() if not name.startswith(_NOT_RESTORED)},
+            spec=dict(spec),
+            origin=topic.status.origin,
+            retention=topic.status.retention,
+            config_keys=topic.status.config_keys,
+        ),
+    )
+    metadata = {"name": name_for(topic), "namespace": cluster.namespace}
+    return {"apiVersion": API_VERSION, "kind": KIND, "metadata": metadata, "spec": said.manifest()}
+
+
+def restoring_topic(window: DeletedTopic) -> dict[str, Any]:
+    """The Topic as it was, with the annotation that restores its topic."""
+    former = window.spec.former
+    metadata = {
+        "name": former.name,
+        "namespace": former.namespace,
+        **({"labels": former.labels} if former.labels else {}),
+        "annotations": {**former.annotations, RESTORE_ANNOTATION: window.name},
+    }
+    return {"apiVersion": API_VERSION, "kind": "Topic", "metadata": metadata, "spec": former.spec}

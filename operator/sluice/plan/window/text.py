@@ -1,0 +1,74 @@
+"""What the condition of a DeletedTopic says."""
+
+from __future__ import annotations
+
+from datetime import datetime, timedelta
+
+from sluice.api.deleted_topic import Restoration
+from sluice.api.duration import in_short
+from sluice.api.objects import DeletedTopic, Key
+from sluice.plan.text import count
+from sluice.plan.times import stamp
+from sluice.plan.window.keeping import deciding_floor
+from sluice.plan.window.windows import how_to_restore
+
+
+def remaining(until: datetime, now: datetime) -> str:
+    """The countdown, rounded down to a unit of which there are at least two: so the status seldom changes."""
+    for unit, length in (("d", timedelta(days=1)), ("h", timedelta(hours=1))):
+        if (number := (until - now) // length) >= 2:
+            return f"{number}{unit}"
+    return f"{max(0, (until - now) // timedelta(minutes=1))}m"
+
+
+def in_window(window: DeletedTopic, until: datetime, unstopped: str) -> str:
+    """What stays, until when, and how to get it back; ``unstopped``: why producers can still write."""
+    spec, floor = window.spec, deciding_floor(window)
+    why = f", because retention class {floor.class_} has promised its records for {floor.at_least}" if floor else ""
+    producers = (
+        f"Producers can still write, because {unstopped}; each new record starts the window again"
+        if unstopped
+        else "Kafka refuses its producers"
+    )
+    records = (
+        f"Kafka goes on deleting old records, because the topic's class has atMost: {spec.at_most}"
+        if spec.at_most
+        else "All records stay"
+    )
+    return (
+        f"topic {spec.topic_name} stays until {stamp(until)}{why}, and Sluice deletes it then. {producers}. {records}."
+        f" Offsets of {count(window.status.groups or 0, 'group')} are saved. To undo the deletion:"
+        f" {how_to_restore(window)}"
+    )
+
+
+def held(window: DeletedTopic, hold: Key) -> str:
+    """Why a topic stays after its window."""
+    return (
+        f"the window of topic {window.spec.topic_name} is over, but {hold} keeps its records. Sluice deletes the topic"
+        f" when its last hold ends. To undo the deletion: {how_to_restore(window)}"
+    )
+
+
+def retained(window: DeletedTopic, until: datetime) -> str:
+    """Why there is a DeletedTopic for a topic that stays."""
+    return (
+        f"topic {window.spec.topic_name} stays in Kafka as it is. Its retention class has promised its records until"
+        f" {stamp(until)}: that also binds the next Topic that manages it"
+    )
+
+
+def restored(window: DeletedTopic, how: Restoration) -> str:
+    """What is back, and what isn't."""
+    said = [
+        f"topic {window.spec.topic_name} is restored as Topic {window.spec.former.namespace}/{how.name}, with its"
+        f" records, its settings and the offsets of {count((window.status.groups or 0) - len(how.missed), 'group')}"
+    ]
+    if how.retention_ms is not None:
+        said.append(
+            f"Until {stamp(how.until)} its retention is {in_short(how.retention_ms)}, so that consumers can catch up."
+            " Then Kafka deletes the records that are older than the topic's own retention"
+        )
+    if how.missed:
+        said.append(f"Offsets of {count(len(how.missed), 'other group')} are missing: status.restored.missed has them")
+    return ". ".join(said)

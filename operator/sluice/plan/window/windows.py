@@ -1,0 +1,155 @@
+"""DeletedTopics as the other reconcilers, admission and commands see them."""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from typing import Any
+
+from sluice.api.deleted_topic import RESTORE_ANNOTATION, FormerSetting
+from sluice.api.floor import Floor
+from sluice.api.objects import DeletedTopic, InvalidSpecError, Key, Topic, cluster_key, clusters_of, parse
+from sluice.api.topic import RETENTION_MS
+from sluice.plan.kafka_types import ConfigValue
+from sluice.plan.times import stamp
+from sluice.plan.topic.changes import ObservedTopic
+from sluice.plan.topic.config import config_changes
+from sluice.plan.window.floors import left
+
+Body = Mapping[str, Any]
+
+
+def is_original(window: DeletedTopic) -> bool:
+    """Whether it is in its cluster's namespace. Others are copies: whoever writes one decides nothing by it."""
+    return cluster_key(window.spec.cluster_ref, window.namespace).namespace == window.namespace
+
+
+def is_open(window: DeletedTopic) -> bool:
+    """Whether the topic is in its window, so that no Topic has it."""
+    restored = window.status.restored
+    return window.spec.window is not None and (restored is None or not restored.complete)
+
+
+def readable_ones(bodies: Iterable[Body]) -> list[DeletedTopic]:
+    """Those DeletedTopics that this release can read, the oldest first."""
+    found: list[DeletedTopic] = []
+    for body in bodies:
+        with suppress(InvalidSpecError):  # the object's own condition says so
+            found.append(parse(body))
+    return sorted(found, key=lambda one: (one.spec.deleted_at, one.key))
+
+
+class Windows:
+    """The DeletedTopics of all clusters. Only those that are asked for are read into types."""
+
+    def __init__(self, bodies: Iterable[Body]) -> None:
+        self._bodies: dict[tuple[Key, str] | str, list[Body]] = {}
+        for body in bodies:
+            spec = body.get("spec") or {}
+            for mark in (*((cluster, spec.get("topicName", "")) for cluster in clusters_of(body)), spec.get("topicId")):
+                if mark:
+                    self._bodies.setdefault(mark, []).append(body)
+
+    def of(self, cluster: Key, name: str, topic_id: str | None) -> list[DeletedTopic]:
+        """Those of a name, or of an id: another MessagingCluster may lead to the same Kafka."""
+        bodies = [*self._bodies.get((cluster, name), ()), *self._bodies.get(topic_id or "", ())]
+        once = {body["metadata"]["uid"]: body for body in bodies}
+        return [one for one in readable_ones(once.values()) if is_original(one)]
+
+
+def open_one(windows: Iterable[DeletedTopic]) -> DeletedTopic | None:
+    """The first of them that `is_open`."""
+    return next(filter(is_open, windows), None)
+
+
+def inherited(windows: Iterable[DeletedTopic], topic_id: str) -> list[Floor]:
+    """Floors that a retained topic brings to the next Topic that manages it."""
+    retained = (one for one in windows if one.spec.window is None and one.spec.topic_id == topic_id)
+    return [floor for one in retained for floor in one.spec.floors]
+
+
+def restores(window: DeletedTopic, namespace: str, annotations: Mapping[str, str]) -> bool:
+    """Whether a Topic of the same name in Kafka asks for the topic, and may have it."""
+    return namespace == window.spec.former.namespace and annotations.get(RESTORE_ANNOTATION) == window.name
+
+
+def as_owner(body: Body, windows: Iterable[DeletedTopic]) -> Body:
+    """A Topic that restores its topic, as if its status had it: an older one that waits for the name comes second."""
+    metadata, status = body["metadata"], body.get("status") or {}
+    for window in () if status.get("topicName") else windows:
+        restored = window.status.restored
+        asks = is_open(window) and restores(window, metadata["namespace"], metadata.get("annotations") or {})
+        if is_original(window) and (asks if restored is None else restored.uid == metadata["uid"]):
+            known = {"topicName": window.spec.topic_name, "deletionWindow": window.spec.window}
+            return {**body, "status": {**status, **known}}
+    return body
+
+
+def taken_over(topic: Topic, windows: Iterable[DeletedTopic]) -> Topic:
+    """A Topic that restores its topic, with the status of the former one: so the topic doesn't count as adopted."""
+    for window in windows if topic.status.topic_name is None else ():
+        spec, restored = window.spec, window.status.restored
+        if restored is not None and restored.uid == topic.uid:
+            known = {
+                "topic_name": spec.topic_name,
+                "topic_id": spec.topic_id or None,
+                "origin": spec.former.origin,
+                "retention": spec.former.retention,
+                "config_keys": spec.former.config_keys,
+                "floors": left(spec.floors, window.status.stopped_at or restored.at),
+            }
+            return dataclasses.replace(topic, status=topic.status.model_copy(update=known))
+    return topic
+
+
+def how_to_restore(window: DeletedTopic) -> str:
+    """The command."""
+    return f"kubectl sluice topic restore {window.spec.former.name} -n {window.spec.former.namespace}"
+
+
+def taken(window: DeletedTopic, namespace: str) -> str:
+    """Why a Topic in this namespace doesn't get the topic."""
+    until = f" until {stamp(window.status.until)}" if window.status.until else ""
+    state = f"topic {window.spec.topic_name} is in its deletion window{until}, with the records of a deleted Topic"
+    wait = "wait for the end of the window, or set another name in spec.topicName"
+    if namespace != window.spec.former.namespace:
+        return f"{state} of another namespace. Only that namespace can restore it: {wait}"
+    return (
+        f"{state}. To get them back, run {how_to_restore(window)}, or set the annotation {RESTORE_ANNOTATION}:"
+        f" {window.name}. For an empty topic, {wait}"
+    )
+
+
+def nothing_to_restore(name: str) -> str:
+    """Why a new Topic that asks for a restore gets no empty topic."""
+    return (
+        f"topic {name} can't be restored, because it isn't in a deletion window, and doesn't exist in Kafka. To create"
+        f" an empty topic, remove the annotation {RESTORE_ANNOTATION}"
+    )
+
+
+def own_retention(window: DeletedTopic, found: ConfigValue | None) -> FormerSetting | None:
+    """The topic's own ``retention.ms``, if the one that was ``found`` is the longer one after this window."""
+    restored = window.status.restored
+    if restored is None or restored.retention_ms is None or found is None or found.value != str(restored.retention_ms):
+        return None
+    return next((one for one in window.status.settings if one.key == RETENTION_MS), None)
+
+
+def after_restore(topic: Topic, observed: ObservedTopic, windows: Iterable[DeletedTopic]) -> ObservedTopic:
+    """A restored topic as if it had its own ``retention.ms`` already, unless its spec asks for another one by now."""
+    found = observed.config.get(RETENTION_MS)
+    own = next(filter(None, (own_retention(window, found) for window in windows)), None)
+    if own is None:
+        return observed
+    config = {**observed.config, RETENTION_MS: ConfigValue(own.value, own.overridden)}
+    if RETENTION_MS in config_changes(topic.spec, topic.status.config_keys, config):
+        return observed
+    return dataclasses.replace(observed, config=config)
+
+
+def ends(bodies: Iterable[Body]) -> dict[str, str]:
+    """Ends of the open ones among a cluster's windows, by topic; ``unknown`` until the operator has seen Kafka."""
+    found = (one for one in readable_ones(bodies) if is_original(one) and is_open(one))
+    return {one.spec.topic_name: stamp(one.status.until) if one.status.until else "unknown" for one in found}

@@ -1,0 +1,109 @@
+"""``kubectl sluice topic restore`` with an operator that runs whenever the command waits."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from typing import Any
+
+import pytest
+import typer
+import yaml
+
+from sluice.api.objects import Key
+from sluice.cli import topic_restore
+from tests.unit.engine.kafka_fakes import refusal
+from tests.unit.engine.window.window_fakes import Shop, with_journals_in_memory
+
+ORDERS = Key("Topic", "ns", "orders")
+Output = pytest.CaptureFixture[str]
+
+
+@pytest.fixture
+def shop(monkeypatch: pytest.MonkeyPatch) -> Shop:
+    with_journals_in_memory(monkeypatch)
+    made = Shop()
+
+    class Api:
+        def __getattr__(self, name: str) -> Any:
+            return getattr(made.kube, name)
+
+        async def get(self, *said: Any) -> Any:
+            if not made.kafka.silent:
+                await made.run()
+            return await made.kube.get(*said)
+
+    @asynccontextmanager
+    async def kubernetes(_: Any) -> AsyncIterator[Api]:
+        yield Api()
+
+    monkeypatch.setattr(topic_restore, "kubernetes", kubernetes)
+    return made
+
+
+async def restore(name: str = "orders", output: str | None = None, namespace: str = "ns") -> int:
+    try:
+        return await topic_restore._restore(name, output, 0, namespace, None)
+    except typer.Exit as ended:
+        return ended.exit_code
+
+
+async def test_the_topic_comes_back_with_its_labels_and_without_the_marks_of_the_former_object(
+    shop: Shop, capsys: Output
+) -> None:
+    key = await shop.in_use()
+    marks = {"owner": "shop", "argocd.argoproj.io/tracking-id": "shop:sluice.dev/Topic:ns/orders"}
+    shop.kube.objects[key]["metadata"] |= {"labels": {"team": "shop"}, "annotations": marks}
+    shop.delete(key)
+    await shop.run()
+    assert await restore(output="yaml") == 0
+    printed = yaml.safe_load(capsys.readouterr().out)["metadata"]
+    assert (printed["labels"], set(printed["annotations"])) == ({"team": "shop"}, {"owner", "sluice.dev/restore"})
+    assert key not in shop.kube.objects
+    assert await restore() == 0
+    assert "is restored as Topic ns/orders" in capsys.readouterr().out
+
+
+async def test_a_topic_that_waits_for_the_name_gets_the_records_and_keeps_its_spec(shop: Shop) -> None:
+    await shop.deleted()
+    shop.topic(config={"max.message.bytes": "5000"})
+    assert await restore() == 0
+    assert (shop.status(ORDERS)["topicId"], shop.kafka.configs["orders"]["max.message.bytes"]) == ("id-1", "5000")
+
+
+async def test_an_object_of_the_same_name_for_another_topic_is_left_alone(shop: Shop, capsys: Output) -> None:
+    await shop.deleted()
+    shop.topic(topicName="orders-2")
+    assert await restore() == 1
+    assert "exists, and is for another topic" in capsys.readouterr().err
+
+
+async def test_the_owner_of_the_cluster_restores_into_the_former_namespace(shop: Shop) -> None:
+    await shop.deleted()
+    assert await restore(namespace="kafka") == 0
+    assert shop.condition(ORDERS) == ("True", "Ready")
+
+
+@pytest.mark.parametrize(("name", "namespace"), [("order", "ns"), ("orders", "other")])
+async def test_what_is_in_no_window_gets_a_sentence(shop: Shop, capsys: Output, name: str, namespace: str) -> None:
+    await shop.deleted()
+    assert await restore(name, namespace=namespace) == 1
+    assert f"namespace {namespace} has no topic {name} in a deletion window" in capsys.readouterr().err
+
+
+async def test_missing_offsets_make_the_command_fail(shop: Shop, capsys: Output) -> None:
+    async def busy(*_: Any) -> None:
+        raise refusal("UNKNOWN_MEMBER_ID")
+
+    await shop.deleted()
+    shop.kafka.offsets["billing"].clear()
+    shop.kafka.alter_group_offsets = busy  # type: ignore[method-assign,assignment]
+    assert await restore() == 1
+    assert "offsets of group billing have expired" in capsys.readouterr().err
+
+
+async def test_a_restore_that_is_not_done_in_time_says_so(shop: Shop, capsys: Output) -> None:
+    await shop.deleted()
+    shop.kafka.silent = True
+    assert await restore() == 1
+    assert "isn't restored yet" in capsys.readouterr().err

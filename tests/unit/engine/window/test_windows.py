@@ -1,0 +1,415 @@
+"""Deletion windows against a Kafka in memory: what stays, who gets it back, and when it goes."""
+
+from __future__ import annotations
+
+import json
+from typing import Any
+
+import pytest
+
+from sluice.api.deleted_topic import RESTORE_ANNOTATION, RESTORED_BY
+from sluice.api.objects import Key
+from sluice.api.reasons import Reason
+from sluice.engine.runtime.errors import UserError
+from sluice.engine.runtime.reconciler import Outcome
+from sluice.kafka.errors import KafkaRefusedError
+from sluice.plan.hold.release import RELEASED_BY
+from sluice.plan.hold.rules import on_cluster, on_topic
+from sluice.plan.kafka_types import AclBinding
+from sluice.plan.window.keeping import stop_rule
+from tests.unit.engine.kafka_fakes import CLUSTER, refusal
+from tests.unit.engine.window.window_fakes import CLASSES, EXTERNAL, ORDERS, Shop
+
+STOP = stop_rule("orders")
+CLIENT = AclBinding("Topic", "orders", "Literal", "User:shop", "*", "Read", "Allow")
+
+
+def refused(shop: Shop, key: Key) -> UserError:
+    error = shop.results[key]
+    assert isinstance(error, UserError), error
+    return error
+
+
+async def test_a_deleted_topic_stays_without_producers_for_its_window_and_is_deleted_then(shop: Shop) -> None:
+    window = await shop.deleted()
+    assert Key("Topic", "ns", "orders") not in shop.kube.objects
+    assert shop.kafka.acls == {STOP}
+    assert shop.kafka.configs["orders"] == {"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"}
+    assert shop.condition(window) == ("True", "Enforced")
+    assert "stays until 2026-12-24T00:00:00Z" in shop.message(window)
+    await shop.run(days=29.5)
+    (copy,) = shop.windows("ns")
+    assert (shop.status(copy)["remaining"], shop.message(copy)) == ("12h", shop.message(window))
+    await shop.run(days=0.5)
+    assert shop.kafka.deleted == ["orders"]
+    assert (shop.kafka.acls, shop.windows(), shop.windows("ns"), await shop.journal.values()) == (set(), [], [], {})
+    assert shop.said() == ["WindowOpened", "TopicDeleted"]
+
+
+@pytest.mark.parametrize(("of", "own", "days"), [(None, "2d", 2), ("standard", "2d", 30), ("standard", "40d", 40)])
+async def test_the_longer_window_of_topic_and_class_counts(shop: Shop, of: str | None, own: str, days: int) -> None:
+    assert shop.status(await shop.deleted(of, deletionWindow=own))["remaining"] == f"{days}d"
+
+
+async def test_without_a_window_a_topic_is_deleted_at_once_and_a_retained_one_is_left_alone(shop: Shop) -> None:
+    shop.delete(await shop.in_use("plain"))
+    await shop.run()
+    assert shop.kafka.deleted == ["orders"]
+    shop.delete(await shop.in_use("standard", deletionPolicy="Retain"))
+    await shop.run()
+    assert (shop.windows(), shop.kafka.acls, shop.days()) == ([], set(), 7)
+
+
+async def test_an_adopted_topic_gets_no_window_as_it_is_not_deleted(shop: Shop) -> None:
+    shop.kafka.add_topic("orders")
+    shop.delete(await shop.in_use())
+    await shop.run(days=31)
+    assert (shop.windows(), shop.kafka.deleted) == ([], [])
+    assert shop.events[-1][1] == "TopicKept"
+
+
+async def test_a_namespace_goes_at_once_even_while_kafka_is_away_and_the_window_begins_later(shop: Shop) -> None:
+    key = await shop.in_use()
+    shop.kafka.silent = True
+    del shop.kube.objects[Key("Namespace", "", "ns")]
+    shop.delete(key)
+    await shop.run()
+    assert key not in shop.kube.objects
+    shop.kafka.silent = False
+    await shop.run(days=40)
+    assert (shop.status(shop.windows()[0])["remaining"], shop.windows("ns")) == ("30d", [])
+    shop.kube.objects[Key("Namespace", "", "ns")] = {"kind": "Namespace", "metadata": {"name": "ns"}}
+    await shop.run()
+    assert len(shop.windows("ns")) == 1
+
+
+async def test_a_window_survives_the_removal_of_its_class_with_the_topic(shop: Shop) -> None:
+    shop.delete(await shop.in_use())
+    shop.classes(CLASSES[1])
+    await shop.run()
+    assert shop.status(shop.windows()[0])["remaining"] == "30d"
+
+
+async def test_a_compacted_topic_is_not_compacted_and_changes_by_hand_are_undone(shop: Shop) -> None:
+    await shop.deleted(None, deletionWindow="1d", config={"cleanup.policy": "compact,delete"})
+    kept = dict(shop.kafka.configs["orders"])
+    assert kept["min.compaction.lag.ms"] == str(2**63 - 1)
+    shop.kafka.configs["orders"]["retention.ms"] = "1"
+    shop.kafka.acls.clear()
+    await shop.run()
+    assert (shop.kafka.configs["orders"], shop.kafka.acls) == (kept, {STOP})
+
+
+async def test_a_ceiling_holds_in_the_window_and_after_a_restore(shop: Shop) -> None:
+    key = await shop.in_use("personal")
+    before = dict(shop.kafka.configs["orders"])
+    shop.delete(key)
+    await shop.run()
+    (window,) = shop.windows()
+    assert (shop.kafka.configs["orders"], shop.kafka.acls) == (before, {STOP})
+    assert "goes on deleting old records, because the topic's class has atMost: 30d" in shop.message(window)
+    await shop.run(days=5)
+    shop.restore(window)
+    await shop.run()
+    assert (shop.kafka.configs["orders"], shop.kafka.acls) == (before, set())
+
+
+async def test_a_record_that_gets_in_starts_the_window_again(shop: Shop) -> None:
+    window = await shop.deleted()
+    shop.kafka.ends[ORDERS] += 1
+    await shop.run(days=30)
+    assert (shop.kafka.deleted, shop.status(window)["remaining"]) == ([], "30d")
+
+
+async def test_another_topic_of_the_same_name_is_neither_deleted_nor_stopped(shop: Shop) -> None:
+    await shop.deleted()
+    shop.kafka.add_topic("orders")
+    await shop.run(days=1)
+    assert (shop.kafka.deleted, shop.kafka.acls, shop.kafka.configs["orders"], shop.windows()) == ([], set(), {}, [])
+    assert shop.said()[-1] == shop.events[-1][1] == "TopicLost"
+
+
+async def test_nothing_is_deleted_while_the_audit_log_refuses_the_window(shop: Shop) -> None:
+    async def refuse(_: Any) -> None:
+        raise refusal("TOPIC_AUTHORIZATION_FAILED")
+
+    shop.journal.write = refuse  # type: ignore[method-assign,assignment]
+    window = await shop.deleted()
+    await shop.run(days=31)
+    assert isinstance(shop.results[window], KafkaRefusedError)
+    assert (shop.kafka.deleted, shop.kafka.acls, shop.kafka.configs["orders"]["retention.ms"]) == ([], {STOP}, "-1")
+
+
+async def test_deleting_the_deleted_topic_keeps_the_topic_and_deleting_its_copy_does_nothing(shop: Shop) -> None:
+    window = await shop.deleted()
+    shop.delete(shop.windows("ns")[0])
+    await shop.run()
+    assert (len(shop.windows("ns")), shop.kafka.acls) == (1, {STOP})
+    shop.delete(window)
+    await shop.run(days=31)
+    assert (shop.kafka.deleted, shop.kafka.acls, shop.days(), shop.windows("ns")) == ([], set(), 7, [])
+    assert shop.said()[-1] == "WindowCancelled"
+
+
+# Restores
+
+
+async def test_a_restore_brings_back_object_producers_settings_and_expired_offsets(shop: Shop) -> None:
+    window = await shop.deleted(config={"max.message.bytes": "5000"})
+    shop.kafka.offsets["billing"][ORDERS] = 60  # consumers read on
+    await shop.run(days=1)
+    shop.now = shop.now.replace(day=30)
+    shop.kafka.offsets.clear()
+    key = shop.restore(window, annotations={RESTORE_ANNOTATION: window.name, RESTORED_BY: "ann"})
+    await shop.run()
+    assert (shop.condition(key), shop.status(key)["origin"]) == (("True", "Ready"), "Created")
+    assert (shop.kafka.acls, shop.kafka.offsets) == (set(), {"billing": {ORDERS: 60}})
+    assert "retention.bytes" not in shop.kafka.configs["orders"]
+    assert shop.kafka.configs["orders"]["max.message.bytes"] == "5000"
+    assert [(one.fact.value, one.detail.get("by")) for one in shop.journal.facts.values()][-1] == (
+        "TopicRestored",
+        "ann",
+    )
+
+
+async def test_the_window_does_not_count_as_age_until_consumers_could_catch_up(shop: Shop) -> None:
+    window = await shop.deleted()
+    await shop.run(days=20)
+    key = shop.restore(window)
+    await shop.run()
+    await shop.run(days=6)
+    assert (shop.days(), shop.results[key]) == (27, Outcome())
+    assert "Until 2026-12-21T00:00:00Z its retention is 27d" in shop.message(window)
+    await shop.run(days=1)
+    assert (shop.days(), shop.results[key], shop.windows(), shop.windows("ns")) == (7, Outcome(), [], [])
+
+
+async def test_another_retention_in_that_time_takes_the_usual_consent(shop: Shop) -> None:
+    window = await shop.deleted()
+    await shop.run(days=20)
+    shop.restore(window)
+    await shop.run()
+    key = shop.topic(None, config={"retention.ms": "864000000"})
+    await shop.run()
+    assert (refused(shop, key).reason, shop.days()) == (Reason.SHORTER_RETENTION_REFUSED, 27)
+    shop.topic(None, config={"retention.ms": "864000000"}, allowShorterRetention={"retention.ms": "864000000"})
+    await shop.run()
+    await shop.run(days=8)
+    assert shop.days() == 10
+
+
+async def test_a_restored_topic_gets_a_new_window_which_the_old_annotation_does_not_restore(shop: Shop) -> None:
+    first = await shop.deleted()
+    await shop.run(days=20)
+    key = shop.restore(first)
+    await shop.run()
+    shop.delete(key)
+    await shop.run()
+    shop.restore(first)
+    await shop.run(days=2)
+    assert refused(shop, key).reason is Reason.IN_DELETION_WINDOW
+    shop.delete(key)
+    (second,) = set(shop.windows()) - {first}
+    await shop.run()
+    shop.restore(second)
+    await shop.run()
+    assert shop.days() == 7 + 20 + 2
+    await shop.run(days=7)
+    assert (shop.days(), shop.windows()) == (7, [])
+
+
+async def test_offsets_of_a_group_with_members_are_named_as_missing(shop: Shop) -> None:
+    async def busy(*_: Any) -> None:
+        raise refusal("UNKNOWN_MEMBER_ID")
+
+    window = await shop.deleted()
+    shop.kafka.offsets["billing"].clear()
+    shop.kafka.alter_group_offsets = busy  # type: ignore[method-assign,assignment]
+    shop.restore(window)
+    await shop.run()
+    (missed,) = shop.status(window)["restored"]["missed"]
+    ((key, value),) = shop.journal.ledger.items()
+    assert f"rewind it to snapshot:{key.removeprefix('snapshot:ns/')}" in missed
+    assert json.loads(value) == {
+        "group": "billing",
+        "takenAt": "2026-11-24T00:00:00Z",
+        "topics": {"orders": "id-1"},
+        "positions": {"orders": {"0": 40}},
+    }
+
+
+async def test_a_new_topic_of_the_same_name_gets_a_sentence_and_after_the_window_an_empty_topic(shop: Shop) -> None:
+    await shop.deleted()
+    key = shop.topic()
+    await shop.run()
+    assert "run kubectl sluice topic restore orders -n ns" in refused(shop, key).message
+    assert "topicId" not in shop.status(key)
+    await shop.run(days=30)
+    assert (shop.kafka.deleted, shop.status(key)["topicId"], shop.kafka.acls) == (["orders"], "id-2", set())
+
+
+async def test_a_restore_that_comes_too_late_gets_a_sentence_and_no_empty_topic(shop: Shop) -> None:
+    window = await shop.deleted()
+    await shop.run(days=30)
+    key = shop.put("Topic", "orders", {"replicas": 1}, annotations={RESTORE_ANNOTATION: window.name})
+    await shop.run()
+    assert "can't be restored" in refused(shop, key).message
+    assert shop.kafka.topics == {}
+
+
+async def test_a_window_from_an_old_backup_does_not_delete_a_topic_that_is_in_use_again(shop: Shop) -> None:
+    window = await shop.deleted()
+    backup = {**shop.kube.objects[window], "status": {}}
+    shop.restore(window)
+    await shop.run()
+    await shop.run(days=8)
+    shop.create(backup)
+    await shop.run()
+    await shop.run(days=31)
+    assert (shop.kafka.deleted, shop.kafka.acls, shop.days()) == ([], set(), 7)
+
+
+# Tenants
+
+
+async def test_another_namespace_can_neither_restore_nor_delete_the_topic(shop: Shop) -> None:
+    window = await shop.deleted()
+    key = shop.restore(window, namespace="other")
+    await shop.run()
+    assert "Only that namespace can restore it" in refused(shop, key).message
+    shop.delete(key)
+    removal = {"deletionPolicy": "Delete", "allowRemovalOf": "id-1"}
+    shop.delete(shop.put("Topic", "orders", removal, namespace="other", finalizers=["sluice.dev/topic"]))
+    await shop.run()
+    assert (shop.kafka.deleted, shop.kafka.acls, shop.windows()) == ([], {STOP}, [window])
+
+
+@pytest.mark.parametrize("together", [False, True], ids=["it waits", "it is deleted at the same time"])
+async def test_a_topic_of_another_namespace_that_wants_the_name_gets_nothing(shop: Shop, together: bool) -> None:
+    key = await shop.in_use()
+    said = {"deletionPolicy": "Delete", "allowRemovalOf": "id-1"}
+    other = shop.put("Topic", "orders", said, namespace="other", day=2, finalizers=["sluice.dev/topic"])
+    for one in (key, other) if together else (key,):
+        shop.delete(one)
+    await shop.run()
+    assert (shop.kafka.deleted, shop.kafka.acls, len(shop.windows("ns"))) == ([], {STOP}, 1)
+
+
+async def test_an_older_topic_of_another_namespace_does_not_get_what_is_restored(shop: Shop) -> None:
+    window = await shop.deleted()
+    other = shop.topic(namespace="other")
+    await shop.run()
+    key = shop.restore(window)
+    shop.woken.clear()
+    await shop.run()
+    assert window in shop.woken
+    assert (shop.status(key)["topicId"], refused(shop, other).reason) == ("id-1", Reason.CONFLICT)
+
+
+async def test_a_topic_that_is_renamed_within_its_namespace_goes_on_without_a_window(shop: Shop) -> None:
+    key = await shop.in_use()
+    successor = shop.topic(name="renamed")
+    shop.delete(key)
+    await shop.run()
+    assert (shop.windows(), shop.condition(successor)) == ([], ("True", "Ready"))
+
+
+async def test_a_deleted_topic_that_a_tenant_writes_decides_nothing(shop: Shop) -> None:
+    await shop.in_use()
+    spec = {
+        "clusterRef": {"name": CLUSTER.name, "namespace": CLUSTER.namespace},
+        "topicName": "orders",
+        "topicId": "id-1",
+        "deletedAt": "2020-01-01T00:00:00Z",
+        "window": "0s",
+        "former": {"namespace": "other", "name": "orders", "spec": {}},
+    }
+    shop.put("DeletedTopic", "forged", spec, namespace="other")
+    await shop.run(days=1)
+    assert (shop.kafka.deleted, shop.kafka.acls, shop.windows("other")) == ([], set(), [])
+
+
+# Holds
+
+
+def hold(shop: Shop) -> Key:
+    return shop.put("RetentionHold", "case", {"topics": ["orders"], "reason": "case 4711"}, namespace="other")
+
+
+def release(shop: Shop, key: Key) -> None:
+    record = {"user": "ann", "reason": "closed", "at": "2026-11-24T00:00:00Z"}
+    body = shop.kube.objects[key]
+    body["metadata"]["annotations"] = {RELEASED_BY: json.dumps(record)}
+    shop.kube.put(body)
+
+
+async def test_a_held_topic_outlasts_its_window_and_goes_with_its_last_hold(shop: Shop) -> None:
+    window = await shop.deleted()
+    case = hold(shop)
+    await shop.run(days=31)
+    assert (shop.kafka.deleted, shop.condition(window)) == ([], ("True", "Held"))
+    assert "After the last hold, Sluice deletes topic orders with all records, as soon as" in shop.message(case)
+    release(shop, case)
+    await shop.run()
+    assert (shop.kafka.deleted, shop.kafka.acls) == (["orders"], set())
+
+
+@pytest.mark.parametrize("first", ["restore", "release"])
+async def test_hold_and_window_leave_each_others_rules_and_settings(shop: Shop, first: str) -> None:
+    key = await shop.in_use()
+    before = dict(shop.kafka.configs["orders"])
+    case = hold(shop)
+    await shop.run()
+    shop.delete(key)
+    await shop.run()
+    ends = {"restore": lambda: shop.restore(shop.windows()[0]), "release": lambda: release(shop, case)}
+    ends.pop(first)()
+    await shop.run()
+    config = shop.kafka.configs["orders"]
+    if first == "restore":
+        assert (shop.kafka.acls, config["cleanup.policy"]) == (on_cluster() | on_topic("orders"), "")
+    else:
+        assert (shop.kafka.acls, config["retention.ms"]) == ({STOP}, "-1")
+    ends.popitem()[1]()
+    await shop.run()
+    assert (shop.kafka.acls, shop.kafka.configs["orders"]) == (set(), before)
+
+
+# External clusters
+
+
+async def test_no_first_acl_is_created_on_an_external_cluster_and_the_condition_says_so() -> None:
+    shop = Shop(EXTERNAL)
+    window = await shop.deleted()
+    assert (shop.kafka.acls, shop.condition(window)) == (set(), ("True", "Watched"))
+    assert "Producers can still write, because the topic has no ACLs" in shop.message(window)
+    assert shop.kafka.configs["orders"]["retention.ms"] == "-1"
+    shop.kafka.acls.add(CLIENT)
+    await shop.run()
+    assert (shop.kafka.acls, shop.condition(window)) == ({CLIENT, STOP}, ("True", "Enforced"))
+
+
+async def test_without_an_authorizer_records_and_offsets_are_kept_all_the_same() -> None:
+    async def unsecured(*_: Any) -> None:
+        raise refusal("SECURITY_DISABLED")
+
+    shop = Shop(EXTERNAL)
+    shop.kafka.describe_acls = unsecured  # type: ignore[method-assign,assignment]
+    window = await shop.deleted()
+    assert "because this Kafka has no authorizer" in shop.message(window)
+    assert "All records stay. Offsets of 1 group are saved" in shop.message(window)
+
+
+async def test_somebody_elses_rule_against_producers_stays_after_a_restore(shop: Shop) -> None:
+    shop.kafka.acls.add(STOP)
+    shop.restore(await shop.deleted())
+    await shop.run()
+    assert shop.kafka.acls == {STOP}
+
+
+async def test_a_window_in_which_nothing_happens_writes_nothing(shop: Shop) -> None:
+    await shop.deleted()
+    await shop.run(days=0.01)
+    before = len(shop.kube.writes), shop.kafka.asked["alter_configs"], dict(shop.journal.ledger)
+    await shop.run(days=0.1)
+    assert (len(shop.kube.writes), shop.kafka.asked["alter_configs"], shop.journal.ledger) == before
