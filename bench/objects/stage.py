@@ -120,7 +120,7 @@ class Stage:
             "apiVersion": API_VERSION,
             "kind": "MessagingCluster",
             "metadata": {"name": name, "namespace": NAMESPACE},
-            "spec": {"external": {"bootstrapServers": [bootstrap]}},
+            "spec": {"external": {"bootstrapServers": bootstrap.split(",")}},
         }
         await kube.create(body)
 
@@ -158,11 +158,12 @@ class Stage:
 
 
 @contextmanager
-def stage(folder: Path) -> Iterator[Stage]:
-    """Start API server and Kafka."""
+def stage(folder: Path, **kafka_options: Any) -> Iterator[Stage]:
+    """Start API server and Kafka; the options are those of `start_cluster`."""
+    options: dict[str, Any] = {"config": _BROKER, "jvm": JVM, **kafka_options}
     with (
         control_plane.start(folder / "control-plane") as running,
-        start_cluster(folder / "kafka", config=_BROKER, jvm=JVM) as kafka,
+        start_cluster(folder / "kafka", **options) as kafka,
     ):
         yield Stage(folder, running.kubeconfig, kafka)
 

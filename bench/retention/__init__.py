@@ -1,0 +1,1 @@
+"""Attempts to get records out of held topics."""

@@ -1,0 +1,158 @@
+"""``python -m bench.retention``: attempts to get records out of held topics, on a real API server and a real Kafka.
+
+Each door is tried once without a hold, where it has to be open. Then each gets a held topic of its own, and all
+are tried side by side. librdkafka counts what is left. The exit code is 1 if a record is lost.
+"""
+
+from __future__ import annotations
+
+import argparse
+import asyncio
+import sys
+import tempfile
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from pathlib import Path
+from typing import Final, TypeVar, cast
+
+from rich.console import Console
+
+from bench.common import tell, until
+from bench.objects.stage import NAMESPACE, stage
+from bench.retention import kafka_doors, kubernetes_doors, operator_doors
+from bench.retention.kafka_doors import COMPACTABLE, DELETING
+from bench.retention.kubernetes_doors import DELETE_NAMESPACE, HOLD
+from bench.retention.results import Results, Tally
+from bench.retention.scene import CLUSTER_USER, USER, Door, Scene, manifest, scene
+from sluice.api.base import API_VERSION
+from sluice.api.retention_hold import RELEASE_ANNOTATION
+from sluice.plan.text import count
+from tests.integration.support.holds import BROKER, PASSWORD
+from tests.support.kafka import JAVA_OPTIONS
+
+RESULTS: Final = Path(__file__).parents[1] / "results" / "retention.json"
+DOORS: Final = (*kafka_doors.DOORS, *kubernetes_doors.DOORS, *operator_doors.DOORS)
+T = TypeVar("T")
+
+
+async def _all(*acts: Awaitable[T]) -> list[T]:
+    """Do things side by side, each to its end: one run shows every door that fails."""
+    answers = await asyncio.gather(*acts, return_exceptions=True)
+    if errors := [answer for answer in answers if isinstance(answer, Exception)]:
+        raise ExceptionGroup("the benchmark is incomplete", errors)
+    return cast(list[T], answers)
+
+
+async def _prepare(here: Scene, door: Door, topic: str) -> None:
+    await here.fill(topic, door.config)
+    if door.prepare is not None:
+        await door.prepare(here, topic)
+
+
+async def _loses(here: Scene, topic: str) -> int:
+    """Wait until a topic has lost records; returns how many."""
+
+    async def some() -> bool:
+        await asyncio.sleep(0.5)
+        return await here.lost(topic) > 0
+
+    try:
+        await until(some)
+    except TimeoutError:
+        raise TimeoutError(f"topic {topic} isn't held, and loses no record") from None
+    return await here.lost(topic)
+
+
+async def _control(here: Scene, door: Door, topic: str) -> str:
+    """Show that a door is open without a hold."""
+    if door.control == "none":
+        return ""
+    await _prepare(here, door, topic)
+    if await here.lost(topic) or not await door.attempt(here, topic, 0):
+        raise RuntimeError(f"{door.name}: its topic loses records by itself, or the door is shut without a hold")
+    said = "accepted" if door.control == "accepted" else f"{count(await _loses(here, topic), 'record')} lost"
+    if door.undo is not None:
+        await door.undo(here)
+    return said
+
+
+async def _hold(here: Scene, topics: Sequence[str]) -> None:
+    await here.kube.create(manifest("RetentionHold", HOLD, topics=list(topics), reason="case 4711"))
+    await here.answered("RetentionHold", HOLD, "Enforced")
+
+    async def in_effect() -> bool:  # the API server learns of a changed policy within seconds
+        return not await DELETE_NAMESPACE(here, "", 0)
+
+    await until(in_effect)
+    here.held = True
+
+
+async def _try(here: Scene, door: Door, topic: str, tally: Tally, attempts: int) -> None:
+    for number in range(attempts):
+        tally.accepted += await door.attempt(here, topic, number)
+        tally.attempts += 1
+
+
+async def _await_cleaners(here: Scene) -> None:
+    """Wait until Kafka has deleted and compacted records that aren't held, and were written after the last attempt."""
+    configs: Mapping[str, Mapping[str, str]] = {"due": DELETING, "dirty": {**COMPACTABLE, "cleanup.policy": "compact"}}
+    for topic, config in configs.items():
+        await here.fill(topic, config)
+    await _all(*(_loses(here, topic) for topic in configs))
+
+
+async def measure(here: Scene, doors: Sequence[Door], attempts: int, say: Callable[[str], None]) -> Results:
+    """Try the doors without a hold, with it, and release it."""
+    results = Results(len(here.stage.kafka.nodes), {door.name: Tally() for door in doors})
+    say("without a hold")
+    controls = await _all(*(_control(here, door, f"open-{number}") for number, door in enumerate(doors)))
+    topics = {f"held-{number}": door for number, door in enumerate(doors)}
+    await _all(*(_prepare(here, door, topic) for topic, door in topics.items()))
+    await _hold(here, list(topics))
+    say(f"with a hold: {count(attempts, 'attempt')} at each of {count(len(doors), 'door')}")
+    await _all(*(_try(here, door, topic, results.doors[door.name], attempts) for topic, door in topics.items()))
+    await _await_cleaners(here)
+    for (topic, door), control in zip(topics.items(), controls, strict=True):
+        results.records_held += len(here.written[topic])
+        results.doors[door.name].lost, results.doors[door.name].control = await here.lost(topic), control
+    if not results.figures()["records_lost"]:
+        say("released")
+        release = {"metadata": {"annotations": {RELEASE_ANNOTATION: "case closed"}}}
+        await here.kube.patch(API_VERSION, "RetentionHold", NAMESPACE, HOLD, release)
+        due = [topic for topic, door in topics.items() if door.due]
+        results.deleted_after_release = sum(await _all(*(_loses(here, topic) for topic in due)))
+    return results
+
+
+async def _run(folder: Path, arguments: argparse.Namespace, console: Console) -> Results:
+    users = dict.fromkeys((USER, CLUSTER_USER), PASSWORD)
+    doors = [door for door in DOORS if arguments.only in door.name]
+    with stage(folder, brokers=arguments.brokers, config=BROKER, jvm=JAVA_OPTIONS, tls=True, scram=users) as made:
+        try:
+            async with scene(made, folder) as here:
+                return await measure(here, doors, arguments.attempts, console.print)
+        except Exception:
+            if (log := folder / "operator.log").exists():
+                print(*log.read_text().splitlines()[-20:], sep="\n", file=sys.stderr)
+            raise
+
+
+def main() -> int:
+    """Read the arguments, measure, and tell."""
+    parser = argparse.ArgumentParser(prog="python -m bench.retention", description=__doc__)
+    parser.add_argument("--attempts", type=int, default=50, help="attempts at each door")
+    parser.add_argument("--brokers", type=int, default=3, help="brokers, of which each has all records")
+    parser.add_argument("--only", default="", metavar="TEXT", help="try only the doors with this text in their name")
+    parser.add_argument("--output", type=Path, default=RESULTS, help="file of the results")
+    arguments = parser.parse_args()
+    if not any(arguments.only in door.name for door in DOORS):
+        parser.error(f"no door has {arguments.only!r} in its name: {'; '.join(door.name for door in DOORS)}")
+    console = Console()
+    with tempfile.TemporaryDirectory(prefix="sluice-bench-") as folder:
+        results = asyncio.run(_run(Path(folder), arguments, console))
+    results.write(arguments.output)
+    tell(console, results, arguments.output)
+    return 1 if results.figures()["records_lost"] else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
