@@ -179,6 +179,7 @@ class TestRendered:
             "/guard-topics",
             "/guard-retentionholds",
             "/guard-users",
+            "/guard-erasures",
         ]
         for webhook in validating["webhooks"] + mutating["webhooks"]:
             assert webhook["failurePolicy"] == ("Fail" if webhook["name"].startswith("guard-") else "Ignore")

@@ -104,7 +104,7 @@ namespaceSelector:
 {{- define "sluice.namespacedRules" -}}
 # Its own kinds: users make them, the operator adds finalizers and deletes only replays whose time to live is over.
 - apiGroups: [sluice.dev]
-  resources: [messagingclusters, topics, consumergroups, replayjobs, users, retentionholds]
+  resources: [messagingclusters, topics, consumergroups, replayjobs, users, retentionholds, erasures]
   verbs: [get, list, watch, patch]
 - apiGroups: [sluice.dev]
   resources: [replayjobs]
@@ -124,6 +124,7 @@ namespaceSelector:
     - replayjobs/status
     - users/status
     - retentionholds/status
+    - erasures/status
   verbs: [get, patch]
 # Where OwnerReferencesPermissionEnforcement is on, owning objects needs this.
 - apiGroups: [sluice.dev]
@@ -134,6 +135,7 @@ namespaceSelector:
     - replayjobs/finalizers
     - users/finalizers
     - retentionholds/finalizers
+    - erasures/finalizers
   verbs: [update]
 # Kafka nodes, their addresses, configuration, keys and volumes.
 - apiGroups: [apps]

@@ -9,7 +9,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [sluice.dev]
-    resources: [messagingclusters, topics, consumergroups, replayjobs, users, retentionholds]
+    resources: [messagingclusters, topics, consumergroups, replayjobs, users, retentionholds, erasures]
     verbs: [get, list, watch]
   - apiGroups: [sluice.dev]
     resources: [deletedtopics]
@@ -25,15 +25,15 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [sluice.dev]
-    resources: [messagingclusters, topics, consumergroups, replayjobs, users]
+    resources: [messagingclusters, topics, consumergroups, replayjobs, users, erasures]
     verbs: [get, list, watch, create, update, patch, delete, deletecollection]
   # To restore a topic, one reads its DeletedTopic and creates a Topic.
   - apiGroups: [sluice.dev]
     resources: [deletedtopics]
     verbs: [get, list, watch]
 ---
-# These two join no other role: who lets replays begin is decided for each namespace, by a RoleBinding. Both acts are
-# annotations, hence patch.
+# These two join no other role: who lets replays and erasures begin is decided for each namespace, by a RoleBinding. Both
+# acts are annotations, hence patch.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -42,7 +42,7 @@ metadata:
     {{- include "sluice.labels" . | nindent 4 }}
 rules:
   - apiGroups: [sluice.dev]
-    resources: [replayjobs]
+    resources: [replayjobs, erasures]
     verbs: [get, list, watch, patch, approve]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -53,7 +53,7 @@ metadata:
     {{- include "sluice.labels" . | nindent 4 }}
 rules:
   - apiGroups: [sluice.dev]
-    resources: [replayjobs]
+    resources: [replayjobs, erasures]
     verbs: [get, list, watch, patch, break-glass]
 ---
 # Nor do these two: whoever owns a topic can neither hold it nor free it, unless a binding says so. A release is an annotation,

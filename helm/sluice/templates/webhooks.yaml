@@ -8,7 +8,7 @@ metadata:
   labels:
     {{- include "sluice.labels" . | nindent 4 }}
 webhooks:
-  {{- range list "messagingclusters" "topics" "consumergroups" "replayjobs" "users" "deletedtopics" "retentionholds" }}
+  {{- range list "messagingclusters" "topics" "consumergroups" "replayjobs" "users" "deletedtopics" "retentionholds" "erasures" }}
   - name: validate-{{ . }}.sluice.dev
     admissionReviewVersions: [v1]
     clientConfig:
@@ -177,3 +177,31 @@ webhooks:
         scope: Namespaced
     sideEffects: None
     timeoutSeconds: {{ .Values.webhook.timeoutSeconds }}
+  # Checks and records who asks for an erasure, and who approves it.
+  - name: guard-erasures.sluice.dev
+    admissionReviewVersions: [v1]
+    clientConfig:
+      service:
+        name: {{ include "sluice.fullname" . }}-webhook
+        namespace: {{ .Release.Namespace }}
+        path: /guard-erasures
+        port: 443
+    failurePolicy: Fail
+    matchConditions:
+      - name: asks-or-changes-what-is-guarded
+        expression: >-
+          oldObject == null || ['requested-by', 'approve', 'break-glass', 'approved-by', 'glass-broken-by'].exists(name,
+          (has(object.metadata.annotations) ? object.metadata.annotations[?'sluice.dev/' + name].orValue('') : '') !=
+          (has(oldObject.metadata.annotations) ? oldObject.metadata.annotations[?'sluice.dev/' + name].orValue('') : ''))
+    matchPolicy: Equivalent
+    {{- include "sluice.namespaceSelector" . | nindent 4 }}
+    reinvocationPolicy: Never
+    rules:
+      - apiGroups: [sluice.dev]
+        apiVersions: [v1alpha1]
+        operations: [CREATE, UPDATE]
+        resources: [erasures]
+        scope: Namespaced
+    sideEffects: None
+    # Above what the operator gives the API server to say what somebody may do.
+    timeoutSeconds: 10

@@ -131,6 +131,11 @@ COLUMNS: Final[Mapping[str, tuple[Schema, ...]]] = {
         _column("Secret", ".status.secretName"),
         _column("User", ".status.userName", wide=True),
     ),
+    "Erasure": (
+        _CLUSTER_COLUMN,
+        _column("Topic", ".spec.topic"),
+        _column("Gone by", ".status.result.goneBy", wide=True),
+    ),
     "RetentionHold": (
         _CLUSTER_COLUMN,
         _column("Until", ".spec.until"),

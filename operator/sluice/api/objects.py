@@ -12,6 +12,7 @@ from pydantic import ValidationError
 from sluice.api.base import API_VERSION, PAUSED_ANNOTATION, ClusterReference, Model, Status, problems
 from sluice.api.cluster import MessagingClusterSpec, MessagingClusterStatus
 from sluice.api.deleted_topic import DeletedTopicSpec, DeletedTopicStatus
+from sluice.api.erasure import ErasureSpec, ErasureStatus
 from sluice.api.group import ConsumerGroupSpec, ConsumerGroupStatus
 from sluice.api.reading import read, read_what_is_known, unknown_fields
 from sluice.api.replay import ReplayJobSpec, ReplayJobStatus
@@ -54,6 +55,7 @@ KINDS: Final[dict[str, Kind]] = {
         Kind("User", "users", "sus", UserSpec, UserStatus),
         Kind("RetentionHold", "retentionholds", "srh", RetentionHoldSpec, RetentionHoldStatus),
         Kind("DeletedTopic", "deletedtopics", "sdt", DeletedTopicSpec, DeletedTopicStatus),
+        Kind("Erasure", "erasures", "ser", ErasureSpec, ErasureStatus, whole=True),
     )
 }
 
@@ -120,6 +122,7 @@ ConsumerGroup = Resource[ConsumerGroupSpec, ConsumerGroupStatus]
 ReplayJob = Resource[ReplayJobSpec, ReplayJobStatus]
 User = Resource[UserSpec, UserStatus]
 RetentionHold = Resource[RetentionHoldSpec, RetentionHoldStatus]
+Erasure = Resource[ErasureSpec, ErasureStatus]
 
 
 def key_of(body: Mapping[str, Any]) -> Key:

@@ -85,6 +85,15 @@ class Reason(StrEnum):
     HOLD_BROKEN = "HoldBroken"
     RELEASED = "Released"
     EXPIRED = "Expired"
+    # Erasure
+    SEARCHING = "Searching"
+    COMPACTING = "Compacting"
+    VALUES_ERASED = "ValuesErased"
+    EXPIRING = "Expiring"
+    ERASED = "Erased"
+    KEY_NOT_FOUND = "KeyNotFound"
+    WRITTEN_AGAIN = "WrittenAgain"
+    NOT_ERASED = "NotErased"
     # ReplayJob
     PLANNED = "Planned"
     AWAITING_APPROVAL = "AwaitingApproval"

@@ -20,6 +20,7 @@ MODULES: Final = (
     "sluice.cli.retention",
     "sluice.cli.hold",
     "sluice.cli.keys",
+    "sluice.cli.erasure",
     "sluice.cli.topic",
 )
 """Modules that have commands, in the order of the help."""

@@ -6,6 +6,7 @@ from typing import Annotated
 
 import typer
 
+from sluice.cli.erasure import add_erase
 from sluice.cli.kubectl_flags import Command, Group, with_kubeconfig
 from sluice.cli.user_commands import Context, Namespace, Output
 
@@ -14,6 +15,7 @@ def register(app: typer.Typer) -> None:
     """Add the commands to ``app``."""
     topic = typer.Typer(cls=Group, no_args_is_help=True, help="Act on the records of a topic.")
     topic.callback()(lambda: None)  # a group, however few commands it has
+    add_erase(topic)
     app.add_typer(topic, name="topic")
     topic.command(cls=Command)(with_kubeconfig(restore))
 

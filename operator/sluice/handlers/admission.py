@@ -23,7 +23,9 @@ from sluice.plan.cluster.spec_conflicts import known_conflicts
 from sluice.plan.replay.approval import (
     APPROVED_BY,
     GLASS_BROKEN_BY,
+    REPLAY,
     REQUESTED_BY,
+    Subject,
     claims,
     plan_hash,
     record,
@@ -104,6 +106,7 @@ async def approver(
     *,
     service_accounts: Collection[str] = (),
     warnings: list[str] | None = None,
+    of: Subject = REPLAY,
 ) -> None:
     """Let only those approve a replay, or break the glass, who may; keep the record of who did, and of nobody else.
 
@@ -117,15 +120,15 @@ async def approver(
     planned = plan_hash((old or {}).get("status") or {})
     known = {name: before.get(name) for name in (APPROVED_BY, GLASS_BROKEN_BY)}
     for verb, text in claims(annotations_of(body), before).items():
-        if old is None and (why := restored(verb, text, annotations_of(body))) is not None:
+        if old is None and (why := restored(verb, text, annotations_of(body), of)) is not None:
             if warnings is not None:
                 warnings.append(why)
             continue
-        if (why := refusal(verb, text, user, made_by, planned)) is not None:
+        if (why := refusal(verb, text, user, made_by, planned, of)) is not None:
             raise kopf.AdmissionError(why, code=INVALID)
         if (why := service_account_refusal(verb, user, service_accounts)) is not None:
             raise kopf.AdmissionError(why, code=_FORBIDDEN)
-        await insist_on_verb(kube, userinfo, verb.value, "replayjobs", body["metadata"])
+        await insist_on_verb(kube, userinfo, verb.value, of.plural, body["metadata"])
         name, value = record(verb, text, user, _now(), planned, before)
         known[name] = value
     for name, found in known.items():

@@ -14,6 +14,7 @@ import kopf
 
 from sluice.engine.cluster.failover.broker_fencing import LastWills
 from sluice.engine.cluster.reconciler import ClusterReconciler
+from sluice.engine.erasure.reconciler import ErasureReconciler
 from sluice.engine.group.reconciler import ConsumerGroupReconciler
 from sluice.engine.hold.reconciler import RetentionHoldReconciler
 from sluice.engine.probe.prober import Prober
@@ -163,6 +164,7 @@ class Operator:
             ConsumerGroupReconciler(self.context),
             ReplayJobReconciler(self.context),
             RetentionHoldReconciler(self.context),
+            ErasureReconciler(self.context),
         ]
 
     async def stop(self) -> None:

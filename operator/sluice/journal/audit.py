@@ -13,9 +13,11 @@ from dataclasses import replace
 from typing import Any, Final
 
 from sluice.journal.audit_entries import AuditRecord, Fact
-from sluice.journal.internal_topic import InternalTopic
+from sluice.journal.internal_topic import InternalTopic, keep_others_out
+from sluice.journal.ledger import TOPIC as LEDGER
 from sluice.journal.ledger import Ledger
 from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.errors import KafkaRefusedError
 
 logger = logging.getLogger(__name__)
 
@@ -78,11 +80,34 @@ class Audit:
         """
         return once(value for _, value in await self._topic.read())
 
+    async def of_kinds(self, kinds: Iterable[Fact]) -> list[dict[str, Any]]:
+        """Facts of some kinds. Raises as `read`."""
+        marks = [f'"fact":"{kind.value}"'.encode() for kind in kinds]
+        found = await self._topic.read(lambda _, value: any(mark in (value or b"") for mark in marks))
+        return once(value for _, value in found)
+
     async def of_run(self, job: str, run: str) -> list[dict[str, Any]]:
         """Facts of one run of a job (namespace/name). Raises as `read`."""
         key, named = job.encode(), run.encode()
         found = await self._topic.read(lambda of, value: of == key and named in (value or b""))
         return [fact for fact in once(value for _, value in found) if fact["run"] == run]
+
+
+async def record(
+    admin: KafkaAdmin, fence: Callable[[], None], records: Sequence[AuditRecord], consequence: str, *, own: bool
+) -> None:
+    """Write facts; in a cluster that is Sluice's ``own``, nobody else may write to the audit log afterwards.
+
+    Raises:
+        KafkaError: as `Audit.write`; a refusal begins with its ``consequence``.
+    """
+    try:
+        if own:
+            await keep_others_out(admin, (TOPIC, LEDGER))
+        await Audit(admin, fence).write(records)
+    except KafkaRefusedError as error:
+        message = f"{consequence}: Sluice can't write to the audit log: {error.message}"
+        raise KafkaRefusedError(error.reason, message, code=error.code) from error
 
 
 def once(values: Iterable[bytes | None]) -> list[dict[str, Any]]:

@@ -57,6 +57,9 @@ class Fact(StrEnum):
     """A hold is in place (`job` is the RetentionHold)."""
     HOLD_RELEASED = "HoldReleased"
     HOLD_EXPIRED = "HoldExpired"
+    ERASURE_STARTED = "ErasureStarted"
+    """Tombstones are about to be written (`job` is the Erasure)."""
+    ERASURE_CERTIFICATE = "ErasureCertificate"
 
 
 @dataclass(frozen=True)

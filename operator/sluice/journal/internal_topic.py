@@ -10,25 +10,12 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
+from sluice.journal.single_requests import fetch, opened, produce
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaUnreachableError, check
-from sluice.plan.kafka_types import AclBinding, NewTopic, TopicDescription, TopicPartition, kafka_uuid
+from sluice.plan.kafka_types import AclBinding, NewTopic, TopicDescription, TopicPartition
 from sluice.plan.replicas.placement import place
 from sluice.worker.errors import DeniedError, DoubtError, ReplayError
-from sluice.worker.protocol.cluster import ReplayCluster
-from sluice.worker.protocol.connection import REQUEST_SECONDS
-from sluice.worker.protocol.fetch_produce import (
-    FETCH,
-    FETCH_VERSIONS,
-    PRODUCE,
-    PRODUCE_BY_ID,
-    BatchToSend,
-    WantedPartition,
-    fetch_request,
-    fetch_response,
-    produce_request,
-    produce_response,
-)
 from sluice.worker.protocol.supported import require, require_id
 from sluice.worker.records.batch import split
 from sluice.worker.records.records import Record, content_of, key_and_value, read_records, write_batch
@@ -44,7 +31,6 @@ _LOOKS: Final = 20
 _LOOK_SECONDS: Final = 0.1
 """Until the broker that is asked has heard of a topic that another one has just made."""
 _FETCH_BYTES: Final = 4 * 1024 * 1024
-_MAX_WAIT_MS: Final = 500
 _MAX_RECORD: Final = 8 * 1024 * 1024
 _CONFIG: Final = (
     ("max.message.bytes", str(_MAX_RECORD)),
@@ -166,25 +152,10 @@ class InternalTopic:
             KafkaUnreachableError: whether they were written isn't known.
         """
         now = int(time.time() * 1000)
-        offsets = []
         batches = [write_batch([Record(0, now, content_of(key, value))]) for key, value in records]
         try:
-            cluster = await self._open(topic_id)
-            try:
-                connection = await cluster.broker(cluster.leader(self._place), "records")
-                version = min(connection.api_versions[PRODUCE][1], PRODUCE_BY_ID)
-                topic = kafka_uuid(topic_id) if version >= PRODUCE_BY_ID else self.name
-                for batch in batches:
-                    request = produce_request(
-                        version, None, [(topic, [BatchToSend(0, batch)])], int(REQUEST_SECONDS * 1000)
-                    )
-                    self._fence()  # only now: connecting may have taken longer than the Lease lasts
-                    answer = await connection.send(PRODUCE, version, request, REQUEST_SECONDS)
-                    (written,) = produce_response(answer, version)
-                    check(written.error, f"writing to {self.name}", written.message)
-                    offsets.append(written.offset)
-            finally:
-                cluster.close()
+            async with opened(self._admin, self.name, topic_id) as cluster:
+                offsets = [await produce(cluster, self._place, topic_id, batch, self._fence) for batch in batches]
         except (DoubtError, DeniedError) as error:
             raise KafkaUnreachableError(f"writing to {self.name}: {error}") from error
         return offsets[0]
@@ -200,34 +171,18 @@ class InternalTopic:
         topics = await self._admin.describe_topics([self.name])
         return await self._scan(topics, wanted) if self.name in topics else []
 
-    async def _open(self, topic_id: str) -> ReplayCluster:
-        cluster = ReplayCluster(lambda: self._admin.settings, "target")
-        try:
-            await cluster.start()
-            await cluster.load([(self.name, topic_id)])
-        except BaseException:
-            cluster.close()
-            raise
-        return cluster
-
     async def _scan(self, topics: Mapping[str, TopicDescription], wanted: Wanted) -> list[KeyAndValue]:
         found: list[KeyAndValue] = []
         topic_id = topics[self.name].id
         try:
-            cluster = await self._open(topic_id)
-            try:
-                connection = await cluster.broker(cluster.leader(self._place), "records")
-                version = min(connection.api_versions[FETCH][1], FETCH_VERSIONS[1])
+            async with opened(self._admin, self.name, topic_id) as cluster:
+                leader = cluster.leader(self._place)
                 position = (await self._admin.earliest_offsets([self._place], topics))[self._place]
                 # A new leader tells the end once it has heard of all that the one before has acknowledged (KIP-207).
                 # Until then, the high watermark in its answers to Fetch may be less, and the newest would be missed.
                 end = (await self._admin.stable_offsets([self._place], topics))[self._place]
                 while position < end:
-                    asked = [(kafka_uuid(topic_id), [WantedPartition(0, position, _FETCH_BYTES)])]
-                    request = fetch_request(version, asked, _FETCH_BYTES, _MAX_WAIT_MS)
-                    error, parts = fetch_response(await connection.send(FETCH, version, (request,), REQUEST_SECONDS))
-                    check(error, f"reading {self.name}")
-                    (part,) = parts
+                    part = await fetch(cluster, leader, self._place, topic_id, position, _FETCH_BYTES)
                     check(part.error, f"reading {self.name}")
                     for batch in split(part.records, self.name):
                         if not batch.control:
@@ -235,8 +190,6 @@ class InternalTopic:
                             found += [one for one in read if wanted(*one)]
                         position = max(position, batch.next_offset)
                 return found
-            finally:
-                cluster.close()
         except (DoubtError, ReplayError) as error:
             raise KafkaUnreachableError(f"reading {self.name}: {error}") from error
 

@@ -41,6 +41,7 @@ PLURALS: Final[dict[str, tuple[str, bool]]] = {
     "ReplayJob": ("replayjobs", True),
     "User": ("users", True),
     "RetentionHold": ("retentionholds", True),
+    "Erasure": ("erasures", True),
     "ConfigMap": ("configmaps", True),
     "EndpointSlice": ("endpointslices", True),
     "Event": ("events", True),

@@ -78,6 +78,7 @@ rules:
   - replayjobs
   - users
   - retentionholds
+  - erasures
   verbs:
   - get
   - list
@@ -116,6 +117,7 @@ rules:
   - replayjobs/status
   - users/status
   - retentionholds/status
+  - erasures/status
   verbs:
   - get
   - patch
@@ -128,6 +130,7 @@ rules:
   - replayjobs/finalizers
   - users/finalizers
   - retentionholds/finalizers
+  - erasures/finalizers
   verbs:
   - update
 - apiGroups:
@@ -264,6 +267,7 @@ rules:
   - replayjobs
   - users
   - retentionholds
+  - erasures
   verbs:
   - get
   - list
@@ -299,6 +303,7 @@ rules:
   - consumergroups
   - replayjobs
   - users
+  - erasures
   verbs:
   - get
   - list
@@ -333,6 +338,7 @@ rules:
   - sluice.dev
   resources:
   - replayjobs
+  - erasures
   verbs:
   - get
   - list
@@ -356,6 +362,7 @@ rules:
   - sluice.dev
   resources:
   - replayjobs
+  - erasures
   verbs:
   - get
   - list
@@ -841,6 +848,36 @@ webhooks:
     scope: Namespaced
   sideEffects: None
   timeoutSeconds: 5
+- name: guard-erasures.sluice.dev
+  admissionReviewVersions:
+  - v1
+  clientConfig:
+    service:
+      name: sluice-webhook
+      namespace: chart
+      path: /guard-erasures
+      port: 443
+  failurePolicy: Fail
+  matchConditions:
+  - name: asks-or-changes-what-is-guarded
+    expression: 'oldObject == null || [''requested-by'', ''approve'', ''break-glass'', ''approved-by'', ''glass-broken-by''].exists(name,
+      (has(object.metadata.annotations) ? object.metadata.annotations[?''sluice.dev/'' + name].orValue('''') : '''') != (has(oldObject.metadata.annotations)
+      ? oldObject.metadata.annotations[?''sluice.dev/'' + name].orValue('''') : ''''))'
+  matchPolicy: Equivalent
+  reinvocationPolicy: Never
+  rules:
+  - apiGroups:
+    - sluice.dev
+    apiVersions:
+    - v1alpha1
+    operations:
+    - CREATE
+    - UPDATE
+    resources:
+    - erasures
+    scope: Namespaced
+  sideEffects: None
+  timeoutSeconds: 10
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -1106,6 +1143,33 @@ webhooks:
     scope: Namespaced
   sideEffects: None
   timeoutSeconds: 5
+- name: validate-erasures.sluice.dev
+  admissionReviewVersions:
+  - v1
+  clientConfig:
+    service:
+      name: sluice-webhook
+      namespace: chart
+      path: /validate-erasures
+      port: 443
+  failurePolicy: Ignore
+  matchConditions:
+  - name: changes-the-spec
+    expression: oldObject == null || !has(object.spec) || !has(oldObject.spec) || object.spec != oldObject.spec
+  matchPolicy: Equivalent
+  rules:
+  - apiGroups:
+    - sluice.dev
+    apiVersions:
+    - v1alpha1
+    operations:
+    - CREATE
+    - UPDATE
+    resources:
+    - erasures
+    scope: Namespaced
+  sideEffects: None
+  timeoutSeconds: 5
 ---
 apiVersion: v1
 kind: ServiceAccount
@@ -1145,6 +1209,7 @@ rules:
   - replayjobs
   - users
   - retentionholds
+  - erasures
   verbs:
   - get
   - list

@@ -139,6 +139,7 @@ rules:
   - replayjobs
   - users
   - retentionholds
+  - erasures
   verbs:
   - get
   - list
@@ -174,6 +175,7 @@ rules:
   - consumergroups
   - replayjobs
   - users
+  - erasures
   verbs:
   - get
   - list
@@ -208,6 +210,7 @@ rules:
   - sluice.dev
   resources:
   - replayjobs
+  - erasures
   verbs:
   - get
   - list
@@ -231,6 +234,7 @@ rules:
   - sluice.dev
   resources:
   - replayjobs
+  - erasures
   verbs:
   - get
   - list
@@ -371,6 +375,7 @@ rules:
   - replayjobs
   - users
   - retentionholds
+  - erasures
   verbs:
   - get
   - list
@@ -409,6 +414,7 @@ rules:
   - replayjobs/status
   - users/status
   - retentionholds/status
+  - erasures/status
   verbs:
   - get
   - patch
@@ -421,6 +427,7 @@ rules:
   - replayjobs/finalizers
   - users/finalizers
   - retentionholds/finalizers
+  - erasures/finalizers
   verbs:
   - update
 - apiGroups:
@@ -557,6 +564,7 @@ rules:
   - replayjobs
   - users
   - retentionholds
+  - erasures
   verbs:
   - get
   - list
@@ -595,6 +603,7 @@ rules:
   - replayjobs/status
   - users/status
   - retentionholds/status
+  - erasures/status
   verbs:
   - get
   - patch
@@ -607,6 +616,7 @@ rules:
   - replayjobs/finalizers
   - users/finalizers
   - retentionholds/finalizers
+  - erasures/finalizers
   verbs:
   - update
 - apiGroups:
@@ -1179,6 +1189,43 @@ webhooks:
     scope: Namespaced
   sideEffects: None
   timeoutSeconds: 5
+- name: guard-erasures.sluice.dev
+  admissionReviewVersions:
+  - v1
+  clientConfig:
+    service:
+      name: sluice-webhook
+      namespace: chart
+      path: /guard-erasures
+      port: 443
+  failurePolicy: Fail
+  matchConditions:
+  - name: asks-or-changes-what-is-guarded
+    expression: 'oldObject == null || [''requested-by'', ''approve'', ''break-glass'', ''approved-by'', ''glass-broken-by''].exists(name,
+      (has(object.metadata.annotations) ? object.metadata.annotations[?''sluice.dev/'' + name].orValue('''') : '''') != (has(oldObject.metadata.annotations)
+      ? oldObject.metadata.annotations[?''sluice.dev/'' + name].orValue('''') : ''''))'
+  matchPolicy: Equivalent
+  namespaceSelector:
+    matchExpressions:
+    - key: kubernetes.io/metadata.name
+      operator: In
+      values:
+      - chart-a
+      - chart-b
+  reinvocationPolicy: Never
+  rules:
+  - apiGroups:
+    - sluice.dev
+    apiVersions:
+    - v1alpha1
+    operations:
+    - CREATE
+    - UPDATE
+    resources:
+    - erasures
+    scope: Namespaced
+  sideEffects: None
+  timeoutSeconds: 10
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
@@ -1838,6 +1885,40 @@ webhooks:
     scope: Namespaced
   sideEffects: None
   timeoutSeconds: 5
+- name: validate-erasures.sluice.dev
+  admissionReviewVersions:
+  - v1
+  clientConfig:
+    service:
+      name: sluice-webhook
+      namespace: chart
+      path: /validate-erasures
+      port: 443
+  failurePolicy: Ignore
+  matchConditions:
+  - name: changes-the-spec
+    expression: oldObject == null || !has(object.spec) || !has(oldObject.spec) || object.spec != oldObject.spec
+  matchPolicy: Equivalent
+  namespaceSelector:
+    matchExpressions:
+    - key: kubernetes.io/metadata.name
+      operator: In
+      values:
+      - chart-a
+      - chart-b
+  rules:
+  - apiGroups:
+    - sluice.dev
+    apiVersions:
+    - v1alpha1
+    operations:
+    - CREATE
+    - UPDATE
+    resources:
+    - erasures
+    scope: Namespaced
+  sideEffects: None
+  timeoutSeconds: 5
 ---
 apiVersion: v1
 kind: ServiceAccount
@@ -1877,6 +1958,7 @@ rules:
   - replayjobs
   - users
   - retentionholds
+  - erasures
   verbs:
   - get
   - list

@@ -160,6 +160,7 @@ def test_names_of_all_kinds() -> None:
         "ReplayJob": ["srj"],
         "User": ["sus"],
         "RetentionHold": ["srh"],
+        "Erasure": ["ser"],
     }
     assert all(name["categories"] == ["sluice"] for name in names.values())
 

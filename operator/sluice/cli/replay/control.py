@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import secrets
+from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Final
 
@@ -51,12 +52,7 @@ async def _approve(name: str, reason: str | None, plan: str | None, namespace: s
         if (refusal := unapprovable(job, plan)) is not None:
             typer.echo(refusal, err=True)
             return 1
-        if reason is not None:
-            before = job.annotations.get(Verb.BREAK_GLASS.annotation)
-            asked = {Verb.BREAK_GLASS.annotation: said_anew(reason, before, datetime.now(UTC))}
-        else:
-            asked = {Verb.APPROVE.annotation: f"{found} {token(datetime.now(UTC), secrets.token_hex(4))}"}
-        await annotate(kube, job, asked)
+        await annotate(kube, job, approving(job.annotations, found, reason))
     if reason is not None:
         typer.echo(
             f"{name}: the glass is broken: the replay starts without the approvals that it needs, and the "
@@ -65,6 +61,14 @@ async def _approve(name: str, reason: str | None, plan: str | None, namespace: s
     else:
         typer.echo(f"{name}: plan {found} is approved; kubectl sluice replay watch {name} -n {namespace} follows it")
     return 0
+
+
+def approving(annotations: Mapping[str, str], plan_hash: str | None, reason: str | None) -> dict[str, str]:
+    """The annotation that approves a plan, or breaks the glass for a ``reason``."""
+    if reason is not None:
+        before = annotations.get(Verb.BREAK_GLASS.annotation)
+        return {Verb.BREAK_GLASS.annotation: said_anew(reason, before, datetime.now(UTC))}
+    return {Verb.APPROVE.annotation: f"{plan_hash} {token(datetime.now(UTC), secrets.token_hex(4))}"}
 
 
 def said_anew(reason: str, before: str | None, now: datetime) -> str:

@@ -83,25 +83,26 @@ class ReplayGuard:
         )
         read, pointed = ((), ()) if job.spec.mode is Mode.REWIND else (job.spec.sources, origins(job.spec))
         return max(
-            approvals_needed(cluster, self._with_policies(cluster, (*topics, *pointed))),
-            approvals_needed(source, self._with_policies(source, read)),
+            approvals_for(self._context, cluster, (*topics, *pointed)), approvals_for(self._context, source, read)
         )
 
-    def _with_policies(self, cluster: Cluster, names: Sequence[str]) -> Iterator[Mapping[str, Any]]:
-        """Bodies of the Topics that names in Kafka belong to, and of other MessagingClusters for the same Kafka.
 
-        Raises:
-            ClusterNotReadyError: it isn't known yet whether another one is for the same Kafka, or what its policy is.
-        """
-        yield from self._topics(cluster, names)
-        own = cluster.status.cluster_id
-        for body in same_kafka(self._context, cluster):
-            others = [body, *self._topics(read_cluster(body), names)]
-            if own is None and any(map(approvals_by, others)):
-                why = "Sluice doesn't know Kafka's cluster id yet, and needs it to find replay policies"
-                raise ClusterNotReadyError(cluster.namespace, cluster.name, why)
-            yield from others if own is not None else ()
+def approvals_for(context: Context, cluster: Cluster, names: Sequence[str]) -> int:
+    """How many approvals the policies of a cluster, and of topics by their names in Kafka, ask for.
 
-    def _topics(self, cluster: Cluster, names: Iterable[str]) -> Iterator[Mapping[str, Any]]:
-        """Bodies of the Topics that names in Kafka belong to."""
-        return (body for _, body in topics_of(self._context, cluster, names))
+    Raises:
+        ClusterNotReadyError: it isn't known yet whether another one is for the same Kafka, or what its policy is.
+    """
+    return approvals_needed(cluster, _with_policies(context, cluster, names))
+
+
+def _with_policies(context: Context, cluster: Cluster, names: Sequence[str]) -> Iterator[Mapping[str, Any]]:
+    """Bodies of the Topics that names in Kafka belong to, and of other MessagingClusters for the same Kafka."""
+    yield from (body for _, body in topics_of(context, cluster, names))
+    own = cluster.status.cluster_id
+    for body in same_kafka(context, cluster):
+        others = [body, *(topic for _, topic in topics_of(context, read_cluster(body), names))]
+        if own is None and any(map(approvals_by, others)):
+            why = "Sluice doesn't know Kafka's cluster id yet, and needs it to find replay policies"
+            raise ClusterNotReadyError(cluster.namespace, cluster.name, why)
+        yield from others if own is not None else ()

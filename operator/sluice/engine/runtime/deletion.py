@@ -23,6 +23,7 @@ _KEPT: Final = {
     "DeletedTopic": "TopicKept",
     "User": "PrincipalKept",
     "RetentionHold": "TopicsStayHeld",
+    "Erasure": "SettingsKept",
 }
 """Events that tell what an object leaves in Kafka."""
 AGAIN_SECONDS: Final = 12.0

@@ -26,6 +26,7 @@ from sluice.engine.topic.windows import claiming, with_restored, with_windows
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.requests import chunks
 from sluice.kafka.errors import KafkaRefusedError
+from sluice.plan.erasure.settings import Lowered, after_erasure, before_erasure, lowered_topics
 from sluice.plan.hold.held_topics import HeldTopics, before_hold, waiting
 from sluice.plan.ownership import former_owners, name_in_kafka, owners
 from sluice.plan.read_only import is_read_only, topic_withheld
@@ -164,7 +165,8 @@ class TopicReconciler:
         owned = [topic for topic in owned if topic.key in seen.topics]
         owned, windowed = await with_windows(self._context, admin, cluster, owned, seen)
         results.update(windowed)
-        plans = _plans(cluster, owned, seen, all_held(self._context.index))
+        lowered = lowered_topics(self._context.index.list("Erasure"))
+        plans = _plans(cluster, owned, seen, all_held(self._context.index), lowered)
         plans = await with_effects(self._context, admin, plans, seen)
         todo = [(topic, plans[topic.key]) for topic in owned if plans[topic.key].due]
         errors = await apply(self._context, admin, cluster, todo)
@@ -215,7 +217,9 @@ class TopicReconciler:
         return [topic for topic in topics if topic.key not in conflicts], conflicts
 
 
-def _plans(cluster: Cluster, topics: Iterable[Topic], seen: Observation, holds: HeldTopics) -> dict[Key, TopicPlan]:
+def _plans(
+    cluster: Cluster, topics: Iterable[Topic], seen: Observation, holds: HeldTopics, erased: Mapping[str, Lowered]
+) -> dict[Key, TopicPlan]:
     """Plans by the keys of their Topics."""
     brokers, resizes = takers(cluster, seen.cluster), slots(cluster, seen.moving) > 0
     plans = {}
@@ -225,10 +229,15 @@ def _plans(cluster: Cluster, topics: Iterable[Topic], seen: Observation, holds: 
         kept = frozenset[str]()
         if held is not None:
             observed, kept = before_hold(topic.spec, managed, observed, held)
+        lowered, later = erased.get(observed.topic.id) if observed.topic is not None else None, frozenset[str]()
+        if lowered is not None:
+            observed, later = before_erasure(topic.spec, managed, observed, lowered)
         change = RetentionChange.of(topic, class_of(topic.spec, cluster.spec))
         observed = change.observed(observed)
         plan = plan_topic(name, bound(change.spec, topic.status.floors), managed, observed, brokers, resizes=resizes)
         plan = explained(topic, plan)
+        if lowered is not None:
+            plan = after_erasure(name, plan, later, lowered)
         if held is not None:
             plan = waiting(name, plan, kept, held)
         plans[topic.key] = change.explained(topic_withheld(plan, observed) if is_read_only(cluster) else plan, observed)

@@ -46,6 +46,7 @@ _THROUGH_GATEWAY: Final = "clients that connect through the Gateway"
 _SPEC: Final = "the object, until its spec is corrected"
 _UNDER_WAY: Final = "the latest change, until it is complete"
 _REST: Final = "the rest of the replay; records copied so far stay in the target, each once"
+_ERASURE: Final = "the erasure: the topic may still have the key"
 
 ADVICE: Final[Mapping[Reason, Advice]] = {
     Reason.PROGRESSING: Advice(Gravity.WARNING, _UNDER_WAY, passing=True),
@@ -126,6 +127,12 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
     Reason.UNCONSUMED_AT_RISK: Advice(Gravity.WARNING, "nothing yet, but unconsumed records may be deleted soon"),
     Reason.UNCONSUMED_DELETED: Advice(Gravity.ERROR, "the group: it has missed records"),
     Reason.LATE_RECORDS: Advice(Gravity.WARNING, "records with old timestamps: Kafka deletes them early"),
+    Reason.SEARCHING: Advice(Gravity.WARNING, _ERASURE, passing=True),
+    Reason.COMPACTING: Advice(Gravity.WARNING, _ERASURE, passing=True),
+    Reason.EXPIRING: Advice(Gravity.NOTE, _ERASURE),
+    Reason.KEY_NOT_FOUND: Advice(Gravity.WARNING, "the erasure, if the topic has the key in another spelling"),
+    Reason.WRITTEN_AGAIN: Advice(Gravity.ERROR, _ERASURE),
+    Reason.NOT_ERASED: Advice(Gravity.ERROR, _ERASURE),
     Reason.LAGGING: Advice(Gravity.WARNING, _NOTHING),
     Reason.LAG_UNKNOWN: Advice(Gravity.WARNING, "nothing, but the group's lag isn't known", passing=True),
     Reason.POSITION_OUT_OF_RANGE: Advice(Gravity.ERROR, "the group: it may skip records, or stop"),
@@ -193,6 +200,8 @@ def _unready(key: Key, condition: Body, now: datetime, ended: str | None = None)
     if word in _FINE:
         return
     advice = ADVICE.get(Reason(word), _OTHER) if word in set(Reason) else _OTHER
+    if key.kind == "Erasure" and word in (Reason.AWAITING_APPROVAL, Reason.REFUSED):
+        advice = Advice(advice.gravity, _ERASURE)
     since = moment(ended) or moment(condition.get("lastTransitionTime"))
     gravity = advice.gravity
     if word == Reason.WAITING_FOR_NODES and since is not None and now - since < SOON:

@@ -48,6 +48,19 @@ GUARDED: Final = (REQUESTED_BY, *(verb.annotation for verb in Verb), APPROVED_BY
 """Annotations that can be changed only while admission answers; the chart's webhook has the same list."""
 
 
+@dataclass(frozen=True)
+class Subject:
+    """A kind whose objects wait for approvals; ``noun`` is also the name of its group of commands."""
+
+    kind: str
+    plural: str
+    noun: str
+
+
+REPLAY: Final = Subject("ReplayJob", "replayjobs", "replay")
+ERASURE: Final = Subject("Erasure", "erasures", "erasure")
+
+
 class Approved(Model):
     """One approval, as admission records it."""
 
@@ -85,7 +98,9 @@ def claims(annotations: Mapping[str, str], before: Mapping[str, str]) -> dict[Ve
     }
 
 
-def refusal(verb: Verb, text: str, user: str, requester: str | None, plan_hash: str | None) -> str | None:
+def refusal(
+    verb: Verb, text: str, user: str, requester: str | None, plan_hash: str | None, of: Subject = REPLAY
+) -> str | None:
     """Why a claim can't be, for whatever RBAC says; None if it can."""
     if verb is Verb.BREAK_GLASS:
         if not text.strip() or len(text) > _MAX_REASON:
@@ -93,27 +108,27 @@ def refusal(verb: Verb, text: str, user: str, requester: str | None, plan_hash: 
         return None
     if not plan_hash:
         return (
-            f"{verb.annotation} names a plan, but this replay has none yet: remove the annotation, and "
+            f"{verb.annotation} names a plan, but this {of.noun} has none yet: remove the annotation, and "
             "approve the plan once it exists"
         )
     if (named := hash_in(text)) != plan_hash:
         return (
-            f"{verb.annotation} names plan {named or '(none)'}, but the plan of this replay is {plan_hash}: "
+            f"{verb.annotation} names plan {named or '(none)'}, but the plan of this {of.noun} is {plan_hash}: "
             "check the plan in its status, and approve that one"
         )
     if requester and user == requester:
-        return f"{user} requested this replay, so another user must approve it"
+        return f"{user} requested this {of.noun}, so another user must approve it"
     return None
 
 
-def restored(verb: Verb, text: str, annotations: Mapping[str, str]) -> str | None:
+def restored(verb: Verb, text: str, annotations: Mapping[str, str], of: Subject = REPLAY) -> str | None:
     """Why a claim on a ReplayJob that is being created does nothing, if it comes from a backup; None if it counts.
 
     There is no plan yet, so an approval can't mean it. A glass that was broken before has admission's record beside it.
     """
     if verb is Verb.APPROVE:
         return (
-            f"{verb.annotation} was ignored: a new ReplayJob has no plan yet. If it needs approval, approve "
+            f"{verb.annotation} was ignored: a new {of.kind} has no plan yet. If it needs approval, approve "
             "its plan once it exists"
         )
     glass = _recorded_glass(annotations)
@@ -121,7 +136,7 @@ def restored(verb: Verb, text: str, annotations: Mapping[str, str]) -> str | Non
         return None
     return (
         f"{verb.annotation} was ignored: {glass.user} broke the glass at {glass.at} for an earlier "
-        "ReplayJob. To break it for this one, change the reason"
+        f"{of.kind}. To break it for this one, change the reason"
     )
 
 
@@ -213,6 +228,7 @@ def rule(
     needed: int,
     plan_hash: str,
     before: ReplayApproval | None,
+    of: Subject = REPLAY,
 ) -> Ruling:
     """Whether a replay may begin.
 
@@ -222,6 +238,7 @@ def rule(
         needed: approvals that policies ask for.
         plan_hash: the plan that would be carried out.
         before: what let it begin, if that was decided already: it isn't taken back.
+        of: the object's kind.
     """
     if before is not None and before.plan_hash == plan_hash:
         return Ruling(before)
@@ -240,18 +257,18 @@ def rule(
         return Ruling(approval)
     if (glass := broken_glass(annotations, plan_hash, before)) is not None:
         return Ruling(approval.model_copy(update={"broken_glass": glass}))
-    waits = _waits(name, wanted, list(by_user), plan_hash, requester)
+    waits = _waits(name, wanted, list(by_user), plan_hash, requester, of)
     if (of_another := _recorded_glass(annotations)) is not None:
         waits += f"; {of_another.user} broke the glass for an earlier plan only"
     return Ruling(waits=waits)
 
 
-def _waits(name: str, wanted: int, users: Sequence[str], plan_hash: str, requester: str | None) -> str:
+def _waits(name: str, wanted: int, users: Sequence[str], plan_hash: str, requester: str | None, of: Subject) -> str:
     have = f"has {len(users)} ({', '.join(users)})" if users else "has none"
     others = f"people other than {requester}" if requester else "different people (the requester isn't known)"
     return (
         f"plan {plan_hash} needs {wanted} {'approval' if wanted == 1 else 'approvals'} by {others}, and "
-        f"{have}. To approve it: kubectl sluice replay approve {name} (sluice.dev/approve: {plan_hash})"
+        f"{have}. To approve it: kubectl sluice {of.noun} approve {name} (sluice.dev/approve: {plan_hash})"
     )
 
 

@@ -81,6 +81,7 @@ FIELDS: Final[Mapping[str, tuple[NameField, ...]]] = {
     "ConsumerGroup": (NameField(Noun.GROUP, "groupId", or_own=True), NameField(Noun.TOPIC, "topics")),
     "User": (NameField(Noun.PRINCIPAL, "userName", or_own=True),),
     "RetentionHold": (NameField(Noun.TOPIC, "topics"),),
+    "Erasure": (NameField(Noun.TOPIC, "topic"),),
     "ReplayJob": (
         NameField(Noun.TOPIC, "source.topic"),
         NameField(Noun.TOPIC, "source.topics.topic"),

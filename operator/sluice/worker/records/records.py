@@ -6,7 +6,7 @@ the operator, and a replay of whole batches, do without.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 
 from sluice.worker.errors import CorruptBatchError
@@ -26,7 +26,12 @@ class Record(NamedTuple):
 
 
 def read_records(batch: Batch) -> list[Record]:
-    """The records of a batch in order.
+    """The records of a batch in order. Raises as `each_record`."""
+    return list(each_record(batch))
+
+
+def each_record(batch: Batch) -> Iterator[Record]:
+    """The records of a batch, one by one.
 
     Raises:
         CorruptBatchError: the bytes are not as many whole records as the header says.
@@ -36,7 +41,6 @@ def read_records(batch: Batch) -> list[Record]:
     except CorruptBatchError as error:
         raise CorruptBatchError(f"offset {batch.base_offset}: {error}") from error
     append_time = batch.max_timestamp if batch.log_append_time else None
-    records: list[Record] = []
     position = 0
     try:
         for _ in range(batch.records):
@@ -49,13 +53,12 @@ def read_records(batch: Batch) -> list[Record]:
             if position > end or not 0 <= offset_delta <= batch.last_offset_delta:
                 raise CorruptBatchError(f"offset {batch.base_offset}: a record's header is damaged")
             timestamp = batch.base_timestamp + timestamp_delta if append_time is None else append_time
-            records.append(Record(batch.base_offset + offset_delta, timestamp, payload[position:end]))
+            yield Record(batch.base_offset + offset_delta, timestamp, payload[position:end])
             position = end
     except IndexError:
         raise CorruptBatchError(f"offset {batch.base_offset}: the batch ends in the middle of a record") from None
     if position != len(payload):
         raise CorruptBatchError(f"offset {batch.base_offset}: {len(payload) - position} bytes after the last record")
-    return records
 
 
 def write_batch(records: Sequence[Record], codec: int = NONE) -> memoryview:

@@ -52,6 +52,7 @@ async def test_without_rights_it_says_what_it_could_not_see_and_calls_nothing_mi
     hidden = {one.what.partition(" ")[0] for one in findings}
     assert hidden == {"Topic", "User", "ConsumerGroup", "ReplayJob", "Pod", "PersistentVolumeClaim", "Node"} | {
         "RetentionHold",
+        "Erasure",
         "Deployment",
         "DeletedTopic",
         "Secret",

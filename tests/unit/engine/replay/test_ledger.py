@@ -14,6 +14,7 @@ from kafka.protocol.consumer import FetchResponse
 
 from sluice.api.replay_plan import PartitionRange, ReplayPlan
 from sluice.engine.runtime.errors import NotLeaderError
+from sluice.journal import single_requests
 from sluice.journal.internal_topic import InternalTopic, KeyAndValue, Wanted
 from sluice.journal.ledger import TOPIC, Ledger, LedgerEntry, LedgerState
 from sluice.kafka.errors import KafkaRefusedError
@@ -153,10 +154,13 @@ def connect(monkeypatch: pytest.MonkeyPatch, send: Any, did: list[str]) -> None:
         did.append("connected")
         return SimpleNamespace(api_versions={0: (0, 13), 1: (0, 17)}, send=send)
 
-    async def opened(self: InternalTopic, topic_id: str) -> Any:
-        return SimpleNamespace(leader=lambda _: 0, broker=broker, close=lambda: did.append("closed"))
+    async def nothing(*_: Any) -> None:
+        pass
 
-    monkeypatch.setattr(InternalTopic, "_open", opened)
+    cluster = SimpleNamespace(
+        start=nothing, load=nothing, leader=lambda _: 0, broker=broker, close=lambda: did.append("closed")
+    )
+    monkeypatch.setattr(single_requests, "ReplayCluster", lambda *_: cluster)
 
 
 async def test_a_new_leader_that_has_not_caught_up_hides_no_entry(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -129,6 +129,8 @@ class TestObjects:
             "Undone",
         } | {
             "Enforced",
+            "ValuesErased",
+            "Erased",
             "Watched",
             "Restored",
             "Retained",

@@ -1,0 +1,83 @@
+"""The commands ``kubectl sluice topic erase`` and ``kubectl sluice erasure …``."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+from pathlib import Path
+from typing import Annotated
+
+import typer
+
+from sluice.cli.kubectl_flags import Command, Group, with_kubeconfig
+from sluice.cli.user_commands import Context, Namespace
+
+Name = Annotated[str, typer.Argument(metavar="ERASURE", help="Name of the Erasure.")]
+Timeout = Annotated[int, typer.Option(min=0, help="Seconds to wait for the result. The erasure goes on afterwards.")]
+
+
+class Encoding(StrEnum):
+    """How a key is written down."""
+
+    TEXT = "text"
+    HEX = "hex"
+    BASE64 = "base64"
+
+
+def register(app: typer.Typer) -> None:
+    """Add the group ``erasure`` to ``app``."""
+    erasure = typer.Typer(cls=Group, no_args_is_help=True, help="Follow and approve erasures of keys.")
+    for command in (watch, approve):
+        erasure.command(cls=Command)(with_kubeconfig(command))
+    app.add_typer(erasure, name="erasure")
+
+
+def add_erase(topic: typer.Typer) -> None:
+    """Add ``erase`` to the group ``topic``."""
+    topic.command(cls=Command)(with_kubeconfig(erase))
+
+
+def erase(
+    topic: Annotated[str, typer.Argument(metavar="TOPIC", help="Name of the Topic, or its name in Kafka.")],
+    key: Annotated[str | None, typer.Option(help="The key. It stays in your shell's history.")] = None,
+    key_file: Annotated[
+        Path | None, typer.Option(help="File with the key, or - for stdin. A line break at its end is ignored.")
+    ] = None,
+    encoding: Annotated[Encoding, typer.Option(help="How the key is written; text is UTF-8.")] = Encoding.TEXT,
+    name: Annotated[str | None, typer.Option(help="Name of the Erasure, such as a ticket's. Not the key.")] = None,
+    allow_early_compaction: Annotated[
+        bool, typer.Option("--allow-early-compaction", help="Lift the topic's min.compaction.lag.ms meanwhile.")
+    ] = False,
+    timeout: Timeout = 600,
+    namespace: Namespace = None,
+    context: Context = None,
+) -> None:
+    """Erase all records of a key from a topic. Without --key and --key-file, it asks for the key.
+
+    Exit code 0: the key's values are gone. 3: not yet. 1: they stay, or the key wasn't found.
+    """
+    from sluice.cli.erasure_run import Request, given_key, run_erase
+
+    request = Request(topic, given_key(key, key_file, encoding), name, allow_early_compaction)
+    raise typer.Exit(run_erase(request, timeout, namespace, context))
+
+
+def watch(erasure: Name, timeout: Timeout = 600, namespace: Namespace = None, context: Context = None) -> None:
+    """Follow an erasure, and show its result and other places that may have the key."""
+    from sluice.cli.erasure_run import run_watch
+
+    raise typer.Exit(run_watch(erasure, timeout, namespace, context))
+
+
+def approve(
+    erasure: Name,
+    plan: Annotated[str | None, typer.Option(help="Hash of the plan that you have read.")] = None,
+    break_glass: Annotated[
+        str | None, typer.Option(metavar="REASON", help="Let it begin without approvals, for this reason.")
+    ] = None,
+    namespace: Namespace = None,
+    context: Context = None,
+) -> None:
+    """Approve an erasure that waits for approval."""
+    from sluice.cli.erasure_run import run_approve
+
+    raise typer.Exit(run_approve(erasure, plan, break_glass, namespace, context))

@@ -1,0 +1,211 @@
+"""Creates, follows and approves Erasures. The key goes into a Secret, and is never printed."""
+
+from __future__ import annotations
+
+import asyncio
+import base64
+import os
+import secrets
+import sys
+import time
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, Final, NoReturn
+
+import typer
+
+from sluice.api.base import API_VERSION, ConditionType
+from sluice.api.erasure import SECRET_KEY, SECRET_TYPE, ErasurePhase
+from sluice.api.objects import Erasure, parse
+from sluice.cli.erasure import Encoding
+from sluice.cli.kubernetes import annotate, current_namespace, kubernetes, one
+from sluice.cli.replay.control import approving
+from sluice.cli.replay.prompts import interactive
+from sluice.kube.client import Kube
+from sluice.kube.errors import KubeError
+from sluice.manifests.metadata import metadata
+from sluice.plan.erasure.results import WITHOUT_VALUES
+from sluice.plan.ownership import name_in_kafka
+
+KIND: Final = "Erasure"
+NOT_YET: Final = 3
+"""Exit code of an erasure that goes on, waits for approval, or whose records expire later."""
+_USAGE: Final = 2
+_EVERY: Final = 1.0
+_SETTLED: Final = 4.0
+"""Seconds in which the operator hears of a Secret or an approval that has just come."""
+
+
+@dataclass(frozen=True)
+class Request:
+    """What is to be erased; ``topic`` is the name of a Topic, or its name in Kafka."""
+
+    topic: str
+    key: bytes = field(repr=False)
+    name: str | None = None
+    allow_early_compaction: bool = False
+
+
+def given_key(key: str | None, file: Path | None, encoding: Encoding) -> bytes:
+    """The key's bytes, from a flag, a file, or a prompt.
+
+    Raises:
+        typer.Exit: there is none, or it isn't in that encoding.
+    """
+    if key is not None and file is not None:
+        _fail("set either --key or --key-file", _USAGE)
+    if file is not None:
+        written = _read(file)
+    elif key is not None:
+        written = os.fsencode(key)
+    elif interactive():
+        written = os.fsencode(typer.prompt("Key", hide_input=True, confirmation_prompt=True, err=True))
+    else:
+        _fail("set the key with --key-file FILE (- for stdin), or with --key", _USAGE)
+    try:
+        if encoding is Encoding.HEX:
+            written = bytes.fromhex(written.decode().strip().removeprefix("0x"))
+        elif encoding is Encoding.BASE64:
+            written = base64.b64decode(b"".join(written.split()), validate=True)
+    except ValueError:
+        _fail(f"the key isn't valid {encoding.value}: correct it, or set another --encoding", _USAGE)
+    if not written:
+        _fail("the key is empty: set one that has at least a byte", _USAGE)
+    return written
+
+
+def _read(file: Path) -> bytes:
+    try:
+        data = sys.stdin.buffer.read() if str(file) == "-" else file.read_bytes()
+    except OSError as error:
+        _fail(f"--key-file can't be read: {error.strerror}", _USAGE)
+    return data.removesuffix(b"\r\n" if data.endswith(b"\r\n") else b"\n")
+
+
+def _fail(message: str, code: int = 1) -> NoReturn:
+    typer.echo(message, err=True)
+    raise typer.Exit(code) from None
+
+
+def run_erase(request: Request, seconds: int, namespace: str | None, context: str | None) -> int:
+    """Create an Erasure and follow it; the exit code says whether the key's values are gone."""
+
+    async def erase(space: str) -> int:
+        async with kubernetes(context) as kube:
+            return await follow(kube, space, await create(kube, space, request), seconds)
+
+    return asyncio.run(erase(namespace or current_namespace(context)))
+
+
+def run_watch(name: str, seconds: int, namespace: str | None, context: str | None) -> int:
+    """Follow an Erasure; the exit code is as that of `run_erase`."""
+
+    async def watch(space: str) -> int:
+        async with kubernetes(context) as kube:
+            return await follow(kube, space, name, seconds)
+
+    return asyncio.run(watch(namespace or current_namespace(context)))
+
+
+def run_approve(name: str, plan: str | None, reason: str | None, namespace: str | None, context: str | None) -> int:
+    """Approve an erasure's plan, or break the glass (``reason``); the exit code says whether it was done."""
+
+    async def approve(space: str) -> int:
+        async with kubernetes(context) as kube:
+            erasure: Erasure = await one(kube, KIND, space, name)
+            found = erasure.status.plan
+            if found is None or erasure.status.phase is not ErasurePhase.AWAITING_APPROVAL:
+                _fail(f"{name} doesn't wait for approval. {_state(erasure)}")
+            if plan is not None and plan != found.hash:
+                _fail(f"you named plan {plan}, but the plan of {name} is {found.hash}. {_state(erasure)}")
+            await annotate(kube, erasure, approving(erasure.annotations, found.hash, reason))
+        did = f"plan {found.hash} is approved" if reason is None else "the glass is broken"
+        typer.echo(f"{name}: {did}; kubectl sluice erasure watch {name} -n {space} follows it")
+        return 0
+
+    return asyncio.run(approve(namespace or current_namespace(context)))
+
+
+async def create(kube: Kube, namespace: str, request: Request) -> str:
+    """Create the Erasure, and then the Secret as its dependent, so that no key is left behind; returns the name."""
+    topic = await _topic(kube, namespace, request.topic)
+    name = request.name or f"{topic['metadata']['name'][:40].rstrip('.-')}-{secrets.token_hex(3)}"
+    secret = f"{name[:230].rstrip('.-')}-key-{secrets.token_hex(3)}"
+    spec = {"clusterRef": topic["spec"]["clusterRef"], "topic": name_in_kafka(topic), "secretName": secret}
+    if request.allow_early_compaction:
+        spec["allowEarlyCompaction"] = True
+    body = {"apiVersion": API_VERSION, "kind": KIND, "metadata": {"name": name, "namespace": namespace}, "spec": spec}
+    erasure = parse(await kube.create(body), to_act=False)
+    try:
+        await kube.create(
+            {
+                "apiVersion": "v1",
+                "kind": "Secret",
+                "metadata": metadata(secret, namespace, {}, owner=erasure.owner_reference()),
+                "type": SECRET_TYPE,
+                "immutable": True,
+                "data": {SECRET_KEY: base64.b64encode(request.key).decode()},
+            }
+        )
+    except KubeError:
+        await kube.delete(API_VERSION, KIND, namespace, name, uid=erasure.uid)
+        raise
+    typer.echo(f"Erasure {namespace}/{name} is created")
+    return name
+
+
+async def _topic(kube: Kube, namespace: str, name: str) -> Mapping[str, Any]:
+    """The Topic that is meant; where a name could mean two, neither is guessed."""
+    found = [
+        body
+        for body in await kube.list(API_VERSION, "Topic", namespace)
+        if name in (body["metadata"]["name"], name_in_kafka(body))
+    ]
+    if not found:
+        _fail(
+            f"namespace {namespace} has no Topic {name}: name another namespace with -n (kubectl get"
+            " topics.sluice.dev -A lists them)"
+        )
+    if len(found) > 1:
+        names = ", ".join(sorted(body["metadata"]["name"] for body in found))
+        _fail(
+            f"{name} can mean each of the Topics {names}: create the Erasure from a manifest, which names the cluster"
+        )
+    return found[0]
+
+
+async def follow(kube: Kube, namespace: str, name: str, seconds: float) -> int:
+    """Print each new state until there is a result, people have to act, or the time is over; returns the exit code."""
+    begun, last = time.monotonic(), ""
+    while True:
+        erasure: Erasure = await one(kube, KIND, namespace, name)
+        status, passed = erasure.status, time.monotonic() - begun
+        over = status.result is not None and status.phase is status.result.phase
+        needs_people = status.phase is ErasurePhase.AWAITING_APPROVAL or _has(erasure, ConditionType.STALLED)
+        done = over or passed >= seconds or (needs_people and passed >= _SETTLED)
+        if (status.phase is not None or passed >= _SETTLED or done) and (state := _state(erasure)) != last:
+            typer.echo(last := state)
+        if done:
+            break
+        await asyncio.sleep(_EVERY)
+    for copy in status.copies:
+        typer.echo(f"  {copy.where}: {copy.why}")
+    if status.result is not None and status.result.rewrite:
+        typer.echo(f"select.value.cel for the other records: {status.result.rewrite}")
+    if not over:
+        typer.echo(f"The key isn't erased yet. To follow: kubectl sluice erasure watch {name} -n {namespace}", err=True)
+    if status.phase in WITHOUT_VALUES:
+        return 0
+    return NOT_YET if not over or status.phase is ErasurePhase.EXPIRING else 1
+
+
+def _has(erasure: Erasure, type_: ConditionType) -> bool:
+    return any(found.type == type_ and found.status == "True" for found in erasure.status.conditions)
+
+
+def _state(erasure: Erasure) -> str:
+    for found in erasure.status.conditions:
+        if found.type == ConditionType.READY:
+            return f"{found.reason}: {found.message}"
+    return "Pending: the operator hasn't reported on it yet"

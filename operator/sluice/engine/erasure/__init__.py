@@ -1,0 +1,1 @@
+"""Erasures: the reconciler, and what it does in Kafka and Kubernetes."""

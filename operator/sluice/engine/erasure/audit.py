@@ -1,0 +1,73 @@
+"""Erasures in the audit log: who asked and approved, and the certificate. Of the key it has the HMAC only."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from sluice.api.erasure import ErasurePlan, ErasureResult
+from sluice.api.objects import Cluster, Erasure
+from sluice.engine.runtime import conditions
+from sluice.engine.runtime.reconciler import Context
+from sluice.journal.audit import record
+from sluice.journal.audit_entries import AuditRecord, Fact
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.plan.erasure.results import found
+from sluice.plan.replay.approval import REQUESTED_BY
+
+
+async def started(context: Context, cluster: Cluster, admin: KafkaAdmin, erasure: Erasure, plan: ErasurePlan) -> None:
+    """Record that tombstones are about to be written, and who let that happen.
+
+    Raises:
+        KafkaError: it can't be recorded now.
+    """
+    approval = erasure.status.approval
+    approvers = approval.approvers if approval else []
+    facts = [(Fact.APPROVED, one.user, {"by": one.user, "approvedAt": one.at}) for one in approvers]
+    if approval is not None and (glass := approval.broken_glass) is not None:
+        facts.append((Fact.GLASS_BROKEN, glass.user, {"by": glass.user, "reason": glass.reason, "brokenAt": glass.at}))
+    by = erasure.annotations.get(REQUESTED_BY) or "somebody (not recorded)"
+    message = f"{by} erases a key from topic {erasure.spec.topic}: {found(plan)}"
+    facts.append((Fact.ERASURE_STARTED, "", {**_about(erasure), "message": message}))
+    await _write(context, cluster, admin, erasure, facts, "the erasure waits until its start is recorded")
+
+
+async def certify(
+    context: Context, cluster: Cluster, admin: KafkaAdmin, erasure: Erasure, result: ErasureResult
+) -> None:
+    """Record a result, whichever it is. Raises as `started`."""
+    status = erasure.status
+    detail = {
+        **_about(erasure),
+        "result": result.manifest(),
+        "tombstones": [one.manifest() for one in status.compaction.tombstones] if status.compaction else [],
+        "copies": [one.manifest() for one in status.copies],
+        "message": f"{result.phase.value}: {result.message}",
+    }
+    facts = [(Fact.ERASURE_CERTIFICATE, result.phase.value, detail)]
+    await _write(context, cluster, admin, erasure, facts, "the erasure's result waits for its certificate")
+
+
+def _about(erasure: Erasure) -> dict[str, Any]:
+    status = erasure.status
+    return {
+        "topic": erasure.spec.topic,
+        "requestedBy": erasure.annotations.get(REQUESTED_BY, ""),
+        **(status.plan.model_dump(mode="json", by_alias=True, exclude={"hash"}) if status.plan else {}),
+        **({"approval": status.approval.manifest()} if status.approval else {}),
+    }
+
+
+async def _write(
+    context: Context,
+    cluster: Cluster,
+    admin: KafkaAdmin,
+    erasure: Erasure,
+    facts: Sequence[tuple[Fact, str, Mapping[str, Any]]],
+    consequence: str,
+) -> None:
+    at, job = conditions.stamp(context.clock()), f"{erasure.namespace}/{erasure.name}"
+    plan_hash = erasure.status.plan.hash if erasure.status.plan else ""
+    records = [AuditRecord(fact, at, job, erasure.uid, "", plan_hash, distinct, said) for fact, distinct, said in facts]
+    await record(admin, context.fence, records, consequence, own=cluster.spec.external is None)

@@ -1,0 +1,105 @@
+"""Finds the replays that may have copied a key: in ReplayJobs, and in the audit log and ledger of each cluster."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Iterator, Mapping
+from typing import Any, Final
+
+from sluice.api.erasure import Copy
+from sluice.api.objects import Erasure, Key, cluster_key, clusters_of, key_of
+from sluice.engine.runtime.bulk import each
+from sluice.engine.runtime.reconciler import Context
+from sluice.journal.audit import Audit
+from sluice.journal.audit_entries import Fact
+from sluice.journal.ledger import Known, Ledger
+from sluice.plan.erasure.copies import Replay, Where, bounded, copies
+
+logger = logging.getLogger(__name__)
+
+_PATIENCE: Final = 30.0
+"""Seconds for the audit log and ledger of one cluster."""
+_AT_ONCE: Final = 4
+
+
+async def find_copies(context: Context, erasure: Erasure, topic_id: str, key: bytes | None) -> list[Copy]:
+    """Other places that may have the key. A cluster that can't be read is among them: its replays aren't known."""
+    own = cluster_key(erasure.spec.cluster_ref, erasure.namespace)
+    same = _one_for_each_kafka(context, own)
+    names = {_name(cluster): _name(first) for cluster, first in same.items()}
+    start = Where(_name(own), erasure.spec.topic)
+    replays = [replay for body in context.index.list("ReplayJob") for replay in _of_object(body, names)]
+
+    async def read(cluster: Key) -> list[Replay]:
+        async with asyncio.timeout(_PATIENCE):
+            return await _recorded(context, cluster, names, start, topic_id)
+
+    clusters, unknown = sorted(set(same.values())), []
+    for cluster, answer in zip(clusters, await each(clusters, read, _AT_ONCE), strict=True):
+        if isinstance(answer, Exception):
+            logger.warning("%s: the replays of %s aren't known: %r", erasure.key, cluster, answer)
+            why = "Sluice couldn't read its audit log or ledger, so earlier replays to it aren't listed"
+            unknown.append(Copy(where=str(cluster), why=why))
+        else:
+            replays += answer
+    return bounded([*unknown, *copies(start, replays, key)])
+
+
+def _one_for_each_kafka(context: Context, own: Key) -> dict[Key, Key]:
+    """For each MessagingCluster the one that stands for its Kafka; ``own`` does for its own."""
+    ids = {key_of(body): (body.get("status") or {}).get("clusterId") for body in context.index.list(own.kind)}
+    first: dict[object, Key] = {}
+    return {key: first.setdefault(ids.get(key) or key, key) for key in (own, *sorted(ids))}
+
+
+def _name(cluster: Key) -> str:
+    return f"{cluster.namespace}/{cluster.name}"
+
+
+def _of_object(body: Mapping[str, Any], names: Mapping[str, str]) -> Iterator[Replay]:
+    clusters = [names.get(_name(key), _name(key)) for key in clusters_of(body)]
+    spec, status = body["spec"], body.get("status") or {}
+    begun = "startTime" in status and not spec.get("dryRun")
+    copying = begun or not (spec.get("dryRun") or "completionTime" in status)
+    if clusters:
+        yield Replay(_name(key_of(body)), clusters[0], clusters[-1], spec, begun, copying, exists=True)
+
+
+async def _recorded(
+    context: Context, cluster: Key, names: Mapping[str, str], start: Where, topic_id: str
+) -> list[Replay]:
+    """Replays that wrote to a cluster. The ledger adds those that the audit log has lost."""
+    _, admin = await context.clusters.to_take_back(cluster)
+    here = _name(cluster)
+    facts = await Audit(admin, context.fence).of_kinds((Fact.PLANNED, Fact.STARTED))
+    begun = {fact["run"] for fact in facts if fact["fact"] == Fact.STARTED}
+    found = []
+    for fact in facts:
+        if fact["fact"] == Fact.PLANNED and "source" in fact:
+            source, ran = fact.get("sourceCluster", here), fact["run"] in begun
+            found.append(Replay(fact["job"], names.get(source, source), here, fact, ran, ran))
+    entries, unreadable = await Ledger(admin, context.fence).written_to([topic_id])
+    if unreadable:
+        raise ValueError(f"the ledger's entry {unreadable[0]} can't be read")
+    jobs = {one.job for one in found}
+    if lost := [one for one in entries if one.begun and _job(one) not in jobs]:
+        topics = {topic.id: name for name, topic in (await admin.describe_topics()).items()}
+        for one in lost:
+            for target in _targets(one, topic_id) & topics.keys():
+                said = {"source": {"topic": start.topic}, "target": {"topic": topics[target]}}
+                found.append(Replay(_job(one), start.cluster, here, said))
+    return found
+
+
+def _job(known: Known) -> str:
+    return "/".join(known.entry.key.split("/")[:2])
+
+
+def _targets(known: Known, topic_id: str) -> set[str]:
+    """Ids of the topics to which a replay of the ledger wrote records of this one."""
+    plan = known.entry.plan
+    found = {one.target_id for one in plan.topics or () if one.source_id == topic_id}
+    if plan.source_topic_id == topic_id:
+        found |= {plan.target_topic_id, *(one.target_id for one in plan.destinations or ())}
+    return {*found, plan.dead_letter_topic_id or ""} if found else set()

@@ -1,0 +1,79 @@
+"""The key of an erasure: read from its Secret at each look, known elsewhere by its HMAC only, deleted at the end."""
+
+from __future__ import annotations
+
+import base64
+import hmac
+import secrets
+from dataclasses import dataclass, field
+from typing import Any, Final
+
+from sluice.api.erasure import SECRET_KEY, SECRET_TYPE
+from sluice.api.objects import Erasure
+from sluice.api.reasons import Reason
+from sluice.engine.runtime.errors import UserError, WaitingError
+from sluice.engine.runtime.reconciler import Context
+from sluice.manifests.metadata import metadata, secret
+from sluice.plan.erasure.steps import pause
+
+HMAC_SECRET: Final = "sluice-erasure-hmac"  # noqa: S105 - a name
+"""One in each namespace with Erasures. A plain hash of an e-mail address could be guessed by every reader."""
+
+
+@dataclass(frozen=True)
+class RecordKey:
+    """A key, which no log or traceback shows, and its HMAC."""
+
+    value: bytes = field(repr=False)
+    hmac: str
+
+
+async def read_key(context: Context, erasure: Erasure) -> RecordKey | None:
+    """The key; None if its Secret is gone since the search.
+
+    Raises:
+        WaitingError: the Secret isn't there yet.
+        UserError: it isn't a Secret for an erasure.
+    """
+    name = erasure.spec.secret_name
+    again = pause(erasure.created, context.clock())
+    body = await context.kube.get("v1", "Secret", erasure.namespace, name)
+    if body is None and erasure.status.plan is not None:
+        return None
+    form = f"with type {SECRET_TYPE}, and the record key in the field {SECRET_KEY}"
+    if body is None:
+        raise WaitingError(Reason.PROGRESSING, f"Secret {name} doesn't exist yet: create it {form}", again)
+    if body.get("type") != SECRET_TYPE or not (value := _value(body)):
+        raise UserError(Reason.INVALID_SPEC, f"Secret {name} isn't one for an erasure: create it again {form}", again)
+    return RecordKey(value, hmac.new(await _hmac_key(context, erasure.namespace), value, "sha256").hexdigest())
+
+
+async def delete_key(context: Context, erasure: Erasure) -> None:
+    """Delete the Secret, unless another Erasure that has no result yet names it, too."""
+    name = erasure.spec.secret_name
+    for other in context.index.list(erasure.key.kind):
+        meta = other["metadata"]
+        if (
+            (meta["namespace"], other["spec"].get("secretName")) == (erasure.namespace, name)
+            and meta["uid"] != erasure.uid
+            and "result" not in (other.get("status") or {})
+        ):
+            return
+    body = await context.kube.get("v1", "Secret", erasure.namespace, name)
+    if body is not None and body.get("type") == SECRET_TYPE:
+        await context.kube.delete("v1", "Secret", erasure.namespace, name, uid=body["metadata"]["uid"])
+
+
+async def _hmac_key(context: Context, namespace: str) -> bytes:
+    body = await context.kube.get("v1", "Secret", namespace, HMAC_SECRET)
+    if body is None:
+        new = secret(metadata(HMAC_SECRET, namespace, {}), {SECRET_KEY: secrets.token_hex(32)}, immutable=True)
+        body, _ = await context.kube.create_if_absent(new)
+    if not (value := _value(body)):
+        message = f"Secret {HMAC_SECRET} has no field {SECRET_KEY}: delete it, and Sluice creates another one"
+        raise UserError(Reason.INVALID_SPEC, message, 60.0)
+    return value
+
+
+def _value(body: dict[str, Any]) -> bytes:
+    return base64.b64decode((body.get("data") or {}).get(SECRET_KEY) or "")

@@ -1,0 +1,82 @@
+"""What Kafka and other objects say about the topic of an erasure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any, Final
+
+from sluice.api.floor import Floor
+from sluice.api.objects import Cluster, Erasure, Key, key_of
+from sluice.api.reasons import Reason
+from sluice.engine.replay.topics import read_cluster, same_kafka
+from sluice.engine.runtime.bulk import readable
+from sluice.engine.runtime.errors import ClusterNotReadyError, WaitingError
+from sluice.engine.runtime.holds import all_held
+from sluice.engine.runtime.reconciler import Context
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.plan.erasure.refusal import Seen
+from sluice.plan.erasure.settings import LOWERED, TOMBSTONES_KEPT, lowered_topics
+from sluice.plan.ownership import owners
+from sluice.plan.topic.lifetime import LIFETIME_KEYS
+from sluice.plan.window.floors import floors_of
+
+_KEYS: Final = (*LIFETIME_KEYS, *LOWERED, TOMBSTONES_KEPT)
+
+
+async def observe(context: Context, erasure: Erasure, cluster: Cluster, admin: KafkaAdmin) -> Seen:
+    """Look at the topic, and then at the objects, so that a hold that has changed the topic is among them.
+
+    Raises:
+        KafkaError: Kafka doesn't answer, or refuses.
+        ClusterNotReadyError: it isn't known which other MessagingClusters are for the same Kafka.
+    """
+    name = erasure.spec.topic
+    topic = (await admin.each_topic([name])).all().get(name)
+    config = (await admin.describe_topic_configs({name: _KEYS})).get(name) if topic else None
+    if topic is None or config is None:
+        return Seen(cluster, owner=_owner(context, cluster, name, None))
+    others = [read_cluster(body) for body in same_kafka(context, cluster)]
+    if others and cluster.status.cluster_id is None:
+        why = "Sluice doesn't know Kafka's cluster id yet, and needs it to find holds and retention classes"
+        raise ClusterNotReadyError(cluster.namespace, cluster.name, why)
+    clusters = [cluster, *others]
+    holds = all_held(context.index)
+    lowered = lowered_topics(context.index.list(erasure.key.kind)).get(topic.id)
+    return Seen(
+        cluster,
+        topic,
+        config,
+        former=lowered.former if lowered else {},
+        owner=_owner(context, cluster, name, topic.id),
+        hold=next((held.by for one in clusters if (held := holds.find(one.key, name, topic.id))), None),
+        floors=[floor for one in clusters for floor in _floors(context, one, name)],
+        window=next(_windows(context, topic.id), None),
+    )
+
+
+def _topic(context: Context, cluster: Cluster, name: str) -> Mapping[str, Any] | None:
+    key = owners(context.index.claiming(cluster.key, "Topic", [name]), cluster).get(name)
+    return None if key is None else context.index.get(key)
+
+
+def _owner(context: Context, cluster: Cluster, name: str, topic_id: str | None) -> Key | None:
+    """The Topic that was applied to this very topic: to claim a name isn't enough."""
+    body = _topic(context, cluster, name)
+    applied = ((body or {}).get("status") or {}).get("topicId")
+    return key_of(body) if body is not None and applied and topic_id in (None, applied) else None
+
+
+def _floors(context: Context, cluster: Cluster, name: str) -> list[Floor]:
+    """Floors of the class that the Topic asks for, and of those that it had."""
+    body = _topic(context, cluster, name)
+    if body is None:
+        return []
+    topic = readable(context, key_of(body))
+    if topic is None:
+        message = f"the spec of {key_of(body)} can't be read, so its retention class isn't known: correct it"
+        raise WaitingError(Reason.PROGRESSING, message)
+    return floors_of(topic, cluster.spec, topic.status.floors, context.clock())
+
+
+def _windows(context: Context, topic_id: str) -> Iterator[Key]:
+    return (key_of(body) for body in context.index.list("DeletedTopic") if body["spec"].get("topicId") == topic_id)

@@ -1,0 +1,67 @@
+"""Readings that take longer than one look. How far they are is in memory only: another process begins them again."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final
+
+from sluice.engine.erasure.records import Records
+from sluice.engine.runtime.reconciler import Context
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.plan.erasure.readings import Reading, Span
+from sluice.plan.kafka_types import TopicDescription, TopicPartition
+
+Progress = dict[str, dict[Span, Reading]]
+"""Unfinished readings of one erasure, by what they are for."""
+_ALL: Final = 100
+
+
+class UnfinishedError(Exception):
+    """The time of this look is over; the next look goes on."""
+
+    def __init__(self, percent: int) -> None:
+        super().__init__(f"{percent} % read")
+        self.percent = percent
+
+
+class Reader:
+    """Reads for one erasure during one look, until the monotonic time ``until``."""
+
+    def __init__(self, context: Context, admin: KafkaAdmin, progress: Progress, until: float) -> None:
+        self._admin = admin
+        self._context = context
+        self._progress = progress
+        self._until = until
+
+    def records(self, topic: TopicDescription) -> Records:
+        """The records of the topic."""
+        return Records(self._admin, topic, self._context.fence)
+
+    async def read(
+        self, purpose: str, topic: TopicDescription, spans: Sequence[Span], key: bytes | None
+    ) -> list[Reading]:
+        """Spans, read to their ends. The same readings are returned for this ``purpose`` until `forget`.
+
+        Raises:
+            UnfinishedError: they need another look.
+            WaitingError, KafkaError: as `Records.read`.
+        """
+        known = self._progress.setdefault(purpose, {})
+        new = [span for span in spans if span not in known]
+        now = self._context.clock().replace(microsecond=0)
+        open_ended = [TopicPartition(topic.name, span.partition) for span in new if span.end is None]
+        ends = await self._admin.latest_offsets(open_ended, {topic.name: topic}) if open_ended else {}
+        for span in new:
+            end = ends[TopicPartition(topic.name, span.partition)] if span.end is None else span.end
+            known[span] = Reading(span, span.start, end, now)
+        readings = [known[span] for span in spans]
+        if not all(one.done for one in readings):
+            await self.records(topic).read(readings, key, self._until)
+        if not all(one.done for one in readings):
+            read = sum(min(one.position, one.end) - one.span.start for one in readings)
+            raise UnfinishedError(_ALL * read // max(1, sum(one.end - one.span.start for one in readings)))
+        return readings
+
+    def forget(self) -> None:
+        """What was read has been used: whatever is asked for next is read again."""
+        self._progress.clear()

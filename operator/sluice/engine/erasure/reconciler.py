@@ -1,0 +1,166 @@
+"""The Erasure reconciler. Erasures of one topic are looked after one by one: they share its settings.
+
+A result is in the status before anything follows from it. Then the key's Secret is deleted, the settings are put back
+and the certificate is written, and only then does the phase say it.
+"""
+
+from __future__ import annotations
+
+import logging
+import time
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+from sluice.api.erasure import ErasurePlan, ErasureResult
+from sluice.api.objects import Cluster, Erasure, Key, cluster_key, key_of
+from sluice.engine.erasure import audit, settings
+from sluice.engine.erasure.key import delete_key, read_key
+from sluice.engine.erasure.observation import observe
+from sluice.engine.erasure.reader import Progress, Reader, UnfinishedError
+from sluice.engine.erasure.report import ended, save
+from sluice.engine.erasure.work import GO_ON, Work
+from sluice.engine.runtime.bulk import each, readable, referred
+from sluice.engine.runtime.deletion import Errors, leave
+from sluice.engine.runtime.finalizers import finalizer_of, fresh, hold, let_go
+from sluice.engine.runtime.reconciler import Context, Outcome
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.errors import KafkaRefusedError
+from sluice.plan.erasure import results
+from sluice.plan.erasure.readings import at_places
+from sluice.plan.erasure.steps import pause
+from sluice.plan.ownership import allows_namespace
+from sluice.plan.read_only import is_read_only
+
+logger = logging.getLogger(__name__)
+
+READ_SECONDS: Final = 10.0
+"""For which the erasures of one topic read in one look, together."""
+_FOLLOW_SECONDS: Final = 3600.0
+"""Longest time between two looks at the records that a result has left."""
+
+
+class ErasureReconciler:
+    """Erases keys from topics, and proves it."""
+
+    kind = "Erasure"
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self._progress: dict[Key, tuple[str, Progress]] = {}
+        """Unfinished readings, with the UID of the object that they are for."""
+
+    def lane(self, key: Key) -> str:
+        """One lane for a topic, by whichever MessagingCluster its Kafka is named."""
+        body = self._context.index.get(key)
+        if body is None:
+            return str(key)
+        cluster = referred(body)
+        kafka = ((self._context.index.get(cluster) or {}).get("status") or {}).get("clusterId")
+        return f"{kafka or cluster} {body['spec'].get('topic')}"
+
+    async def reconcile(self, keys: Sequence[Key]) -> Mapping[Key, Outcome | Exception]:
+        """See `sluice.engine.runtime.reconciler.Reconciler`."""
+        answers = await each(keys, lambda key: self._look(key, READ_SECONDS / len(keys)), limit=1)
+        return dict(zip(keys, answers, strict=True))
+
+    async def _look(self, key: Key, seconds: float) -> Outcome:
+        erasure: Erasure | None = readable(self._context, key)
+        if erasure is None or erasure.deleting:
+            self._progress.pop(key, None)
+            if erasure is not None and finalizer_of(self.kind) in erasure.finalizers:
+                await self._leave(erasure)
+            return Outcome()
+        if erasure.status.result is None:
+            await hold(self._context, erasure)
+            erasure = await fresh(self._context, erasure)  # a former leader may have come further than we have heard
+        if erasure.status.result is None and (outcome := await self._work(erasure, seconds)) is not None:
+            return outcome
+        erasure = readable(self._context, key)
+        if erasure is None or (result := erasure.status.result) is None:
+            return Outcome()
+        if erasure.status.phase is not result.phase:
+            self._progress.pop(key, None)
+            await delete_key(self._context, erasure)
+            erasure = await ended(self._context, await self._conclude(erasure, result), result)
+        await let_go(self._context, erasure)
+        if result.phase in results.FOLLOWED and erasure.status.plan is not None:
+            return await self._follow(erasure, erasure.status.plan, result, seconds)
+        await ended(self._context, erasure, result)
+        return Outcome()
+
+    async def _work(self, erasure: Erasure, seconds: float) -> Outcome | None:
+        """Go on with an erasure; None: its status has the result now."""
+        key = await read_key(self._context, erasure)
+        if key is None:
+            await self._stop(erasure, f"Secret {erasure.spec.secret_name}, which had the key, was deleted")
+            return None
+        if erasure.status.plan is None:  # later, a namespace that is no longer allowed ends it
+            await self._context.clusters.connect(erasure.spec.cluster_ref, erasure.namespace)
+        cluster, admin = await self._kafka(erasure)
+        return await Work(self._context, erasure, cluster, admin, self._reader(erasure, admin, seconds), key).run()
+
+    def _reader(self, erasure: Erasure, admin: KafkaAdmin, seconds: float) -> Reader:
+        uid, progress = self._progress.get(erasure.key, (erasure.uid, {}))
+        progress = progress if uid == erasure.uid else {}
+        self._progress[erasure.key] = erasure.uid, progress
+        return Reader(self._context, admin, progress, time.monotonic() + seconds)
+
+    async def _stop(self, erasure: Erasure, why: str) -> Erasure:
+        now = self._context.clock().replace(microsecond=0)
+        return await save(self._context, erasure, result=results.stopped(erasure.status, why, now))
+
+    async def _kafka(self, erasure: Erasure) -> tuple[Cluster, KafkaAdmin]:
+        return await self._context.clusters.to_take_back(cluster_key(erasure.spec.cluster_ref, erasure.namespace))
+
+    async def _conclude(self, erasure: Erasure, result: ErasureResult) -> Erasure:
+        """Put the settings back, and write the certificate."""
+        cluster, admin = await self._kafka(erasure)
+        if erasure.status.former_settings:
+            await settings.put_back(self._context, erasure, admin)
+            erasure = await save(self._context, erasure, former_settings=[])
+            for body in self._context.index.claiming(cluster.key, "Topic", [erasure.spec.topic]):
+                self._context.enqueue(key_of(body))  # it may have waited for this
+        may_write = allows_namespace(cluster, erasure.namespace) and not is_read_only(cluster)
+        if may_write or erasure.status.compaction is not None:
+            try:
+                await audit.certify(self._context, cluster, admin, erasure, result)
+            except KafkaRefusedError as error:
+                if not erasure.deleting:
+                    raise
+                logger.warning("%s goes without its certificate: %s", erasure.key, error.message)
+        return erasure
+
+    async def _leave(self, erasure: Erasure) -> None:
+        """Delete the key, and undo what an erasure that is being deleted has begun."""
+        if erasure.status.result is None:
+            erasure = await self._stop(erasure, "its object was deleted")
+        await delete_key(self._context, erasure)
+
+        async def undo(_: Sequence[Erasure]) -> Errors:
+            if (result := erasure.status.result) is not None:
+                await self._conclude(erasure, result)
+            return {}
+
+        begun = [erasure] if erasure.status.compaction is not None else []
+        cluster = cluster_key(erasure.spec.cluster_ref, erasure.namespace)
+        for error in (await leave(self._context, cluster, [erasure], take=begun, undo=undo)).values():
+            raise error
+
+    async def _follow(self, erasure: Erasure, plan: ErasurePlan, result: ErasureResult, seconds: float) -> Outcome:
+        """Look whether the records that a result has left are gone by now."""
+        cluster, admin = await self._kafka(erasure)
+        seen = await observe(self._context, erasure, cluster, admin)
+        topic = seen.topic if seen.topic is not None and seen.topic.id == plan.topic_id else None
+        reader = self._reader(erasure, admin, seconds)
+        try:
+            read = await reader.read("left", topic, at_places(topic, result.left), None) if topic else []
+        except UnfinishedError:
+            return GO_ON
+        reader.forget()
+        now = self._context.clock().replace(microsecond=0)
+        if any(one.records for one in read):
+            await ended(self._context, erasure, result, results.delayed(result, seen, now))
+            return Outcome(pause(result.at, now, _FOLLOW_SECONDS, least=_FOLLOW_SECONDS / 60))
+        last = results.all_gone(erasure.spec.topic, plan, result, now, topic_deleted=topic is None)
+        await ended(self._context, await self._conclude(erasure, last), last)
+        return Outcome()

@@ -1,0 +1,138 @@
+"""The records of an erasure's topic: searched for a key piece by piece, and given tombstones.
+
+Batches are read as they are on disk, so records of aborted transactions count as all others do.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import AsyncIterator, Callable, Sequence
+from contextlib import asynccontextmanager
+from typing import Final
+
+from sluice.api.erasure import RecordPlace
+from sluice.api.reasons import Reason
+from sluice.engine.runtime.errors import WaitingError
+from sluice.journal.single_requests import fetch, opened, produce
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError, check
+from sluice.plan.erasure.readings import Reading
+from sluice.plan.kafka_types import TopicDescription, TopicPartition
+from sluice.worker.errors import CorruptBatchError, DoubtError, ReplayError
+from sluice.worker.protocol.cluster import ReplayCluster
+from sluice.worker.records.batch import HEADER_BYTES, Batch, split
+from sluice.worker.records.compression import look_into
+from sluice.worker.records.records import Record, content_of, each_record, key_and_value, write_batch
+
+_FETCH_BYTES: Final = 1024 * 1024
+_OFFSET_OUT_OF_RANGE: Final = 1
+_TURN_SECONDS: Final = 0.01
+"""After which the operator's other work has its turn."""
+_STALLED_SECONDS: Final = 5.0
+
+
+class Turns:
+    """Lets other tasks run in the middle of long work."""
+
+    def __init__(self) -> None:
+        self._since = time.monotonic()
+
+    async def give(self) -> None:
+        """Pause, if this task has run for long enough."""
+        if time.monotonic() - self._since > _TURN_SECONDS:
+            await asyncio.sleep(0)
+            self._since = time.monotonic()
+
+
+class Records:
+    """One topic, by its id. ``fence`` raises if we may not write (any more)."""
+
+    def __init__(self, admin: KafkaAdmin, topic: TopicDescription, fence: Callable[[], None]) -> None:
+        self._admin = admin
+        self._topic = topic
+        self._fence = fence
+
+    async def read(self, readings: Sequence[Reading], key: bytes | None, until: float) -> None:
+        """Go on with readings, to their ends or to the monotonic time ``until``. Without a ``key`` all records count.
+
+        Raises:
+            WaitingError: some offsets can't be read yet.
+            KafkaError: a broker doesn't answer or refuses, or a batch can't be read.
+        """
+        async with self._connected("reading") as cluster:
+            for reading in readings:
+                while not reading.done:
+                    await self._advance(cluster, reading, key)
+                    if time.monotonic() > until:
+                        return
+
+    async def write_tombstones(self, partitions: Sequence[int], key: bytes, time_ms: int) -> list[RecordPlace]:
+        """Write one to each partition; all replicas that are in sync have them when this returns.
+
+        Raises:
+            KafkaError: some may be written, and others not.
+        """
+        batch = write_batch([Record(0, time_ms, content_of(key, None))])
+        written = []
+        async with self._connected("writing to") as cluster:
+            for number in partitions:
+                place = TopicPartition(self._topic.name, number)
+                offset = await produce(cluster, place, self._topic.id, batch, self._fence)
+                written.append(RecordPlace(partition=number, offset=offset))
+        return written
+
+    @asynccontextmanager
+    async def _connected(self, doing: str) -> AsyncIterator[ReplayCluster]:
+        what = f"{doing} topic {self._topic.name}"
+        try:
+            async with opened(self._admin, self._topic.name, self._topic.id) as cluster:
+                yield cluster
+        except CorruptBatchError as error:
+            raise KafkaRefusedError(Reason.KAFKA_REFUSED, f"{what}: {error}") from error
+        except (DoubtError, ReplayError) as error:
+            raise KafkaUnreachableError(f"{what}: {error}") from error
+
+    async def _advance(self, cluster: ReplayCluster, reading: Reading, key: bytes | None) -> None:
+        place, before = TopicPartition(self._topic.name, reading.span.partition), reading.position
+        broker = cluster.leader(place) if reading.span.broker is None else reading.span.broker
+        size = _FETCH_BYTES if reading.end - before > 1 else 1  # brokers send a whole batch at least
+        part = await fetch(cluster, broker, place, self._topic.id, before, size)
+        if part.error == _OFFSET_OUT_OF_RANGE:
+            first = (await self._admin.earliest_offsets([place], {place.topic: self._topic}))[place]
+            reading.position = max(before, first)
+        else:
+            check(part.error, f"reading {place} on broker {broker}")
+            await search(part.records, reading, key, str(place))
+        if reading.position == before:
+            raise WaitingError(
+                Reason.PROGRESSING,
+                f"broker {broker} doesn't give out {place} from offset {before} on: a transaction is open there, or"
+                " the replica is behind. Sluice tries again",
+                _STALLED_SECONDS,
+            )
+
+
+async def search(data: memoryview, reading: Reading, key: bytes | None, where: str) -> None:
+    """Note the records with the key in fetched batches, and move the reading past them.
+
+    Raises:
+        CorruptBatchError: bytes are damaged.
+    """
+    turns = Turns()
+    for batch in split(data, where):
+        if batch.records and not batch.control and batch.base_offset < reading.end:
+            reading.latest_ms = max(reading.latest_ms, batch.max_timestamp)
+            for record in each_record(batch) if key is None or _may_have(batch, key) else ():
+                of, value = key_and_value(record.content)
+                if reading.position <= record.offset < reading.end and key in (None, of):
+                    reading.note(record.offset, tombstone=value is None)
+                    reading.position = record.offset + 1
+                await turns.give()
+        reading.position = max(reading.position, batch.next_offset)
+        await turns.give()
+
+
+def _may_have(batch: Batch, key: bytes) -> bool:
+    """Whether the key's bytes are anywhere in the batch: most batches needn't be taken apart."""
+    return look_into(batch.codec, batch.view[HEADER_BYTES:], lambda records: key in bytes(records))

@@ -1,0 +1,53 @@
+"""What an Erasure's status says."""
+
+from __future__ import annotations
+
+import dataclasses
+from typing import Any
+
+from sluice.api.erasure import ErasurePhase, ErasureResult
+from sluice.api.objects import Erasure
+from sluice.api.reasons import Reason
+from sluice.engine.runtime import conditions
+from sluice.engine.runtime.errors import ChangedError
+from sluice.engine.runtime.reconciler import Context
+from sluice.plan.erasure.results import WITHOUT_VALUES
+from sluice.plan.text import count
+
+
+async def save(context: Context, erasure: Erasure, **fields: Any) -> Erasure:
+    """The erasure with these fields in its status, which is written.
+
+    Raises:
+        ChangedError: the object is gone.
+    """
+    status = erasure.status.model_copy(update=fields)
+    await conditions.write_status(context, erasure, status)
+    if context.index.get(erasure.key) is None:
+        raise ChangedError(str(erasure.key))
+    return dataclasses.replace(erasure, status=status)
+
+
+async def under_way(context: Context, erasure: Erasure, phase: ErasurePhase, message: str) -> Erasure:
+    """Say what an erasure without a result does, or waits for."""
+    told = conditions.reconciling(erasure, context.clock(), Reason(phase.value), message)
+    return await save(context, erasure, phase=phase, conditions=told)
+
+
+async def ended(context: Context, erasure: Erasure, result: ErasureResult, delay: str | None = None) -> Erasure:
+    """Say a result that has its certificate; ``delay`` is why it holds no longer as it was given."""
+    now, reason = context.clock(), Reason(result.phase.value)
+    message = result.message if delay is None else f"{delay}. Before that: {result.message}"
+    if erasure.status.copies:
+        message += f". The key may also be in {count(len(erasure.status.copies), 'other place')}: see status.copies"
+    if result.phase in WITHOUT_VALUES:
+        told = conditions.ready(erasure, now, message, reason=reason)
+    elif result.phase is ErasurePhase.EXPIRING and delay is None:
+        told = conditions.reconciling(erasure, now, reason, message)
+    else:
+        told = conditions.stalled(erasure, now, reason, message)
+    news = erasure.status.phase is not result.phase
+    erasure = await save(context, erasure, phase=result.phase, result=result, conditions=told)
+    if news:
+        context.events.publish(erasure, "Normal" if result.phase in WITHOUT_VALUES else "Warning", reason, message)
+    return erasure

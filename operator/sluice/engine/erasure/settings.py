@@ -1,0 +1,87 @@
+"""Lowers a topic's settings for its erasures, and puts them back after the last one.
+
+Each erasure has the former values in its status before anything is lowered, and until all is put back.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from sluice.api.erasure import ErasureStatus, FormerSetting
+from sluice.api.objects import Erasure, key_of
+from sluice.api.reasons import Reason
+from sluice.engine.runtime.bulk import readable
+from sluice.engine.runtime.errors import WaitingError
+from sluice.engine.runtime.reconciler import Context
+from sluice.engine.topic.configs import alter
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.errors import KafkaRefusedError
+from sluice.plan.erasure.refusal import Seen
+from sluice.plan.erasure.settings import DIRTY_RATIO, is_lowered, to_remember, wanted
+from sluice.plan.topic.config import holds
+
+
+def former_settings(erasure: Erasure, seen: Seen) -> list[FormerSetting]:
+    """What an erasure that begins has to put back.
+
+    Raises:
+        WaitingError: the topic shows lowered settings, and no erasure knows the former ones.
+    """
+    if seen.former:
+        return to_remember(seen.former)
+    if is_lowered(seen.config):
+        raise WaitingError(
+            Reason.PROGRESSING,
+            f"topic {erasure.spec.topic} still has the settings of an earlier erasure. If that stays so, set its"
+            f" {DIRTY_RATIO} and its compaction lags back",
+            retry_after=5.0,
+        )
+    return to_remember(seen.config)
+
+
+async def refused(admin: KafkaAdmin, name: str, former: Sequence[FormerSetting]) -> str | None:
+    """Why Kafka wouldn't take the lowered settings; None if it would.
+
+    Raises:
+        KafkaUnreachableError: it doesn't answer.
+    """
+    lowered = wanted(former, compacting=True, rolling=True)
+    error = (await admin.alter_topic_configs({name: lowered}, validate_only=True)).get(name)
+    if isinstance(error, KafkaRefusedError):
+        return f"Kafka refuses the settings that have it compact topic {name} ({', '.join(lowered)}): {error.message}"
+    if error is not None:
+        raise error
+    return None
+
+
+async def bring(context: Context, erasure: Erasure, admin: KafkaAdmin, seen: Seen | None) -> None:
+    """Give the topic the settings that its erasures need now. Without ``seen`` all are set, whatever brokers show.
+
+    Raises:
+        KafkaError: Kafka doesn't answer, or refuses or ignores a setting.
+    """
+    running = [one.compaction for one in _sharing(context, erasure) if one.compaction and one.result is None]
+    rolling = any(one.rolling_since is not None for one in running)
+    values = wanted(erasure.status.former_settings, compacting=bool(running), rolling=rolling)
+    if changes := {key: to for key, to in values.items() if seen is None or not holds(to, seen.config.get(key))}:
+        for error in (await alter(admin, {erasure.spec.topic: changes})).values():
+            raise error
+
+
+async def put_back(context: Context, erasure: Erasure, admin: KafkaAdmin) -> None:
+    """Undo what an erasure that has its result has lowered, as far as no other one needs it. Raises as `bring`."""
+    name, plan = erasure.spec.topic, erasure.status.plan
+    topic = (await admin.each_topic([name])).all().get(name)
+    if topic is not None and plan is not None and topic.id == plan.topic_id:
+        await bring(context, erasure, admin, None)
+
+
+def _sharing(context: Context, erasure: Erasure) -> list[ErasureStatus]:
+    """Statuses of all erasures of the same topic, this one's included."""
+    found = (
+        readable(context, key_of(body))
+        for body in context.index.list(erasure.key.kind)
+        if (body.get("status") or {}).get("formerSettings")
+    )
+    mine = erasure.status.plan
+    return [one.status for one in found if one and mine and one.status.plan.topic_id == mine.topic_id]

@@ -1,0 +1,228 @@
+"""The steps of an erasure up to its result (`sluice.plan.erasure.steps`)."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from datetime import datetime
+from typing import Any, Final
+
+from sluice.api.erasure import Compaction, ErasureMethod, ErasurePhase, ErasurePlan, ErasureResult, RecordPlace
+from sluice.api.objects import Cluster, Erasure
+from sluice.api.reasons import Reason
+from sluice.engine.erasure import audit, settings
+from sluice.engine.erasure.copies import find_copies
+from sluice.engine.erasure.key import HMAC_SECRET, RecordKey
+from sluice.engine.erasure.observation import observe
+from sluice.engine.erasure.reader import Reader, UnfinishedError
+from sluice.engine.erasure.report import save, under_way
+from sluice.engine.replay.approval import approvals_for
+from sluice.engine.runtime.errors import WaitingError
+from sluice.engine.runtime.finalizers import fresh
+from sluice.engine.runtime.reconciler import Context, Outcome
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.errors import KafkaError
+from sluice.kafka.retention import read_brokers
+from sluice.plan.erasure import readings, results
+from sluice.plan.erasure.refusal import Seen, refusal
+from sluice.plan.erasure.steps import ROLL_AFTER, Step, next_step, pause
+from sluice.plan.kafka_types import TopicDescription
+from sluice.plan.replay.approval import ERASURE, rule
+from sluice.plan.text import named
+
+_APPROVAL_SECONDS: Final = 60.0
+"""Between two looks at an erasure that waits: approvals wake it at once, a Topic's policy only so."""
+GO_ON: Final = Outcome(0.05)
+"""Of a reading that goes on, after other erasures of the topic have had their turn."""
+
+
+class Work:
+    """One look at an erasure without a result. ``erasure`` is the object as it was last written."""
+
+    def __init__(
+        self, context: Context, erasure: Erasure, cluster: Cluster, admin: KafkaAdmin, reader: Reader, key: RecordKey
+    ) -> None:
+        self._context = context
+        self.erasure = erasure
+        self._cluster = cluster
+        self._admin = admin
+        self._reader = reader
+        self._key = key
+        self._name = erasure.spec.topic
+
+    async def run(self) -> Outcome | None:
+        """Take steps until one has to wait, and say for how long; None: the status has the result now."""
+        while self.erasure.status.result is None:
+            seen = await observe(self._context, self.erasure, self._cluster, self._admin)
+            if (why := refusal(self.erasure, seen) or self._other_key()) is not None:
+                await self._save(result=results.stopped(self.erasure.status, why, self._now))
+            elif seen.topic is not None and (outcome := await self._step(seen, seen.topic)) is not None:
+                return outcome
+        return None
+
+    def _other_key(self) -> str | None:
+        plan = self.erasure.status.plan
+        if plan is None or plan.key_hmac == self._key.hmac:
+            return None
+        return f"Secret {self.erasure.spec.secret_name} or {HMAC_SECRET} was changed after the search"
+
+    async def _step(self, seen: Seen, topic: TopicDescription) -> Outcome | None:
+        status = self.erasure.status
+        try:
+            if status.plan is None:
+                return await self._search(seen, topic)
+            if status.compaction is None:
+                return await self._begin(seen, topic, status.plan)
+            return await self._compact(seen, topic, status.plan, status.compaction)
+        except UnfinishedError as unfinished:
+            phase = ErasurePhase.COMPACTING if status.compaction else ErasurePhase.SEARCHING
+            await self._say(phase, f"Sluice searches topic {self._name} for the key: {unfinished.percent} % is read")
+            return GO_ON
+
+    async def _search(self, seen: Seen, topic: TopicDescription) -> Outcome | None:
+        read = await self._reader.read("search", topic, readings.unsearched(topic, None), self._key.value)
+        plan = results.planned(self.erasure, seen, topic.id, self._key.hmac, read)
+        result = None
+        if not plan.partitions:
+            result = results.not_found(self._name, self._key.value, self._now)
+        elif plan.method is ErasureMethod.RETENTION:
+            result = results.by_retention(self._name, plan, seen, await read_brokers(self._admin), read, self._now)
+        copies = await find_copies(self._context, self.erasure, topic.id, self._key.value)
+        await self._save(plan=plan, result=result, copies=copies)
+        return None
+
+    async def _begin(self, seen: Seen, topic: TopicDescription, plan: ErasurePlan) -> Outcome | None:
+        erasure = self.erasure
+        needed = approvals_for(self._context, self._cluster, [self._name])
+        ruling = rule(erasure.name, erasure.annotations, needed, plan.hash, erasure.status.approval, ERASURE)
+        if ruling.waits is not None:
+            has = f"topic {self._name} has the key ({results.found(plan)})"
+            await self._say(ErasurePhase.AWAITING_APPROVAL, f"{has}; {ruling.waits}")
+            return Outcome(_APPROVAL_SECONDS)
+        if ruling.approval is not None and ruling.approval != erasure.status.approval:
+            await self._save(approval=ruling.approval)
+            if (glass := ruling.approval.broken_glass) is not None:
+                message = f"it begins without its approvals: {glass.user} broke the glass: {glass.reason}"
+                self._context.events.publish(erasure, "Warning", Reason.GLASS_BROKEN, message)
+                self._context.metrics.glass_broken.labels(erasure.namespace, erasure.name).inc()
+        former = settings.former_settings(erasure, seen)
+        if (why := await settings.refused(self._admin, self._name, former)) is not None:
+            await self._save(result=results.stopped(self.erasure.status, why, self._now))
+            return None
+        read = await self._reader.read("begin", topic, readings.unsearched(topic, plan), self._key.value)
+        since = {"ends": [one.end for one in read], "partitions": readings.with_key(read, plan.partitions)}
+        plan = plan.model_copy(update={**since, "searched_at": readings.as_of(read)})
+        await self._save(plan=plan)
+        await audit.started(self._context, self._cluster, self._admin, self.erasure, plan)
+        await self._save(compaction=Compaction(started_at=self._now), former_settings=former)
+        return None
+
+    async def _compact(
+        self, seen: Seen, topic: TopicDescription, plan: ErasurePlan, state: Compaction
+    ) -> Outcome | None:
+        step = next_step(self.erasure.status, self._now)
+        if step is Step.GIVE_UP:
+            return await self._end(topic, results.given_up(self.erasure.status, self._now))
+        # Before the tombstones: a Kafka that refuses the settings keeps the key as it is.
+        await settings.bring(self._context, self.erasure, self._admin, seen)
+        match step:
+            case Step.MARK:
+                await self._note(state, tombstones=await self._tombstones(topic, plan))
+            case Step.START_ROLL:
+                await self._note(state, rolling_since=self._now)
+            case Step.AWAIT_ROLL:
+                message = f"the key has tombstones in topic {self._name}. Sluice has Kafka close their segments"
+                await self._say(ErasurePhase.COMPACTING, message)
+                return Outcome(((state.rolling_since or self._now) + ROLL_AFTER - self._now).total_seconds() + 0.1)
+            case Step.ROLL:
+                return await self._roll(topic, plan, state)
+            case Step.END_ROLL:
+                await self._note(state, rolling_since=None, rolled_at=self._now)
+            case _:
+                return await self._await_proof(seen, topic, plan, state)
+        return None
+
+    async def _roll(self, topic: TopicDescription, plan: ErasurePlan, state: Compaction) -> Outcome | None:
+        """Write the second tombstones, unless they would delete a record that is newer than the first ones."""
+        read = await self._reader.read("roll", topic, readings.since_tombstones(state.tombstones), self._key.value)
+        if (place := readings.first_value(read)) is not None:
+            return await self._end(topic, results.written_again(self._name, place, self._now))
+        await self._tombstones(topic, plan)
+        await self._note(state, rolling_since=None, rolled_at=self._now)
+        return None
+
+    async def _await_proof(
+        self, seen: Seen, topic: TopicDescription, plan: ErasurePlan, state: Compaction
+    ) -> Outcome | None:
+        try:
+            still = await self._prove(seen, topic, plan, state)
+        except (KafkaError, WaitingError):
+            if next_step(self.erasure.status, self._now, unproved=True) is not Step.GIVE_UP:
+                raise
+            return await self._end(topic, results.given_up(self.erasure.status, self._now))
+        if not still:
+            return None
+        await self._note(state, awaited=readings.last_places(still)[0])
+        match next_step(self.erasure.status, self._now, unproved=True):
+            case Step.GIVE_UP:
+                return await self._end(topic, results.given_up(self.erasure.status, self._now))
+            case Step.START_ROLL:
+                await self._note(state, rolling_since=self._now)
+                return None
+        brokers = [str(one) for one in sorted({reading.span.broker or 0 for reading in still})]
+        message = f"{named('broker', brokers, 'have')} records with the key still. Sluice waits for Kafka's log cleaner"
+        await self._say(ErasurePhase.COMPACTING, message)
+        return Outcome(pause(state.rolled_at or state.started_at, self._now))
+
+    async def _prove(
+        self, seen: Seen, topic: TopicDescription, plan: ErasurePlan, state: Compaction
+    ) -> Sequence[readings.Reading]:
+        """Readings that have found old records with the key; none: the status has the result now.
+
+        Whole partitions are read only when the records that are known are gone.
+        """
+        known = [RecordPlace(partition=one.partition, offset=one.last) for one in plan.partitions]
+        spans = readings.at_places(topic, [*known, *([state.awaited] if state.awaited else [])])
+        before = await self._reader.read("known", topic, spans, self._key.value)
+        if not any(one.records for one in before):
+            spans = readings.before_tombstones(topic, state.tombstones)
+            before = await self._reader.read("before", topic, spans, self._key.value)
+        if still := [one for one in before if one.records]:
+            return still
+        marked = {one.partition for one in state.tombstones}
+        spans = [span for span in readings.unsearched(topic, plan) if span.partition not in marked]
+        spans += readings.since_tombstones(state.tombstones)
+        since = await self._reader.read("since", topic, spans, self._key.value)
+        if (place := readings.first_value(since)) is not None:
+            await self._end(topic, results.written_again(self._name, place, self._now))
+        else:
+            await self._end(topic, results.proved(self._name, plan, seen, before, since, self._now))
+        return []
+
+    async def _tombstones(self, topic: TopicDescription, plan: ErasurePlan) -> list[RecordPlace]:
+        """Write them, if the object and all that has a say about the topic are as they were before the reading."""
+        await fresh(self._context, self.erasure)
+        if refusal(self.erasure, await observe(self._context, self.erasure, self._cluster, self._admin)) is not None:
+            raise WaitingError(Reason.PROGRESSING, f"topic {self._name} has changed meanwhile", retry_after=0.1)
+        partitions, time_ms = [one.partition for one in plan.partitions], int(self._context.clock().timestamp() * 1000)
+        return await self._reader.records(topic).write_tombstones(partitions, self._key.value, time_ms)
+
+    async def _end(self, topic: TopicDescription, result: ErasureResult) -> Outcome | None:
+        """Save the result, with the copies as they are by now."""
+        await self._save(
+            result=result, copies=await find_copies(self._context, self.erasure, topic.id, self._key.value)
+        )
+        return None
+
+    async def _note(self, state: Compaction, **fields: Any) -> None:
+        await self._save(compaction=state.model_copy(update=fields))
+
+    async def _save(self, **fields: Any) -> None:
+        self._reader.forget()
+        self.erasure = await save(self._context, self.erasure, **fields)
+
+    async def _say(self, phase: ErasurePhase, message: str) -> None:
+        self.erasure = await under_way(self._context, self.erasure, phase, message)
+
+    @property
+    def _now(self) -> datetime:
+        return self._context.clock().replace(microsecond=0)

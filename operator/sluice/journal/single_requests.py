@@ -1,0 +1,79 @@
+"""Fetch and Produce for one partition at a time, as the operator itself sends them."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
+from typing import Final
+
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.errors import check
+from sluice.plan.kafka_types import TopicPartition, kafka_uuid
+from sluice.worker.protocol.cluster import ReplayCluster
+from sluice.worker.protocol.connection import REQUEST_SECONDS
+from sluice.worker.protocol.fetch_produce import (
+    FETCH,
+    FETCH_VERSIONS,
+    PRODUCE,
+    PRODUCE_BY_ID,
+    BatchToSend,
+    FetchedPartition,
+    WantedPartition,
+    fetch_request,
+    fetch_response,
+    produce_request,
+    produce_response,
+)
+
+_MAX_WAIT_MS: Final = 500
+_PURPOSE: Final = "records"
+
+
+@asynccontextmanager
+async def opened(admin: KafkaAdmin, name: str, topic_id: str) -> AsyncIterator[ReplayCluster]:
+    """Connections to the brokers of a topic, which are closed afterwards. Raises as `ReplayCluster.load`."""
+    cluster = ReplayCluster(lambda: admin.settings, "target")
+    try:
+        await cluster.start()
+        await cluster.load([(name, topic_id)])
+        yield cluster
+    finally:
+        cluster.close()
+
+
+async def produce(
+    cluster: ReplayCluster, place: TopicPartition, topic_id: str, batch: memoryview, fence: Callable[[], None]
+) -> int:
+    """Write a batch to all replicas that are in sync, unless ``fence`` raises; returns its offset.
+
+    Raises:
+        KafkaError, DoubtError: it is refused, or whether it was written isn't known.
+    """
+    connection = await cluster.broker(cluster.leader(place), _PURPOSE)
+    version = min(connection.api_versions[PRODUCE][1], PRODUCE_BY_ID)
+    topic = kafka_uuid(topic_id) if version >= PRODUCE_BY_ID else place.topic
+    request = produce_request(
+        version, None, [(topic, [BatchToSend(place.partition, batch)])], int(REQUEST_SECONDS * 1000)
+    )
+    fence()  # only now: connecting may have taken longer than the Lease lasts
+    (written,) = produce_response(await connection.send(PRODUCE, version, request, REQUEST_SECONDS), version)
+    check(written.error, f"writing to {place.topic}", written.message)
+    return written.offset
+
+
+async def fetch(
+    cluster: ReplayCluster, broker: int, place: TopicPartition, topic_id: str, offset: int, size: int
+) -> FetchedPartition:
+    """About ``size`` bytes of a broker's replica from an offset on, or the partition's error.
+
+    Raises:
+        KafkaError, DoubtError: the broker doesn't answer, or refuses the whole request.
+    """
+    connection = await cluster.broker(broker, _PURPOSE)
+    version = min(connection.api_versions[FETCH][1], FETCH_VERSIONS[1])
+    asked = [(kafka_uuid(topic_id), [WantedPartition(place.partition, offset, size)])]
+    request = fetch_request(version, asked, size, _MAX_WAIT_MS)
+    error, parts = fetch_response(await connection.send(FETCH, version, (request,), REQUEST_SECONDS))
+    check(error, f"reading {place.topic}")
+    (part,) = parts
+    return part

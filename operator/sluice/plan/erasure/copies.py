@@ -1,0 +1,117 @@
+"""Places outside a topic to which replays, or Sluice itself, may have brought a key.
+
+Ranges and selections don't count: a replay may have copied records of the key that the topic no longer has.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, Final, NamedTuple
+
+from sluice.api.erasure import Copy
+from sluice.plan.text import count
+
+MOST_COPIES: Final = 200
+Said = Mapping[str, Any]
+
+
+class Where(NamedTuple):
+    """A topic; ``cluster`` is namespace/name of a MessagingCluster, the same one for all that share a Kafka."""
+
+    cluster: str
+    topic: str
+
+
+@dataclass(frozen=True)
+class Replay:
+    """A Copy or a Redrive, by its object or by the audit log.
+
+    Attributes:
+        job: namespace/name.
+        said: its spec, or the fact of its plan, which has the same fields.
+        begun: whether it has copied, or may have.
+        copying: whether it has, or still may.
+        exists: whether ``said`` is from a ReplayJob that is there.
+    """
+
+    job: str
+    source: str
+    target: str
+    said: Said
+    begun: bool = True
+    copying: bool = True
+    exists: bool = False
+
+
+def copies(start: Where, replays: Sequence[Replay], key: bytes | None) -> list[Copy]:
+    """Places that may have the ``key`` (None if it is no longer known) of a topic, copies of copies included."""
+    ways = [(replay, *way) for replay in replays for way in _ways(replay)]
+    found: dict[tuple[str, str], None] = {}
+    reached = [start]
+    for here in reached:  # it grows meanwhile
+        for replay, source, target, why in ways:
+            if source == here and target != start and replay.copying:
+                found[_named(target, start), why] = None
+                reached += [target] if target not in reached else []
+    for replay, source, target, _ in ways:
+        if target == start and source not in reached and replay.begun and "redrive" not in replay.said:
+            found[_named(source, start), f"ReplayJob {replay.job} copied from there to {start.topic}"] = None
+        if source in reached:
+            found |= dict.fromkeys(_in_sluice(replay, key))
+    return [Copy(where=where, why=why) for where, why in found]
+
+
+def bounded(found: Sequence[Copy]) -> list[Copy]:
+    """No more than fit into a status, and a last one that says so."""
+    if len(found) <= MOST_COPIES:
+        return list(found)
+    more = Copy(where=count(len(found) - MOST_COPIES, "more place"), why="kubectl sluice audit lists all replays")
+    return [*found[:MOST_COPIES], more]
+
+
+def _ways(replay: Replay) -> Iterator[tuple[Where, Where, str]]:
+    """From which topic records, or the same keys, have come to which, and how."""
+    source, target = replay.said.get("source") or {}, replay.said.get("target") or {}
+    dead = (replay.said.get("validation") or {}).get("deadLetterTopic")
+    redriven = (replay.said.get("redrive") or {}).get("topics") or ()
+    job = f"ReplayJob {replay.job}"
+    for name in (one.get("topic") for one in source.get("topics") or [source]):
+        if name is None:
+            continue
+        here = Where(replay.source, name)
+        targets = [one["topic"] for one in target.get("topics") or () if one["source"] == name]
+        targets += [target["topic"]] if "topic" in target else []
+        targets += [one.get("target") or one["origin"] for one in redriven]
+        did = "copied" if replay.begun else "is about to copy"
+        for to in targets:
+            yield here, Where(replay.target, to), f"{job} {did} records of {name} there"
+        if dead is not None:
+            yield here, Where(replay.target, dead), f"{job} has it for dead letters of {name}"
+        for one in redriven:
+            yield Where(replay.source, one["origin"]), here, f"it has dead letters of {one['origin']}, by {job}"
+
+
+def _in_sluice(replay: Replay, key: bytes | None) -> Iterator[tuple[str, str]]:
+    """Where Sluice itself keeps the key, or may."""
+    job = f"ReplayJob {replay.job}"
+    if replay.exists and (replay.said.get("validation") or {}).get("samples") == "Full":
+        yield job, "its status, Events and workers' logs may quote records (validation.samples: Full)"
+    text = key.decode(errors="replace") if key else None
+    if text is not None and any(text in said for said in _texts(replay.said.get("select"))):
+        if replay.exists:
+            yield job, "its spec.select has the key"
+        else:
+            yield "the audit log", f"spec.select of {job} had the key, and the audit log is never shortened"
+
+
+def _texts(value: Any) -> Iterable[str]:
+    if isinstance(value, Mapping):
+        value = list(value.values())
+    if isinstance(value, list):
+        return [text for part in value for text in _texts(part)]
+    return [value] if isinstance(value, str) else []
+
+
+def _named(where: Where, start: Where) -> str:
+    return f"topic {where.topic}" + ("" if where.cluster == start.cluster else f" of MessagingCluster {where.cluster}")

@@ -1,0 +1,131 @@
+"""What is read of a topic for an erasure, and what was found there."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from datetime import datetime
+from typing import Final, NamedTuple
+
+from sluice.api.erasure import ErasurePlan, KeyInPartition, RecordPlace
+from sluice.plan.kafka_types import TopicDescription
+
+MOST_OFFSETS: Final = 400
+"""Offsets of a partition that are kept: about as many fit into a replay's expression."""
+
+
+class Span(NamedTuple):
+    """Offsets of a replica from ``start`` to before ``end``; None: the leader's replica, and the present end."""
+
+    partition: int
+    start: int = 0
+    end: int | None = None
+    broker: int | None = None
+
+
+@dataclass
+class Reading:
+    """How far a span is read, and its records with the key so far. Its size doesn't grow with the topic's.
+
+    Attributes:
+        at: when its end was set: later records aren't read.
+        value: offset of the last record with the key that isn't a tombstone.
+        latest_ms: the latest timestamp of all records.
+    """
+
+    span: Span
+    position: int
+    end: int
+    at: datetime
+    records: int = 0
+    offsets: list[int] = field(default_factory=list)
+    last: int = -1
+    value: int | None = None
+    latest_ms: int = 0
+
+    @property
+    def done(self) -> bool:
+        """Whether it is read to its end."""
+        return self.position >= self.end
+
+    def note(self, offset: int, *, tombstone: bool) -> None:
+        """Count a record that has the key."""
+        self.records += 1
+        self.last = offset
+        if len(self.offsets) < MOST_OFFSETS:
+            self.offsets.append(offset)
+        if not tombstone:
+            self.value = offset
+
+
+def unsearched(topic: TopicDescription, plan: ErasurePlan | None) -> list[Span]:
+    """All that the search hasn't seen, partitions that were added since included."""
+    ends = dict(enumerate(plan.ends if plan else ()))
+    return [Span(part.id, ends.get(part.id, 0)) for part in topic.partitions]
+
+
+def since_tombstones(tombstones: Iterable[RecordPlace]) -> list[Span]:
+    """What was written from the first tombstones on."""
+    return [Span(one.partition, one.offset) for one in tombstones]
+
+
+def before_tombstones(topic: TopicDescription, tombstones: Iterable[RecordPlace]) -> list[Span]:
+    """What is before the first tombstones, on each replica: brokers compact their replicas independently."""
+    return [
+        Span(one.partition, 0, one.offset, broker)
+        for one in tombstones
+        for broker in topic.partitions[one.partition].replicas
+    ]
+
+
+def at_places(topic: TopicDescription, places: Iterable[RecordPlace]) -> list[Span]:
+    """Single offsets, on each replica."""
+    return [
+        Span(one.partition, one.offset, one.offset + 1, broker)
+        for one in places
+        for broker in topic.partitions[one.partition].replicas
+    ]
+
+
+def as_of(readings: Iterable[Reading]) -> datetime:
+    """The time up to which readings have seen all records."""
+    return min(one.at for one in readings)
+
+
+def with_key(readings: Iterable[Reading], known: Iterable[KeyInPartition] = ()) -> list[KeyInPartition]:
+    """Partitions that have the key, by readings that follow upon what is ``known``."""
+    found = {one.partition: one for one in known}
+    for reading in readings:
+        if reading.records:
+            number = reading.span.partition
+            before = found.get(number)
+            found[number] = KeyInPartition(
+                partition=number,
+                records=reading.records + (before.records if before else 0),
+                first=before.first if before else reading.offsets[0],
+                last=reading.last,
+            )
+    return [found[number] for number in sorted(found)]
+
+
+def last_places(readings: Iterable[Reading]) -> list[RecordPlace]:
+    """The last record that was found in each partition."""
+    last: dict[int, int] = defaultdict(int)
+    for reading in readings:
+        if reading.records:
+            last[reading.span.partition] = max(last[reading.span.partition], reading.last)
+    return [RecordPlace(partition=number, offset=offset) for number, offset in sorted(last.items())]
+
+
+def first_value(readings: Iterable[Reading]) -> RecordPlace | None:
+    """A record with the key that isn't a tombstone, if there is one."""
+    places = (RecordPlace(partition=one.span.partition, offset=one.value) for one in readings if one.value is not None)
+    return next(places, None)
+
+
+def offsets_of(readings: Sequence[Reading]) -> Mapping[int, Sequence[int]] | None:
+    """Offsets of all records with the key, by partition; None if there are more than are kept."""
+    if any(one.records > len(one.offsets) for one in readings):
+        return None
+    return {one.span.partition: one.offsets for one in readings if one.records}

@@ -1,0 +1,116 @@
+"""Why an erasure may not begin, or not go on. It is asked before each step."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from datetime import timedelta
+
+from sluice.api.erasure import ErasureMethod
+from sluice.api.floor import Floor
+from sluice.api.objects import Cluster, Erasure, Key
+from sluice.api.topic import CLEANUP_POLICY
+from sluice.plan.erasure.settings import MIN_LAG
+from sluice.plan.kafka_types import ConfigValue, TopicDescription
+from sluice.plan.ownership import allows_namespace
+from sluice.plan.read_only import is_read_only
+from sluice.plan.tenant.limits import Tenancy
+from sluice.plan.tenant.names import Name, Noun
+from sluice.plan.times import in_words
+from sluice.plan.topic.changes import is_reserved
+
+
+@dataclass(frozen=True)
+class Seen:
+    """The topic of an erasure, and the objects that have a say about it.
+
+    Attributes:
+        topic: None if there is none of that name.
+        config: its settings as they are now.
+        former: those that erasures have lowered, as they were before.
+        owner: the Topic that is applied to it.
+        hold: a RetentionHold that keeps it, or is about to.
+        floors: of its class and of former ones, by the Topics of all MessagingClusters for this Kafka.
+        window: the DeletedTopic that keeps it, if its Topic was deleted.
+    """
+
+    cluster: Cluster
+    topic: TopicDescription | None = None
+    config: Mapping[str, ConfigValue] = field(default_factory=dict)
+    former: Mapping[str, ConfigValue] = field(default_factory=dict)
+    owner: Key | None = None
+    hold: Key | None = None
+    floors: Sequence[Floor] = ()
+    window: Key | None = None
+
+    @property
+    def values(self) -> dict[str, str | None]:
+        """Values of the topic's settings, as they are without erasures."""
+        return {name: found.value for name, found in {**self.config, **self.former}.items()}
+
+    @property
+    def method(self) -> ErasureMethod:
+        """How records of a key can leave the topic."""
+        policies = {one.strip() for one in (self.values.get(CLEANUP_POLICY) or "").split(",")}
+        return ErasureMethod.COMPACTION if "compact" in policies else ErasureMethod.RETENTION
+
+
+def refusal(erasure: Erasure, seen: Seen) -> str | None:
+    """Why the erasure ends here; None if it goes on. Of another namespace's topic it tells nothing."""
+    return _not_allowed(erasure, seen) or _kept(erasure, seen) or _changed(erasure, seen) or _too_early(erasure, seen)
+
+
+def _not_allowed(erasure: Erasure, seen: Seen) -> str | None:
+    name, space, cluster = erasure.spec.topic, erasure.namespace, seen.cluster
+    if is_reserved(name):
+        return f"topic {name} is reserved for Kafka or Sluice"
+    if not allows_namespace(cluster, space):
+        return f"{cluster.key} doesn't allow objects of namespace {space}"
+    if is_read_only(cluster):
+        return f"{cluster.key} is read-only. To erase keys there, set spec.external.readOnly to false"
+    limits, used = Tenancy(cluster).of(space), Name(Noun.TOPIC, name, "spec.topic")
+    if limits is not None and not limits.allows(used):
+        return limits.why(used)
+    if space != cluster.namespace and (seen.owner is None or seen.owner.namespace != space):
+        return (
+            f"no Topic in namespace {space} owns topic {name} of {cluster.key}. Create the Erasure in the namespace of"
+            " its Topic, or in that of the cluster"
+        )
+    return None
+
+
+def _kept(erasure: Erasure, seen: Seen) -> str | None:
+    name = erasure.spec.topic
+    if seen.hold is not None:
+        return f"{seen.hold} keeps all records of topic {name}. Erase the key after the topic's last hold has ended"
+    for floor in seen.floors:
+        return (
+            f"topic {name} {'had' if floor.left_at else 'has'} retention class {floor.class_}, which keeps each record"
+            f" for at least {floor.at_least}. Erase the key after that, if the topic still has it"
+        )
+    if seen.window is not None:
+        return f"{seen.window} keeps topic {name} for its deletion window. Wait for its end, or restore the topic first"
+    return None
+
+
+def _changed(erasure: Erasure, seen: Seen) -> str | None:
+    name, plan = erasure.spec.topic, erasure.status.plan
+    if plan is None:
+        return None if seen.topic else f"{seen.cluster.key} has no topic {name}. Set its name in Kafka in spec.topic"
+    if seen.topic is None or seen.topic.id != plan.topic_id:
+        return f"topic {name} was deleted after the search. If it has the key again, create another Erasure"
+    if seen.method is not plan.method:
+        return f"{CLEANUP_POLICY} of topic {name} was changed after the search. Create another Erasure"
+    return None
+
+
+def _too_early(erasure: Erasure, seen: Seen) -> str | None:
+    lag = int(seen.values.get(MIN_LAG) or 0)
+    if seen.method is ErasureMethod.RETENTION or not lag or erasure.spec.allow_early_compaction:
+        return None
+    long = in_words(timedelta(milliseconds=min(lag, 10**14)))
+    return (
+        f"topic {erasure.spec.topic} keeps superseded records for {long} ({MIN_LAG}), and an erasure would have Kafka"
+        " remove those of all keys now. To accept that, erase the key with spec.allowEarlyCompaction"
+        " (--allow-early-compaction)"
+    )

@@ -1,0 +1,166 @@
+"""Plans and results of erasures, from what was read. A result says no more than was proved."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import math
+from collections.abc import Mapping, Sequence
+from datetime import UTC, datetime, timedelta
+from typing import Final
+
+from sluice.api.erasure import ErasurePhase, ErasurePlan, ErasureResult, ErasureStatus, RecordPlace
+from sluice.api.objects import Erasure
+from sluice.plan.erasure.readings import Reading, as_of, last_places, offsets_of, with_key
+from sluice.plan.erasure.refusal import Seen
+from sluice.plan.erasure.settings import TOMBSTONES_KEPT
+from sluice.plan.erasure.steps import PATIENCE
+from sluice.plan.text import count, named
+from sluice.plan.times import in_words, stamp
+from sluice.plan.topic.lifetime import Brokers, lifetime
+
+FOLLOWED: Final = (ErasurePhase.VALUES_ERASED, ErasurePhase.EXPIRING)
+"""Phases in which records are left that Kafka removes by itself. Sluice looks at their offsets, without the key."""
+WITHOUT_VALUES: Final = (ErasurePhase.VALUES_ERASED, ErasurePhase.ERASED)
+_HASH_DIGITS: Final = 10
+_MOST_CEL: Final = 4096
+_LAST_MS: Final = datetime(9999, 1, 1, tzinfo=UTC).timestamp() * 1000
+
+
+def planned(erasure: Erasure, seen: Seen, topic_id: str, key_hmac: str, readings: Sequence[Reading]) -> ErasurePlan:
+    """The plan after a search of all partitions. Approvals are for the key, so the hash doesn't cover offsets."""
+    approved = json.dumps([erasure.uid, topic_id, key_hmac, seen.method.value])
+    return ErasurePlan(
+        hash=hashlib.sha256(approved.encode()).hexdigest()[:_HASH_DIGITS],
+        topic_id=topic_id,
+        key_hmac=key_hmac,
+        method=seen.method,
+        searched_at=as_of(readings),
+        ends=[one.end for one in readings],
+        partitions=with_key(readings),
+    )
+
+
+def found(plan: ErasurePlan) -> str:
+    """The records with the key, in words: ``3 records in partitions 0, 2``."""
+    records = count(sum(one.records for one in plan.partitions), "record")
+    return f"{records} in {named('partition', [str(one.partition) for one in plan.partitions])}"
+
+
+def not_found(name: str, key: bytes, now: datetime) -> ErasureResult:
+    """The topic has no record with the key."""
+    space = " The key begins or ends with a space or a line break." if key != key.strip() else ""
+    message = (
+        f"no record of topic {name} has this key, so nothing was erased.{space} Keys are compared byte for byte: check"
+        " its spelling, and how producers encode it (quotes of JSON, Avro, a schema's id). Or its records are gone"
+        " already"
+    )
+    return ErasureResult(phase=ErasurePhase.KEY_NOT_FOUND, at=now, message=message)
+
+
+def by_retention(
+    name: str, plan: ErasurePlan, seen: Seen, brokers: Brokers, readings: Sequence[Reading], now: datetime
+) -> ErasureResult:
+    """The topic isn't compacted: when its retention has removed the records, if ever."""
+    # A segment stays until its latest record is due, whose timestamp may be in the future.
+    latest = max(now.timestamp() * 1000, *(one.latest_ms for one in readings if one.records))
+    due = latest + lifetime(seen.values, brokers).longest
+    gone_by = datetime.fromtimestamp(math.ceil(due / 1000), UTC) if due < _LAST_MS else None
+    rewrite = _all_but(offsets_of(readings))
+    way = (
+        "copy the other records to a new topic with a ReplayJob (status.result.rewrite is its select.value.cel), and"
+        " delete this topic"
+        if rewrite
+        else "copy the other records to a new topic with a ReplayJob, and delete this topic"
+    )
+    there = f"the key is still in topic {name} ({found(plan)}): Kafka removes single keys only from compacted topics"
+    return ErasureResult(
+        phase=ErasurePhase.EXPIRING if gone_by else ErasurePhase.NOT_ERASED,
+        at=now,
+        message=f"{there}. Its retention removes these records by {stamp(gone_by)}. To be rid of them earlier, {way}"
+        if gone_by
+        else f"{there}. Its settings promise no date by which they are gone. To be rid of them, {way}",
+        left=last_places(readings),
+        gone_by=gone_by,
+        rewrite=rewrite,
+    )
+
+
+def _all_but(offsets: Mapping[int, Sequence[int]] | None) -> str | None:
+    """CEL for all other records; None if it would be too long for a ReplayJob."""
+    if offsets is None:
+        return None
+    parts = [f"partition == {number} && offset in {list(of)}" for number, of in offsets.items()]
+    text = f"!({' || '.join(parts)})"
+    return text if len(text) <= _MOST_CEL else None
+
+
+def proved(
+    name: str, plan: ErasurePlan, seen: Seen, before: Sequence[Reading], since: Sequence[Reading], now: datetime
+) -> ErasureResult:
+    """No replica has the key ``before`` the first tombstones, and only tombstones have it ``since``."""
+    brokers = sorted({one.span.broker for one in before if one.span.broker is not None})
+    left = last_places(since)
+    message = (
+        f"Kafka has removed the key's {found(plan)} of topic {name}, as read on"
+        f" {named('broker', [str(one) for one in brokers])} at {stamp(as_of(since))}"
+    )
+    if left:
+        kept = in_words(timedelta(milliseconds=min(int(seen.values.get(TOMBSTONES_KEPT) or 0), 10**14)))
+        message += (
+            f". Tombstones still have the key, without a value. Kafka keeps them for {kept} ({TOMBSTONES_KEPT}) after"
+            " it has compacted their segment, which takes later records in the partition. Then the phase becomes Erased"
+        )
+    phase = ErasurePhase.VALUES_ERASED if left else ErasurePhase.ERASED
+    return ErasureResult(phase=phase, at=now, message=message, left=left, brokers=brokers)
+
+
+def all_gone(
+    name: str, plan: ErasurePlan, before: ErasureResult, now: datetime, *, topic_deleted: bool
+) -> ErasureResult:
+    """What an earlier result had left is gone, too."""
+    how = "the topic was deleted" if topic_deleted else "no replica has them, nor a tombstone"
+    message = (
+        f"all records that had the key in topic {name} at {stamp(plan.searched_at)} are gone: {how}. Sluice hasn't"
+        " searched later records, since it no longer has the key"
+    )
+    return ErasureResult(phase=ErasurePhase.ERASED, at=now, message=message, brokers=before.brokers)
+
+
+def delayed(result: ErasureResult, seen: Seen, now: datetime) -> str | None:
+    """Why the records that a result has left stay for longer than it says; None if nothing speaks for that."""
+    if seen.hold is not None:
+        return f"{seen.hold} now keeps all records of the topic, so those with the key stay until its end"
+    if result.gone_by is not None and now > result.gone_by:
+        return "the key's records are overdue: check whether the topic's retention was raised"
+    return None
+
+
+def written_again(name: str, place: RecordPlace, now: datetime) -> ErasureResult:
+    """A producer has written the key after the erasure began."""
+    message = (
+        f"the key isn't erased: a producer wrote it to topic {name} again during the erasure (partition"
+        f" {place.partition}, offset {place.offset}). Earlier records have tombstones, and may be there still. Stop"
+        " what writes the key, then erase it again"
+    )
+    return ErasureResult(phase=ErasurePhase.WRITTEN_AGAIN, at=now, message=message, left=[place])
+
+
+def stopped(status: ErasureStatus, why: str, now: datetime) -> ErasureResult:
+    """The erasure may not begin, or not go on."""
+    if status.compaction is None:
+        return ErasureResult(phase=ErasurePhase.REFUSED, at=now, message=f"nothing was erased: {why}")
+    message = (
+        f"the erasure stopped before its proof: {why}. Tombstones that Sluice has written stay, so consumers take the"
+        " key for deleted, and a later compaction removes its records"
+    )
+    return ErasureResult(phase=ErasurePhase.NOT_ERASED, at=now, message=message)
+
+
+def given_up(status: ErasureStatus, now: datetime) -> ErasureResult:
+    """Kafka hasn't removed the records in time."""
+    why = (
+        f"Sluice couldn't show within {in_words(PATIENCE)} that all replicas have lost the key's records. Check that"
+        " all brokers of the topic run, their log cleaners, and open transactions. Then erase the key again"
+    )
+    return stopped(status, why, now)

@@ -1,0 +1,96 @@
+"""Settings by which an erasure has Kafka compact a topic, and how the topic's own object leaves them alone."""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, Final
+
+from sluice.api.erasure import FormerSetting
+from sluice.api.objects import Key, key_of
+from sluice.api.reasons import Reason
+from sluice.api.topic import TopicSpec
+from sluice.plan.kafka_types import ConfigValue
+from sluice.plan.problem import Problem
+from sluice.plan.topic.changes import ObservedTopic, TopicPlan
+from sluice.plan.topic.config import config_changes, holds
+
+MIN_LAG: Final = "min.compaction.lag.ms"
+MAX_LAG: Final = "max.compaction.lag.ms"
+DIRTY_RATIO: Final = "min.cleanable.dirty.ratio"
+TOMBSTONES_KEPT: Final = "delete.retention.ms"
+ROLL_MS: Final = 5_000
+"""Kafka closes a segment when a record comes that is later than the first one by more than this."""
+LOWERED: Final = {DIRTY_RATIO: "1.0E-18", MIN_LAG: "0", MAX_LAG: str(ROLL_MS)}
+"""The ratio is as good as 0, and nobody else sets it: so it is never taken for the topic's own."""
+
+
+def to_remember(config: Mapping[str, ConfigValue]) -> list[FormerSetting]:
+    """Those of a topic's settings that are too high for an erasure, as they are."""
+    return [
+        FormerSetting(name=name, value=found.value, overridden=found.overridden)
+        for name, low in LOWERED.items()
+        if (found := config.get(name)) is not None
+        and found.value is not None
+        and (name == DIRTY_RATIO or int(found.value) > int(low))
+    ]
+
+
+def is_lowered(config: Mapping[str, ConfigValue]) -> bool:
+    """Whether the topic has the settings of an erasure."""
+    return holds(LOWERED[DIRTY_RATIO], config.get(DIRTY_RATIO))
+
+
+def wanted(former: Iterable[FormerSetting], *, compacting: bool, rolling: bool) -> dict[str, str | None]:
+    """Values that the settings are to have; None: the cluster's default.
+
+    The lag that closes segments is low for seconds only: a busy topic gets a new segment each time it has passed.
+    """
+    return {
+        one.name: LOWERED[one.name]
+        if (rolling if one.name == MAX_LAG else compacting)
+        else (one.value if one.overridden else None)
+        for one in former
+    }
+
+
+@dataclass(frozen=True)
+class Lowered:
+    """Settings of a topic that an Erasure has changed, with the values that they get back."""
+
+    by: Key
+    former: Mapping[str, ConfigValue]
+
+
+def lowered_topics(erasures: Iterable[Mapping[str, Any]]) -> dict[str, Lowered]:
+    """By Kafka's ids of topics, from the bodies of Erasures."""
+    return {
+        status["plan"]["topicId"]: Lowered(
+            key_of(body), {one["name"]: ConfigValue(one["value"], one["overridden"]) for one in former}
+        )
+        for body in erasures
+        if (former := (status := body.get("status") or {}).get("formerSettings"))
+    }
+
+
+def before_erasure(
+    spec: TopicSpec, managed: Sequence[str], observed: ObservedTopic, lowered: Lowered
+) -> tuple[ObservedTopic, frozenset[str]]:
+    """The topic as if nothing were lowered, and the keys that its spec would change and that wait."""
+    config = {**observed.config, **lowered.former}
+    changes = {key: value for key, value in config_changes(spec, managed, config).items() if key in LOWERED}
+    config |= {key: ConfigValue(value, overridden=value is not None) for key, value in changes.items()}
+    return dataclasses.replace(observed, config=config), frozenset(changes)
+
+
+def after_erasure(name: str, plan: TopicPlan, keys: frozenset[str], lowered: Lowered) -> TopicPlan:
+    """The plan of the topic, with a problem that names the keys that wait for the end of the erasure."""
+    if not keys:
+        return plan
+    message = (
+        f"{', '.join(sorted(keys))} of topic {name} can't be changed now, because {lowered.by} has Kafka compact the"
+        " topic. Sluice applies the change afterwards"
+    )
+    problem = plan.problem or Problem(Reason.PROGRESSING, message, waiting=True)
+    return dataclasses.replace(plan, refused=plan.refused | keys, problem=problem)

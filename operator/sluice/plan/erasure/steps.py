@@ -1,0 +1,69 @@
+"""The next step of an erasure, by its status alone: so the operator may die after any of them.
+
+Kafka never compacts the segment that is being written, and closes it only when a record comes. So there are two
+tombstones: the first one supersedes the key's records, and the second one closes the segment that has the first.
+"""
+
+from __future__ import annotations
+
+from datetime import datetime, timedelta
+from enum import Enum
+from typing import Final
+
+from sluice.api.erasure import Compaction, ErasureStatus
+from sluice.plan.erasure.settings import ROLL_MS
+
+ROLL_AFTER: Final = timedelta(milliseconds=ROLL_MS + 2_000)
+"""From the lowering of the lag to the second tombstone; times in a status are whole seconds."""
+ROLL_WITHIN: Final = timedelta(minutes=2)
+"""After this the lag is put back, whatever has kept the second tombstone from being written."""
+ROLL_AGAIN: Final = timedelta(minutes=5)
+"""Least time to the next try: a segment whose first timestamp is in the future stays open until then."""
+PATIENCE: Final = timedelta(hours=24)
+
+
+class Step(Enum):
+    """What is done next."""
+
+    SEARCH = "search"
+    """Read the topic, and make the plan."""
+    BEGIN = "begin"
+    """With the approvals: search what has come since, and remember the topic's settings."""
+    MARK = "mark"
+    """Write the first tombstones."""
+    START_ROLL = "start roll"
+    AWAIT_ROLL = "await roll"
+    ROLL = "roll"
+    """Write the second tombstones."""
+    END_ROLL = "end roll"
+    PROVE = "prove"
+    GIVE_UP = "give up"
+
+
+def next_step(status: ErasureStatus, now: datetime, *, unproved: bool = False) -> Step:
+    """Of an erasure without a result. ``unproved``: a proof has just found records that are still there."""
+    if status.plan is None:
+        return Step.SEARCH
+    if status.compaction is None:
+        return Step.BEGIN
+    if not status.compaction.tombstones:
+        return Step.GIVE_UP if now - status.compaction.started_at > PATIENCE else Step.MARK
+    return _compacting(status.compaction, now, unproved=unproved)
+
+
+def _compacting(state: Compaction, now: datetime, *, unproved: bool) -> Step:
+    if state.rolling_since is not None:
+        passed = now - state.rolling_since
+        return Step.AWAIT_ROLL if passed < ROLL_AFTER else Step.ROLL if passed < ROLL_WITHIN else Step.END_ROLL
+    if state.rolled_at is None:
+        return Step.START_ROLL
+    if unproved and now - state.started_at > PATIENCE:
+        return Step.GIVE_UP
+    # Each pause is as long as all before it, so that a day has few tombstones.
+    again = unproved and now - state.rolled_at > max(ROLL_AGAIN, state.rolled_at - state.started_at)
+    return Step.START_ROLL if again else Step.PROVE
+
+
+def pause(since: datetime, now: datetime, most: float = 60.0, *, least: float = 1.0) -> float:
+    """Seconds until the next look at something that is awaited: longer, the longer it takes."""
+    return min(most, max(least, (now - since).total_seconds() / 10))

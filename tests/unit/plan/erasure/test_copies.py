@@ -1,0 +1,61 @@
+"""Where replays may have brought a key."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from sluice.plan.erasure.copies import MOST_COPIES, Replay, Where, bounded, copies
+
+HERE = Where("kafka/main", "customers")
+
+
+def copy(source: str, target: str, **more: Any) -> dict[str, Any]:
+    return {"source": {"topic": source}, "target": {"topic": target}, **more}
+
+
+def places(*replays: Replay, key: bytes = b"ann") -> list[str]:
+    return [one.where for one in copies(HERE, replays, key)]
+
+
+def local(said: dict[str, Any], **more: bool) -> Replay:
+    return Replay("shop/job", HERE.cluster, HERE.cluster, said, **more)
+
+
+def test_copies_of_copies_are_followed_across_clusters_and_circles_end() -> None:
+    away = Replay("shop/away", HERE.cluster, "kafka/far", copy("archive", "customers"))
+    circle = local(copy("archive", "customers"))
+    assert places(away, circle, local(copy("customers", "archive")), local(copy("orders", "bills"))) == [
+        "topic archive",
+        "topic customers of MessagingCluster kafka/far",
+    ]
+
+
+def test_of_several_topics_only_the_target_of_this_one_counts_and_the_dead_letters() -> None:
+    pairs = [{"source": "orders", "topic": "a"}, {"source": "customers", "topic": "b"}]
+    said = {
+        "source": {"topics": [{"topic": "orders"}, {"topic": "customers"}]},
+        "target": {"topics": pairs},
+        "validation": {"deadLetterTopic": "dead"},
+    }
+    assert places(local(said)) == ["topic b", "topic dead"]
+
+
+def test_a_redrive_shows_where_the_topics_dead_letters_are_and_a_copy_where_its_records_came_from() -> None:
+    redrive = {"source": {"topic": "dlq"}, "redrive": {"topics": [{"origin": "customers"}]}}
+    assert places(local(redrive), local(copy("legacy", "customers"))) == ["topic dlq", "topic legacy"]
+
+
+def test_a_replay_that_never_ran_has_no_copy_but_its_selection_may_have_the_key() -> None:
+    said = copy("customers", "archive", select={"key": {"exact": ["ann"]}})
+    assert places(local(said, begun=False, copying=False)) == ["the audit log"]
+    assert places(local(said, begun=False, copying=False), key=b"bob") == []
+
+
+def test_a_job_with_full_samples_may_quote_the_key() -> None:
+    said = copy("customers", "archive", validation={"samples": "Full"})
+    assert places(local(said, begun=False, copying=False, exists=True)) == ["ReplayJob shop/job"]
+
+
+def test_a_list_that_is_too_long_says_what_it_leaves_out() -> None:
+    found = copies(HERE, [local(copy("customers", f"t{number}")) for number in range(MOST_COPIES + 2)], None)
+    assert bounded(found)[-1].where == "2 more places"
