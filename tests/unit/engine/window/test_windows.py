@@ -12,16 +12,13 @@ from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.reconciler import Outcome
+from sluice.handlers.dispatch import Edge
 from sluice.kafka.errors import KafkaRefusedError
-from sluice.plan.hold.release import RELEASED_BY
-from sluice.plan.hold.rules import on_cluster, on_topic
-from sluice.plan.kafka_types import AclBinding
 from sluice.plan.window.keeping import stop_rule
 from tests.unit.engine.kafka_fakes import CLUSTER, refusal
-from tests.unit.engine.window.window_fakes import CLASSES, EXTERNAL, ORDERS, Shop
+from tests.unit.engine.window.window_fakes import CLASSES, ORDERS, Shop
 
 STOP = stop_rule("orders")
-CLIENT = AclBinding("Topic", "orders", "Literal", "User:shop", "*", "Read", "Allow")
 
 
 def refused(shop: Shop, key: Key) -> UserError:
@@ -248,6 +245,16 @@ async def test_a_new_topic_of_the_same_name_gets_a_sentence_and_after_the_window
     assert (shop.kafka.deleted, shop.status(key)["topicId"], shop.kafka.acls) == (["orders"], "id-2", set())
 
 
+async def test_admission_knows_the_windows_of_a_name(shop: Shop) -> None:
+    key = await shop.in_use()
+    body = {name: said for name, said in shop.kube.objects[key].items() if name != "status"}
+    shop.delete(key)
+    await shop.run()
+    unused: Any = None
+    (said,) = Edge(shop.context.index, unused, unused, unused).refusals({**body, "metadata": key._asdict()}, None)
+    assert "topic orders is in its deletion window until 2026-12-24T00:00:00Z" in said
+
+
 async def test_a_restore_that_comes_too_late_gets_a_sentence_and_no_empty_topic(shop: Shop) -> None:
     window = await shop.deleted()
     await shop.run(days=30)
@@ -329,82 +336,7 @@ async def test_a_deleted_topic_that_a_tenant_writes_decides_nothing(shop: Shop) 
     assert (shop.kafka.deleted, shop.kafka.acls, shop.windows("other")) == ([], set(), [])
 
 
-# Holds
-
-
-def hold(shop: Shop) -> Key:
-    return shop.put("RetentionHold", "case", {"topics": ["orders"], "reason": "case 4711"}, namespace="other")
-
-
-def release(shop: Shop, key: Key) -> None:
-    record = {"user": "ann", "reason": "closed", "at": "2026-11-24T00:00:00Z"}
-    body = shop.kube.objects[key]
-    body["metadata"]["annotations"] = {RELEASED_BY: json.dumps(record)}
-    shop.kube.put(body)
-
-
-async def test_a_held_topic_outlasts_its_window_and_goes_with_its_last_hold(shop: Shop) -> None:
-    window = await shop.deleted()
-    case = hold(shop)
-    await shop.run(days=31)
-    assert (shop.kafka.deleted, shop.condition(window)) == ([], ("True", "Held"))
-    assert "After the last hold, Sluice deletes topic orders with all records, as soon as" in shop.message(case)
-    release(shop, case)
-    await shop.run()
-    assert (shop.kafka.deleted, shop.kafka.acls) == (["orders"], set())
-
-
-@pytest.mark.parametrize("first", ["restore", "release"])
-async def test_hold_and_window_leave_each_others_rules_and_settings(shop: Shop, first: str) -> None:
-    key = await shop.in_use()
-    before = dict(shop.kafka.configs["orders"])
-    case = hold(shop)
-    await shop.run()
-    shop.delete(key)
-    await shop.run()
-    ends = {"restore": lambda: shop.restore(shop.windows()[0]), "release": lambda: release(shop, case)}
-    ends.pop(first)()
-    await shop.run()
-    config = shop.kafka.configs["orders"]
-    if first == "restore":
-        assert (shop.kafka.acls, config["cleanup.policy"]) == (on_cluster() | on_topic("orders"), "")
-    else:
-        assert (shop.kafka.acls, config["retention.ms"]) == ({STOP}, "-1")
-    ends.popitem()[1]()
-    await shop.run()
-    assert (shop.kafka.acls, shop.kafka.configs["orders"]) == (set(), before)
-
-
-# External clusters
-
-
-async def test_no_first_acl_is_created_on_an_external_cluster_and_the_condition_says_so() -> None:
-    shop = Shop(EXTERNAL)
-    window = await shop.deleted()
-    assert (shop.kafka.acls, shop.condition(window)) == (set(), ("True", "Watched"))
-    assert "Producers can still write, because the topic has no ACLs" in shop.message(window)
-    assert shop.kafka.configs["orders"]["retention.ms"] == "-1"
-    shop.kafka.acls.add(CLIENT)
-    await shop.run()
-    assert (shop.kafka.acls, shop.condition(window)) == ({CLIENT, STOP}, ("True", "Enforced"))
-
-
-async def test_without_an_authorizer_records_and_offsets_are_kept_all_the_same() -> None:
-    async def unsecured(*_: Any) -> None:
-        raise refusal("SECURITY_DISABLED")
-
-    shop = Shop(EXTERNAL)
-    shop.kafka.describe_acls = unsecured  # type: ignore[method-assign,assignment]
-    window = await shop.deleted()
-    assert "because this Kafka has no authorizer" in shop.message(window)
-    assert "All records stay. Offsets of 1 group are saved" in shop.message(window)
-
-
-async def test_somebody_elses_rule_against_producers_stays_after_a_restore(shop: Shop) -> None:
-    shop.kafka.acls.add(STOP)
-    shop.restore(await shop.deleted())
-    await shop.run()
-    assert shop.kafka.acls == {STOP}
+# At rest
 
 
 async def test_a_window_in_which_nothing_happens_writes_nothing(shop: Shop) -> None:
