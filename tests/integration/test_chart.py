@@ -217,6 +217,7 @@ def test_with_a_list_of_namespaces_nothing_is_allowed_everywhere(helm: Helm) -> 
         "mutatingwebhookconfigurations": (["chart-sluice"], ["get", "patch"]),
         "validatingadmissionpolicies": (["chart-sluice-held"], ["create", "delete", "get", "patch"]),
         "subjectaccessreviews": (None, ["create"]),
+        "storageclasses": (None, ["list"]),
         "namespaces": (["chart-a", "chart-b"], ["get"]),
     }
     roles = [role["metadata"]["namespace"] for role in of_kind(bodies, "Role") if "own" not in role["metadata"]["name"]]
