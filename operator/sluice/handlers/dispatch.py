@@ -145,5 +145,6 @@ def _reachability(body: Mapping[str, Any] | None) -> object:
         (body.get("spec") or {}).get(name)
         for name in ("external", "allowedNamespaces", "tenants", "replayPolicy", "retention")
     ]
-    logins = [(body.get("spec") or {}).get(name) for name in ("keys", "maintenanceWindows")], status.get("logins")
+    spec = body.get("spec") or {}
+    logins = spec.get("keys"), status.get("logins") and [spec.get("maintenanceWindows")]
     return ready, nodes, said, logins, "deletionTimestamp" in body["metadata"]

@@ -118,6 +118,16 @@ async def test_a_cluster_whose_policy_changes_wakes_replays_that_wait_for_approv
     assert Key("ReplayJob", "ns", "a") in await rig.tell("MODIFIED", body("MessagingCluster", "demo", 2, spec=spec))
 
 
+@pytest.mark.parametrize("logins", [False, True])
+async def test_other_maintenance_windows_wake_users_only_where_they_have_logins(logins: bool) -> None:
+    rig, status = Rig(), {"logins": True} if logins else {}
+    await rig.tell("ADDED", body("User", "a"))
+    await rig.tell("ADDED", body("MessagingCluster", "demo", spec={"version": "4.4.0"}, status=status))
+    spec = {"version": "4.4.0", "maintenanceWindows": [{"schedule": "0 2 * * 6", "durationMinutes": 60}]}
+    looks = await rig.tell("MODIFIED", body("MessagingCluster", "demo", 2, spec=spec, status=status))
+    assert (Key("User", "ns", "a") in looks) == logins
+
+
 async def test_a_cluster_whose_readiness_the_operator_has_just_written_wakes_what_waits_for_it() -> None:
     rig = Rig()
     await rig.tell("ADDED", body("Topic", "a"))
