@@ -230,6 +230,29 @@ async def test_a_revocation_stops_open_connections_on_every_broker_and_the_new_l
     assert revoked["message"].endswith(": found in a log")
 
 
+async def test_a_revoked_certificate_stays_refused_when_its_user_is_deleted_and_restored(here: World) -> None:
+    key = await here.apply("User", "restored", {"acls": WRITE})
+    leaked = await secret_of(here, key)
+    backup = await here.kube.get("v1", "Secret", here.namespace, "restored-kafka") or {}
+    await understand_logins(here)
+    await command(here, key, revoke=True)
+    await here.delete(key)
+    await here.settle(key)
+
+    async def deleted() -> bool:
+        brokers = (await here.admin.describe_cluster()).brokers
+        answers = [await here.admin.describe_acls(node=broker.id) for broker in brokers]
+        return {acl.name for acls in answers for acl in acls if acl.principal.endswith(":restored")} == {
+            "restored~revoked"
+        }
+
+    await eventually(deleted)
+    backup["metadata"] = {name: backup["metadata"][name] for name in ("name", "namespace", "labels", "annotations")}
+    await here.kube.ensure({**backup, "apiVersion": "v1", "kind": "Secret"})
+    restored = await secret_of(here, await here.apply("User", "restored", {"acls": WRITE}))
+    assert [await may_write(secret) for secret in (leaked, restored)] == [False, True]
+
+
 async def test_one_quota_counts_for_all_logins(here: World) -> None:
     await understand_logins(here)
     key = await here.apply("User", "thrifty", {"acls": WRITE, "quotas": {"producerByteRate": 1000}})

@@ -40,7 +40,7 @@ from sluice.plan.text import named
 from sluice.plan.times import in_words
 from sluice.plan.user import former_logins, rotation
 from sluice.plan.user.changes import PASSWORD_ITERATIONS, SCRAM, ObservedUser, user_name
-from sluice.plan.user.login_names import ID_BYTES, is_login_of, login_acl, login_name
+from sluice.plan.user.login_names import ID_BYTES, is_login_of, login_acl, login_name, revocation_acl
 from sluice.plan.user.rotation import Found, Issued, Replacement
 
 _AGAIN: Final = timedelta(seconds=5)
@@ -93,7 +93,8 @@ class UserLogins:
             WaitingError: a broker hasn't confirmed the new login, so the Secret doesn't have it yet.
         """
         user, name = self.user, user_name(self.user)
-        found = Found(await self._issued(), self.observed.logins.keys(), ours, bool(self.observed.traces) and not ours)
+        adopting = bool(self.observed.traces) and not ours
+        found = Found(await self._issued(), self.observed.logins.keys(), ours, adopting, self.observed.revoked)
         replacement = rotation.forced(user, found)
         if replacement is None and found.issued is not None:
             replacement = await self._due(found.issued)
@@ -104,6 +105,8 @@ class UserLogins:
         begun = NextLogin(name=login, cause=replacement.cause, revoke=user.annotations.get(REVOKE_ANNOTATION))
         await self._claim(origin, begun)
         former = await self._list(found, replacement, login)
+        if replacement.cause is Cause.REVOCATION and not found.revoked:
+            await self.admin.create_acls([revocation_acl(name)])
         if replacement.ends_others:
             await end_logins(self.admin, name, {**self.observed.logins, name: self.observed.scram}, but=login)
             former = []

@@ -248,7 +248,7 @@ class UserReconciler:
         await admin.delete_scram(name, sorted(unwanted))
         await _change_rights(kafka, user, rights, quotas)
         notes = [await self._lockout_warning(cluster, access, acls, kafka.existing), *problems_of(user.spec.acls)]
-        notes += [not_done(user, cluster), without_logins(user, observed.logins)]
+        notes += [not_done(user, cluster), without_logins(user, observed.logins, revoked=observed.revoked)]
         message = ". ".join(filter(None, notes))
         status = UserStatus(
             user_name=name,
@@ -369,7 +369,11 @@ def _check_login(user: User, admin: KafkaAdmin) -> None:
 
 
 def _check_no_login(cluster: Cluster, cluster_id: str, name: str, secret: SecretOrigin) -> None:
-    """Brokers would refuse the credentials that replace a login, while the cluster's status is merely lost."""
-    if secret.cluster_id == cluster_id and secret.user_name != name and is_login_of(name, secret.user_name):
+    """Brokers would refuse the credentials that replace a login, while the cluster's status is merely lost.
+
+    A new Kafka with ``spec.keys`` is about to understand the login, so clients can keep it.
+    """
+    stays = secret.cluster_id == cluster_id or cluster.spec.keys is not None
+    if stays and secret.user_name != name and is_login_of(name, secret.user_name):
         why = f"this User has the login {secret.user_name}, which needs nodes that Sluice runs with spec.keys"
         raise ClusterNotReadyError(cluster.namespace, cluster.name, why)

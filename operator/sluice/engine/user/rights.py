@@ -11,7 +11,7 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.user.changes import AclChanges, ObservedUser, acl_changes, by_permission, principal, user_name
-from sluice.plan.user.login_names import login_acl, logins_in, logins_principal
+from sluice.plan.user.login_names import login_acl, logins_in, logins_principal, revocation_acl
 
 logger = logging.getLogger(__name__)
 
@@ -38,6 +38,7 @@ async def observe(admin: KafkaAdmin, users: Sequence[User], cluster: Cluster) ->
             scram=scram.get(name, {}),
             quotas=quotas.get(name, {}),
             logins={login: scram.get(login, {}) for login in logins[name]},
+            revoked=revocation_acl(name) in (acls or ()),
         )
         for name in who
     }

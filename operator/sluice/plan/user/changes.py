@@ -35,12 +35,14 @@ class ObservedUser:
         scram: iterations of its passwords, by mechanism.
         quotas: its limits, by Kafka's names.
         logins: its logins that have an ACL, each with its passwords as in ``scram``.
+        revoked: it was revoked once, maybe under a former holder of the name. That doesn't keep the name taken.
     """
 
     acls: frozenset[AclBinding] | None
     scram: Mapping[str, int]
     quotas: Mapping[str, float]
     logins: Mapping[str, Mapping[str, int]] = field(default_factory=dict)
+    revoked: bool = False
 
     @property
     def traces(self) -> list[str]:

@@ -15,6 +15,7 @@ from typing import Final
 from sluice.plan.kafka_types import AclBinding
 
 ID_BYTES: Final = 4
+_REVOKED: Final = "~revoked"
 _LONGEST_STEM: Final = 55
 """A certificate's common name has at most 64 characters."""
 
@@ -63,6 +64,14 @@ def login_acl(user: str, login: str) -> AclBinding:
     return AclBinding("User", login, "Literal", logins_principal(user), "*", "Describe", "Allow")
 
 
+def revocation_acl(user: str) -> AclBinding:
+    """The ACL that records for ever that a user was revoked: a login for which nobody gets credentials.
+
+    So brokers refuse the user's own name after its deletion too, and Sluice doesn't trust a restored Secret.
+    """
+    return login_acl(user, f"{_stem(user)}{_REVOKED}")
+
+
 def logins_in(user: str, acls: Iterable[AclBinding]) -> list[str]:
     """Logins of a user that these ACLs make valid."""
     return sorted(acl.name for acl in acls if acl == login_acl(user, acl.name) and is_login_of(user, acl.name))
@@ -73,6 +82,6 @@ def uses_in(answer: Iterable[AclBinding]) -> dict[str, Use]:
     found = {}
     for acl in answer:
         idle, _, client = acl.host.partition(" ")
-        if idle.isdigit():
+        if idle.isdigit() and not acl.name.endswith(_REVOKED):
             found[acl.name] = Use(timedelta(milliseconds=int(idle)), client or None)
     return found

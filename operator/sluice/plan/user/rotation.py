@@ -62,12 +62,14 @@ class Found:
         listed: logins that Kafka has ACLs for. Without any, the principal's own name is valid.
         ours: Kafka has something of the principal, which Sluice created for this User.
         adopting: Kafka has something of the principal, which somebody else created.
+        revoked: Kafka has a record that the principal was revoked once.
     """
 
     issued: Issued | None
     listed: Collection[str]
     ours: bool
     adopting: bool = False
+    revoked: bool = False
 
 
 @dataclass(frozen=True)
@@ -108,6 +110,8 @@ def forced(user: User, found: Found) -> Replacement | None:
         return Replacement(Cause.ROTATION, "the Secret was deleted, or had no login of this User")
     if not _is_valid(user, found, issued.login):
         return Replacement(Cause.ROTATION, f"the Secret had the login {issued.login}, which had ended")
+    if any(former.name == issued.login for former in user.status.former_logins):
+        return Replacement(Cause.ROTATION, f"the Secret had the login {issued.login}, which had been replaced")
     if _is_new(user.annotations.get(ROTATE_ANNOTATION), user.status.rotate, issued.rotate):
         return _asked(Cause.ROTATION, user.annotations, ROTATE_ANNOTATION)
     return None
@@ -125,6 +129,8 @@ def _asked(cause: Cause, annotations: Mapping[str, str], name: str) -> Replaceme
 def _is_valid(user: User, found: Found, login: str) -> bool:
     if found.listed:
         return login in found.listed
+    if found.revoked and (user.status.login is None or login == user_name(user)):
+        return False  # the User was deleted, and its Secret may be older than the revocation
     # Never rotated, or all ACLs were taken while its namespace wasn't allowed: the status knows the last login.
     return user.status.login is None or user.status.login.name == login
 
@@ -211,11 +217,19 @@ def not_done(user: User, cluster: Cluster) -> str:
     return ""
 
 
-def without_logins(user: User, listed: Collection[str]) -> str:
+def without_logins(user: User, listed: Collection[str], *, revoked: bool) -> str:
     """What a User with external credentials has to know of logins that Sluice gave it before; empty if nothing."""
+    name = user_name(user)
+    if revoked:
+        stay = (
+            f". The former {named('login', sorted(listed), 'stay')} valid until this User is deleted" if listed else ""
+        )
+        return (
+            f"brokers refuse credentials for the name {name}, because a User with this name was revoked: create a User"
+            f" with another userName{stay}"
+        )
     if not listed:
         return ""
-    name = user_name(user)
     own = "" if name in listed else f", and brokers refuse credentials for the name {name} itself"
     return (
         f"{named('login', sorted(listed), 'stay')} valid from before authentication: External{own}. To end that,"

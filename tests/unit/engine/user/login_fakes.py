@@ -36,6 +36,10 @@ class LoginsKafka(UsersKafka):
         self.mute: set[int] = set()
 
     def listed(self, user: str) -> set[str]:
+        """Valid logins, without the record of a revocation."""
+        return self._valid(user) - {f"{user}~revoked"}
+
+    def _valid(self, user: str) -> set[str]:
         return {acl.name for acl in self.acls if acl.principal == f"Login:{user}"}
 
     async def describe_passwords(self, users: Sequence[str], node: int | None = None) -> dict[str, dict[str, int]]:
@@ -47,7 +51,7 @@ class LoginsKafka(UsersKafka):
         if node in self.mute:
             raise KafkaUnreachableError("no answer")
         found = set()
-        for login in self.listed(principal.partition(":")[2]):
+        for login in self._valid(principal.partition(":")[2]):
             used = self.used.get(login) if node == 0 else None
             idle = (self.clock() - (used or self.started)) // timedelta(milliseconds=1)
             found.add(
@@ -61,7 +65,7 @@ class LoginsKafka(UsersKafka):
         if "password" in secret and not (self.scram.get(login) and self.passwords[login] == secret["password"]):
             return False
         rights = any(acl.principal == f"User:{user}" for acl in self.acls)
-        return rights and login in (self.listed(user) or {user})
+        return rights and login in (self._valid(user) or {user})
 
 
 class LoginsWorld(UsersWorld):
