@@ -151,6 +151,9 @@ spec:
                   hash:
                     description: Hash of this plan, which approvals name.
                     type: string
+                  clusterId:
+                    type: string
+                    description: Id of the Kafka cluster that was searched.
                   topicId:
                     description: Kafka's id of the topic.
                     type: string

@@ -82,6 +82,7 @@ class ErasurePlan(Model):
     """What the search has found."""
 
     hash: str = Field(description="Hash of this plan, which approvals name.")
+    cluster_id: str | None = Field(default=None, description="Id of the Kafka cluster that was searched.")
     topic_id: str = Field(description="Kafka's id of the topic.")
     key_hmac: str = Field(description="HMAC-SHA-256 of the key, by the namespace's Secret `sluice-erasure-hmac`.")
     method: ErasureMethod = Field(description="`Compaction`: by a tombstone. `Retention`: the records have to expire.")

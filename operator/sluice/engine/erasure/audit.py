@@ -54,6 +54,7 @@ def _about(erasure: Erasure) -> dict[str, Any]:
     return {
         "topic": erasure.spec.topic,
         "requestedBy": erasure.annotations.get(REQUESTED_BY, ""),
+        **({"allowEarlyCompaction": True} if erasure.spec.allow_early_compaction else {}),
         **(status.plan.model_dump(mode="json", by_alias=True, exclude={"hash"}) if status.plan else {}),
         **({"approval": status.approval.manifest()} if status.approval else {}),
     }

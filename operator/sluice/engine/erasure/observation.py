@@ -12,6 +12,7 @@ from sluice.engine.replay.topics import read_cluster, same_kafka
 from sluice.engine.runtime.bulk import readable
 from sluice.engine.runtime.errors import ClusterNotReadyError, WaitingError
 from sluice.engine.runtime.holds import all_held
+from sluice.engine.runtime.kafka_id import kafka_id
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.erasure.refusal import Seen
@@ -30,11 +31,11 @@ async def observe(context: Context, erasure: Erasure, cluster: Cluster, admin: K
         KafkaError: Kafka doesn't answer, or refuses.
         ClusterNotReadyError: it isn't known which other MessagingClusters are for the same Kafka.
     """
-    name = erasure.spec.topic
+    name, kafka = erasure.spec.topic, await kafka_id(cluster, admin)
     topic = (await admin.each_topic([name])).all().get(name)
     config = (await admin.describe_topic_configs({name: _KEYS})).get(name) if topic else None
     if topic is None or config is None:
-        return Seen(cluster, owner=_owner(context, cluster, name, None))
+        return Seen(cluster, owner=_owner(context, cluster, name, None), kafka=kafka)
     others = [read_cluster(body) for body in same_kafka(context, cluster)]
     if others and cluster.status.cluster_id is None:
         why = "Sluice doesn't know Kafka's cluster id yet, and needs it to find holds and retention classes"
@@ -51,7 +52,13 @@ async def observe(context: Context, erasure: Erasure, cluster: Cluster, admin: K
         hold=next((held.by for one in clusters if (held := holds.find(one.key, name, topic.id))), None),
         floors=[floor for one in clusters for floor in _floors(context, one, name)],
         window=next(_windows(context, topic.id), None),
+        kafka=kafka,
+        trimmed=any(_is_trimmed(_topic(context, one, name) or {}) for one in clusters),
     )
+
+
+def _is_trimmed(topic: Mapping[str, Any]) -> bool:
+    return any("untilConsumedBy" in ((topic.get(part) or {}).get("retention") or {}) for part in ("spec", "status"))
 
 
 def _topic(context: Context, cluster: Cluster, name: str) -> Mapping[str, Any] | None:

@@ -14,6 +14,7 @@ from typing import Final
 from sluice.api.erasure import ErasurePlan, ErasureResult
 from sluice.api.objects import Cluster, Erasure, Key, cluster_key, key_of
 from sluice.engine.erasure import audit, settings
+from sluice.engine.erasure.copies import find_copies
 from sluice.engine.erasure.key import delete_key, read_key
 from sluice.engine.erasure.observation import observe
 from sluice.engine.erasure.reader import Progress, Reader, UnfinishedError
@@ -26,6 +27,7 @@ from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.erasure import results
+from sluice.plan.erasure.copies import updated
 from sluice.plan.erasure.readings import at_places
 from sluice.plan.erasure.steps import pause
 from sluice.plan.ownership import allows_namespace
@@ -158,9 +160,13 @@ class ErasureReconciler:
             return GO_ON
         reader.forget()
         now = self._context.clock().replace(microsecond=0)
-        if any(one.records for one in read):
-            await ended(self._context, erasure, result, results.delayed(result, seen, now))
+        there = any(one.records for one in read)
+        why = seen.other_kafka(plan) or (results.delayed if there else results.in_files)(result, seen, now)
+        if there or why is not None:
+            await ended(self._context, erasure, result, why)
             return Outcome(pause(result.at, now, _FOLLOW_SECONDS, least=_FOLLOW_SECONDS / 60))
+        since = await find_copies(self._context, erasure, plan.topic_id, None)  # replays may have run meanwhile
+        erasure = await save(self._context, erasure, copies=updated(erasure.status.copies, since))
         last = results.all_gone(erasure.spec.topic, plan, result, now, topic_deleted=topic is None)
         await ended(self._context, await self._conclude(erasure, last), last)
         return Outcome()

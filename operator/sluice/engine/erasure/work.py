@@ -79,7 +79,8 @@ class Work:
             return GO_ON
 
     async def _search(self, seen: Seen, topic: TopicDescription) -> Outcome | None:
-        read = await self._reader.read("search", topic, readings.unsearched(topic, None), self._key.value)
+        spans = readings.to_search(topic, seen.method)
+        read = readings.fullest(await self._reader.read("search", topic, spans, self._key.value))
         plan = results.planned(self.erasure, seen, topic.id, self._key.hmac, read)
         result = None
         if not plan.partitions:
@@ -95,7 +96,7 @@ class Work:
         needed = approvals_for(self._context, self._cluster, [self._name])
         ruling = rule(erasure.name, erasure.annotations, needed, plan.hash, erasure.status.approval, ERASURE)
         if ruling.waits is not None:
-            has = f"topic {self._name} has the key ({results.found(plan)})"
+            has = results.to_approve(self._name, plan, seen)
             await self._say(ErasurePhase.AWAITING_APPROVAL, f"{has}; {ruling.waits}")
             return Outcome(_APPROVAL_SECONDS)
         if ruling.approval is not None and ruling.approval != erasure.status.approval:
@@ -146,6 +147,7 @@ class Work:
         read = await self._reader.read("roll", topic, readings.since_tombstones(state.tombstones), self._key.value)
         if (place := readings.first_value(read)) is not None:
             return await self._end(topic, results.written_again(self._name, place, self._now))
+        self._reader.forget()  # if the writing fails, the next try reads up to the end as it is then
         await self._tombstones(topic, plan)
         await self._note(state, rolling_since=None, rolled_at=self._now)
         return None
@@ -192,6 +194,8 @@ class Work:
         spans = [span for span in readings.unsearched(topic, plan) if span.partition not in marked]
         spans += readings.since_tombstones(state.tombstones)
         since = await self._reader.read("since", topic, spans, self._key.value)
+        lost = [one.span for one in since if one.span.partition in marked and not one.records]
+        since += await self._reader.read("followers", topic, readings.on_replicas(topic, lost), self._key.value)
         if (place := readings.first_value(since)) is not None:
             await self._end(topic, results.written_again(self._name, place, self._now))
         else:

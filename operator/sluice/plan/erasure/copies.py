@@ -54,12 +54,23 @@ def copies(start: Where, replays: Sequence[Replay], key: bytes | None) -> list[C
             if source == here and target != start and replay.copying:
                 found[_named(target, start), why] = None
                 reached += [target] if target not in reached else []
-    for replay, source, target, _ in ways:
-        if target == start and source not in reached and replay.begun and "redrive" not in replay.said:
-            found[_named(source, start), f"ReplayJob {replay.job} copied from there to {start.topic}"] = None
-        if source in reached:
+    feeding = {(id(replay), source) for replay, source, target, _ in ways if target == start}
+    for replay, source, target, why in ways:
+        feeds = (id(replay), source) in feeding
+        if feeds and source not in reached and replay.begun:
+            if target == start:
+                found[_named(source, start), f"by ReplayJob {replay.job}, {start.topic} has records from there"] = None
+            else:  # its dead letters, or the target of a replay whose dead letters these are
+                found[_named(target, start), why] = None
+        if feeds or source in reached:
             found |= dict.fromkeys(_in_sluice(replay, key))
     return [Copy(where=where, why=why) for where, why in found]
+
+
+def updated(known: Iterable[Copy], since: Sequence[Copy]) -> list[Copy]:
+    """The places of a later look, and those that only an earlier one found, which still had the key."""
+    named = {one.where for one in since}
+    return bounded([*since, *(one for one in known if one.where not in named)])
 
 
 def bounded(found: Sequence[Copy]) -> list[Copy]:

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Final, NamedTuple
 
-from sluice.api.erasure import ErasurePlan, KeyInPartition, RecordPlace
+from sluice.api.erasure import ErasureMethod, ErasurePlan, KeyInPartition, RecordPlace
 from sluice.plan.kafka_types import TopicDescription
 
 MOST_OFFSETS: Final = 400
@@ -59,9 +59,26 @@ class Reading:
             self.value = offset
 
 
-def unsearched(topic: TopicDescription, plan: ErasurePlan | None) -> list[Span]:
+def to_search(topic: TopicDescription, method: ErasureMethod) -> list[Span]:
+    """All partitions. Where brokers compact, each replica: a follower may have what its leader has removed."""
+    whole = [Span(part.id) for part in topic.partitions]
+    return on_replicas(topic, whole) if method is ErasureMethod.COMPACTION else whole
+
+
+def on_replicas(topic: TopicDescription, spans: Iterable[Span]) -> list[Span]:
+    """The same offsets on each replica: brokers compact their replicas independently."""
+    return [span._replace(broker=broker) for span in spans for broker in topic.partitions[span.partition].replicas]
+
+
+def fullest(readings: Iterable[Reading]) -> list[Reading]:
+    """For each partition, the reading of the replica that has the most records with the key."""
+    most = {one.span.partition: one for one in sorted(readings, key=lambda one: one.records)}
+    return [most[number] for number in sorted(most)]
+
+
+def unsearched(topic: TopicDescription, plan: ErasurePlan) -> list[Span]:
     """All that the search hasn't seen, partitions that were added since included."""
-    ends = dict(enumerate(plan.ends if plan else ()))
+    ends = dict(enumerate(plan.ends))
     return [Span(part.id, ends.get(part.id, 0)) for part in topic.partitions]
 
 
@@ -71,21 +88,13 @@ def since_tombstones(tombstones: Iterable[RecordPlace]) -> list[Span]:
 
 
 def before_tombstones(topic: TopicDescription, tombstones: Iterable[RecordPlace]) -> list[Span]:
-    """What is before the first tombstones, on each replica: brokers compact their replicas independently."""
-    return [
-        Span(one.partition, 0, one.offset, broker)
-        for one in tombstones
-        for broker in topic.partitions[one.partition].replicas
-    ]
+    """What is before the first tombstones, on each replica."""
+    return on_replicas(topic, (Span(one.partition, 0, one.offset) for one in tombstones))
 
 
 def at_places(topic: TopicDescription, places: Iterable[RecordPlace]) -> list[Span]:
     """Single offsets, on each replica."""
-    return [
-        Span(one.partition, one.offset, one.offset + 1, broker)
-        for one in places
-        for broker in topic.partitions[one.partition].replicas
-    ]
+    return on_replicas(topic, (Span(one.partition, one.offset, one.offset + 1) for one in places))
 
 
 def as_of(readings: Iterable[Reading]) -> datetime:

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import timedelta
 
-from sluice.api.erasure import ErasureMethod
+from sluice.api.erasure import ErasureMethod, ErasurePlan
 from sluice.api.floor import Floor
 from sluice.api.objects import Cluster, Erasure, Key
 from sluice.api.topic import CLEANUP_POLICY
@@ -32,6 +32,8 @@ class Seen:
         hold: a RetentionHold that keeps it, or is about to.
         floors: of its class and of former ones, by the Topics of all MessagingClusters for this Kafka.
         window: the DeletedTopic that keeps it, if its Topic was deleted.
+        kafka: id of the Kafka cluster that was asked.
+        trimmed: whether Sluice deletes its consumed records, which leaves them in their segments.
     """
 
     cluster: Cluster
@@ -42,6 +44,22 @@ class Seen:
     hold: Key | None = None
     floors: Sequence[Floor] = ()
     window: Key | None = None
+    kafka: str | None = None
+    trimmed: bool = False
+
+    def other_kafka(self, plan: ErasurePlan) -> str | None:
+        """In words, that this isn't the Kafka that was searched; None if it is."""
+        if plan.cluster_id in (None, self.kafka):
+            return None
+        return f"{self.cluster.key} now leads to another Kafka, and the key may still be in cluster {plan.cluster_id}"
+
+    @property
+    def young(self) -> str | None:
+        """For how long the topic keeps superseded records, in words; None if an erasure cuts nothing short."""
+        lag = int(self.values.get(MIN_LAG) or 0)
+        if self.method is ErasureMethod.RETENTION or not lag:
+            return None
+        return in_words(timedelta(milliseconds=min(lag, 10**14)))
 
     @property
     def values(self) -> dict[str, str | None]:
@@ -97,6 +115,9 @@ def _changed(erasure: Erasure, seen: Seen) -> str | None:
     name, plan = erasure.spec.topic, erasure.status.plan
     if plan is None:
         return None if seen.topic else f"{seen.cluster.key} has no topic {name}. Set its name in Kafka in spec.topic"
+    if (other := seen.other_kafka(plan)) is not None:
+        lowered = ", ".join(one.name for one in erasure.status.former_settings)
+        return f"{other}, where Sluice can't put back {lowered} of topic {name}" if lowered else other
     if seen.topic is None or seen.topic.id != plan.topic_id:
         return f"topic {name} was deleted after the search. If it has the key again, create another Erasure"
     if seen.method is not plan.method:
@@ -105,10 +126,8 @@ def _changed(erasure: Erasure, seen: Seen) -> str | None:
 
 
 def _too_early(erasure: Erasure, seen: Seen) -> str | None:
-    lag = int(seen.values.get(MIN_LAG) or 0)
-    if seen.method is ErasureMethod.RETENTION or not lag or erasure.spec.allow_early_compaction:
+    if (long := seen.young) is None or erasure.spec.allow_early_compaction:
         return None
-    long = in_words(timedelta(milliseconds=min(lag, 10**14)))
     return (
         f"topic {erasure.spec.topic} keeps superseded records for {long} ({MIN_LAG}), and an erasure would have Kafka"
         " remove those of all keys now. To accept that, erase the key with spec.allowEarlyCompaction"

@@ -32,6 +32,7 @@ def planned(erasure: Erasure, seen: Seen, topic_id: str, key_hmac: str, readings
     approved = json.dumps([erasure.uid, topic_id, key_hmac, seen.method.value])
     return ErasurePlan(
         hash=hashlib.sha256(approved.encode()).hexdigest()[:_HASH_DIGITS],
+        cluster_id=seen.kafka,
         topic_id=topic_id,
         key_hmac=key_hmac,
         method=seen.method,
@@ -45,6 +46,12 @@ def found(plan: ErasurePlan) -> str:
     """The records with the key, in words: ``3 records in partitions 0, 2``."""
     records = count(sum(one.records for one in plan.partitions), "record")
     return f"{records} in {named('partition', [str(one.partition) for one in plan.partitions])}"
+
+
+def to_approve(name: str, plan: ErasurePlan, seen: Seen) -> str:
+    """What approvers agree to, in words."""
+    others = f". All other keys lose their superseded records of the last {seen.young} (spec.allowEarlyCompaction)"
+    return f"topic {name} has the key ({found(plan)}){others if seen.young else ''}"
 
 
 def not_found(name: str, key: bytes, now: datetime) -> ErasureResult:
@@ -124,7 +131,19 @@ def all_gone(
         f"all records that had the key in topic {name} at {stamp(plan.searched_at)} are gone: {how}. Sluice hasn't"
         " searched later records, since it no longer has the key"
     )
+    if not topic_deleted and before.gone_by is not None and now < before.gone_by:
+        message += f". If DeleteRecords has removed them, brokers' files may have them until {stamp(before.gone_by)}"
     return ErasureResult(phase=ErasurePhase.ERASED, at=now, message=message, brokers=before.brokers)
+
+
+def in_files(result: ErasureResult, seen: Seen, now: datetime) -> str | None:
+    """Why records that no client can read any more aren't gone yet; None if they are."""
+    if not seen.trimmed or result.gone_by is None or now >= result.gone_by:
+        return None
+    return (
+        "no client can read the key's records any more. But untilConsumedBy leaves consumed records in their segments,"
+        f" so brokers' files may have them until {stamp(result.gone_by)}"
+    )
 
 
 def delayed(result: ErasureResult, seen: Seen, now: datetime) -> str | None:

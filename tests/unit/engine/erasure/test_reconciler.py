@@ -206,8 +206,9 @@ async def test_a_key_that_is_written_again_is_reported_and_its_new_record_stays(
 async def test_a_replica_that_keeps_the_values_is_waited_for_and_after_a_day_given_up(
     scene: Scene, trouble: str
 ) -> None:
-    scene.cleaners, scene.down = {0}, {1} if trouble == "broker" else set()
     key = scene.erase()
+    await scene.look(key)
+    scene.cleaners, scene.down = {0}, {1} if trouble == "broker" else set()
     await scene.run(key)
     assert scene.phase(key) == "Compacting"
     assert MAX_LAG not in scene.config, "a busy topic would get a segment every few seconds"
@@ -374,7 +375,7 @@ async def test_a_long_search_goes_on_from_look_to_look(scene: Scene, monkeypatch
     key = scene.erase()
     await scene.run(key, looks=3)
     assert (scene.phase(key), scene.fetches) == ("Searching", 3)
-    assert "19 % is read" in scene.message(key)
+    assert ": 9 % is read" in scene.message(key)
     await scene.run(key, looks=250)
     assert (scene.phase(key), scene.values()) == ("ValuesErased", 0)
 

@@ -45,6 +45,19 @@ def test_a_redrive_shows_where_the_topics_dead_letters_are_and_a_copy_where_its_
     assert places(local(redrive), local(copy("legacy", "customers"))) == ["topic dlq", "topic legacy"]
 
 
+def test_a_replay_into_the_topic_has_left_the_key_in_its_dead_letters_and_its_selection() -> None:
+    said = copy("legacy", "customers", select={"key": {"exact": ["ann"]}}, validation={"deadLetterTopic": "dead"})
+    assert places(local(said)) == ["topic legacy", "the audit log", "topic dead"]
+
+
+def test_a_redrive_to_another_topic_than_the_origin_is_followed_back() -> None:
+    def redrive(letters: str, origin: str, target: str) -> Replay:
+        return local({"source": {"topic": letters}, "redrive": {"topics": [{"origin": origin, "target": target}]}})
+
+    assert places(redrive("dlq", "legacy", "customers")) == ["topic dlq"]
+    assert places(redrive("customers", "legacy", "retried")) == ["topic retried", "topic legacy"]
+
+
 def test_a_replay_that_never_ran_has_no_copy_but_its_selection_may_have_the_key() -> None:
     said = copy("customers", "archive", select={"key": {"exact": ["ann"]}})
     assert places(local(said, begun=False, copying=False)) == ["the audit log"]
