@@ -78,8 +78,8 @@ class RetentionHoldReconciler:
         context.index.subscribe(self._learned)
 
     def _learned(self, key: Key, change: Change, _: object, body: Mapping[str, Any] | None) -> None:
-        """Look at the holds of a Topic that has changed: they wait for it, or say what it does after them."""
-        if key.kind == "Topic" and body is not None and change is not Change.NONE:
+        """Look at the holds of a topic whose object has changed: they wait for it, or say what it does after them."""
+        if key.kind in ("Topic", "DeletedTopic") and body is not None and change is not Change.NONE:
             for held in self._context.index.of_cluster(referred(body), self.kind):
                 if name_in_kafka(body) in (held["spec"].get("topics") or ()):
                     self._context.enqueue(key_of(held))

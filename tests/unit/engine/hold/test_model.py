@@ -1,4 +1,4 @@
-"""Random changes, holds, releases and deaths of the operator, compared with a model of what Kafka should have.
+"""Random changes, holds, deletion windows and deaths of the operator, compared with a model of what Kafka should have.
 
 ``SLUICE_TEST_HISTORIES=5000`` draws more of them.
 """
@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import os
 import random
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from typing import Any
@@ -18,16 +18,19 @@ from sluice.api.objects import Key
 from sluice.engine.hold.reconciler import RetentionHoldReconciler
 from sluice.engine.runtime.reconciler import Reconciler
 from sluice.engine.topic.reconciler import TopicReconciler
+from sluice.engine.window.reconciler import DeletedTopicReconciler
 from sluice.plan.hold.rules import on_cluster, on_topic
-from tests.unit.engine.hold.test_reconciler import EFFECTS, Killed, audited, held, made, release
-
-__all__ = ["audited"]
+from tests.unit.engine.hold.test_reconciler import EFFECTS, Killed, release
+from tests.unit.engine.kafka_fakes import CLUSTER
+from tests.unit.engine.window.window_fakes import Shop, with_journals_in_memory
 
 HISTORIES = int(os.environ.get("SLUICE_TEST_HISTORIES", "40"))
 STEPS = 30
 NAMES = ("a", "b", "c", "d")
 POLICIES = ("delete", "compact", "compact,delete")
 TIMES = ("1000", "60000", "-1")
+WINDOWED = ("c", "d")
+WINDOW = timedelta(hours=2)
 
 
 @dataclass
@@ -36,8 +39,11 @@ class Model:
 
     now: datetime
     configs: dict[str, dict[str, str]] = field(default_factory=dict)
-    deleted: set[str] = field(default_factory=set)
-    """Topics whose object was deleted."""
+    deleted: dict[str, datetime] = field(default_factory=dict)
+    """Topics whose object was deleted, and when."""
+    stopped: dict[str, datetime] = field(default_factory=dict)
+    """By when the operator had certainly begun their windows."""
+    restored: set[str] = field(default_factory=set)
     holds: dict[Key, tuple[frozenset[str], datetime | None]] = field(default_factory=dict)
     """Topics and end of holds that aren't released."""
 
@@ -47,38 +53,39 @@ class Model:
     def held(self) -> set[str]:
         return set[str]().union(*self.active().values())
 
-    def kafka(self) -> dict[str, dict[str, str]]:
-        """Topics and their settings, once the operator has done everything."""
-        kept = self.held()
-        return {
-            name: {**config, "cleanup.policy": ""} if name in kept else config
-            for name, config in self.configs.items()
-            if name in kept or name not in self.deleted
-        }
+    def in_window(self, since: Mapping[str, datetime]) -> set[str]:
+        return {name for name, at in since.items() if name in WINDOWED and self.now < at + WINDOW}
+
+    def must_exist(self) -> set[str]:
+        return self.held() | (self.configs.keys() - self.deleted.keys()) | self.in_window(self.deleted)
+
+    def may_exist(self) -> set[str]:
+        """Once the operator has done everything. A window begins when the operator gets to it."""
+        return self.must_exist() | self.in_window(self.stopped)
 
 
 class History:
     """One sequence of events, done to a world and to its model."""
 
     def __init__(self, seed: int) -> None:
-        self.chance, self.world, self.told = random.Random(seed), made(), list[str]()  # noqa: S311 - not secrets
+        self.chance, self.world, self.told = random.Random(seed), Shop(), list[str]()  # noqa: S311 - not secrets
         self.model = Model(self.world.context.clock())
         self.world.context.clock = lambda: self.model.now
-        self.world.kafka.topics.clear()
         self.ids: dict[str, str] = {}
         self.writes_left: int | None = None
         self.reconcilers: dict[str, Reconciler] = {}
         self.start()
         for name in (*EFFECTS, "delete_topics"):
             setattr(self.world.kafka, name, self._mortal(getattr(self.world.kafka, name)))
-        for name in ("patch", "ensure"):
+        for name in ("patch", "ensure", "create", "delete"):
             setattr(self.world.kube, name, self._mortal(getattr(self.world.kube, name)))
 
     # The operator
 
     def start(self) -> None:
         context = self.world.context
-        self.reconcilers = {"Topic": TopicReconciler(context), "RetentionHold": RetentionHoldReconciler(context)}
+        made = (RetentionHoldReconciler, TopicReconciler, DeletedTopicReconciler)
+        self.reconcilers = {make.kind: make(context) for make in made}
         self._relist()
 
     def _relist(self) -> None:
@@ -122,9 +129,10 @@ class History:
 
     async def settle(self) -> None:
         self.told.append("settle")
-        for kind in ("RetentionHold", "Topic", "RetentionHold"):
+        for kind in 3 * [*self.reconcilers]:
             for key in self._keys(kind):
                 await self.look(key)
+        self.model.stopped = dict.fromkeys(self.model.deleted, self.model.now) | self.model.stopped
         self.check_all()
 
     # Users
@@ -133,10 +141,11 @@ class History:
         config = {"cleanup.policy": self.chance.choice(POLICIES), "retention.ms": self.chance.choice(TIMES)}
         self.told.append(f"Topic {name}: {config}")
         self.model.configs[name] = config
-        self.world.put("Topic", name, {"config": config, "allowShorterRetention": config, "deletionPolicy": "Delete"})
+        window = {"deletionWindow": "2h"} if name in WINDOWED else {}
+        self.world.topic(None, name=name, topicName=name, config=config, allowShorterRetention=config, **window)
 
     def _live(self) -> list[str]:
-        return sorted(self.model.configs.keys() - self.model.deleted)
+        return sorted(self.model.configs.keys() - self.model.deleted.keys())
 
     async def begin(self) -> None:
         for name in NAMES:
@@ -151,17 +160,33 @@ class History:
     async def delete(self) -> None:
         if len(live := self._live()) > 1:
             name = self.chance.choice(live)
-            await self.look(Key("Topic", "ns", name))  # what it asked for last is applied, as far as holds allow
+            if name in self.model.restored:  # only the operator's finalizer brings the next window
+                await self.settle()
             self.told.append(f"delete Topic {name}")
-            self.model.deleted.add(name)
+            self.model.deleted[name] = self.model.now
             self.world.delete(Key("Topic", "ns", name))
+
+    async def restore(self) -> None:
+        for key in self._keys("DeletedTopic"):
+            body = self.world.kube.objects[key]
+            name, is_open = body["spec"]["topicName"], "restored" not in body.get("status", {})
+            gone = Key("Topic", "ns", name) not in self.world.kube.objects
+            if key.namespace == CLUSTER.namespace and is_open and gone and name in self.world.kafka.topics:
+                self.told.append(f"restore {name}")
+                self.world.restore(key)
+                self._relist()
+                self.model.restored.add(name)
+                del self.model.deleted[name]
+                self.model.stopped.pop(name, None)
+                return
 
     async def hold(self) -> None:
         there = sorted(self.world.kafka.topics)
         names = tuple(self.chance.sample(there, self.chance.randint(1, min(2, len(there)))))
         end = self.chance.choice([None, self.model.now + timedelta(hours=self.chance.randint(1, 3))])
         until = {"until": f"{end:%Y-%m-%dT%H:%M:%SZ}"} if end else {}
-        key = held(self.world, f"case-{len(self.told)}", names, **until)
+        spec = {"topics": list(names), "reason": "case 4711", **until}
+        key = self.world.put("RetentionHold", f"case-{len(self.told)}", spec, namespace="other")
         self.told.append(f"{key}: {names} {until}")
         self.model.holds[key] = frozenset(names), end
 
@@ -181,26 +206,42 @@ class History:
     # What has to be true
 
     def check_promises(self) -> None:
-        """After each write: a held topic exists, and once its hold was ready, Kafka protects it."""
+        """After each write: what has to stay exists, and once a hold was ready, Kafka protects its topics."""
         kafka = self.world.kafka
+        for name in self.model.must_exist() & self.ids.keys():
+            assert name in kafka.topics, f"topic {name} is deleted"
+            assert kafka.topics[name].id == self.ids[name], f"topic {name} was created again"
         for key, names in self.model.active().items():
             for name in names:
-                assert name in kafka.topics, f"topic {name} is deleted"
-                assert kafka.topics[name].id == self.ids[name], f"topic {name} was created again"
                 if self.world.status(key).get("heldSince"):
                     assert kafka.configs[name].get("cleanup.policy") == "", f"topic {name} loses records"
                     assert kafka.acls >= on_cluster() | on_topic(name), f"topic {name} is open"
 
     def check_all(self) -> None:
         kafka, kept = self.world.kafka, self.model.held()
-        assert {name: kafka.configs[name] for name in kafka.topics} == self.model.kafka()
-        assert kafka.acls == (on_cluster().union(*map(on_topic, kept)) if kept else set())
+        assert self.model.must_exist() <= kafka.topics.keys() <= self.model.may_exist()
+        rules = on_cluster().union(*map(on_topic, kept)) if kept else set()
+        for name in kafka.topics:
+            has, asked = kafka.configs[name], self.model.configs[name]
+            assert (has["cleanup.policy"] == "") == (name in kept), name
+            if name not in self.model.deleted:
+                assert has["cleanup.policy"] in ("", asked["cleanup.policy"]), name
+                longer = name in self.model.restored and int(has["retention.ms"]) > int(asked["retention.ms"]) > 0
+                assert has["retention.ms"] == asked["retention.ms"] or longer, name
+            elif name in WINDOWED:
+                rules |= on_topic(name, ["Write"])
+                assert "delete" not in has["cleanup.policy"] or has["retention.ms"] == "-1", name
+                assert "compact" not in has["cleanup.policy"] or "min.compaction.lag.ms" in has, name
+        assert kafka.acls == rules
         for key in self.model.active():
             assert self.world.condition(key) == ("True", "Enforced")
 
 
 @pytest.mark.parametrize("seed", range(HISTORIES))
-async def test_kafka_has_what_the_model_says_whatever_happens_in_whatever_order(seed: int) -> None:
+async def test_kafka_has_what_the_model_says_whatever_happens_in_whatever_order(
+    seed: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with_journals_in_memory(monkeypatch)
     history = History(seed)
     events = {
         history.work: 8,
@@ -208,7 +249,8 @@ async def test_kafka_has_what_the_model_says_whatever_happens_in_whatever_order(
         history.hold: 3,
         history.release: 2,
         history.wait: 1,
-        history.delete: 1,
+        history.delete: 2,
+        history.restore: 2,
         history.settle: 1,
     }
     try:
