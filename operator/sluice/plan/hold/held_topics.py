@@ -26,6 +26,7 @@ _HOLDS_NOTHING: Final = frozenset(
         Reason.CONFLICT,
         Reason.INVALID_SPEC,
         Reason.KAFKA_REFUSED,
+        Reason.OUTSIDE_TENANT,
         Reason.READ_ONLY,
         Reason.RELEASED,
         Reason.EXPIRED,
