@@ -16,6 +16,8 @@ import pytest
 
 from sluice.api.objects import Key
 from sluice.engine.hold.reconciler import RetentionHoldReconciler
+from sluice.engine.runtime import conditions
+from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.reconciler import Reconciler
 from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.engine.window.reconciler import DeletedTopicReconciler
@@ -111,7 +113,10 @@ class History:
 
     async def look(self, key: Key) -> None:
         try:
-            await self.reconcilers[key.kind].reconcile([key])
+            error = (await self.reconcilers[key.kind].reconcile([key])).get(key)
+            if isinstance(error, UserError) and (one := self.world.context.index.resource(key)):  # as the loop does
+                told = conditions.stalled(one, self.model.now, error.reason, error.message)
+                await conditions.write_conditions(self.world.context, one, told)
         except Killed:
             self.told.append("the operator dies")
             self.writes_left = None
