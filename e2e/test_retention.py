@@ -1,4 +1,4 @@
-"""What must stay stays, and what must go goes: retention classes and holds, as users apply them."""
+"""What must stay stays, and what must go goes: retention classes, holds, deletion windows and erasure."""
 
 from __future__ import annotations
 
@@ -6,23 +6,25 @@ import time
 from collections.abc import Iterator
 
 import pytest
-from confluent_kafka import TopicPartition
+from confluent_kafka import ConsumerGroupTopicPartitions, KafkaException, TopicPartition
 from confluent_kafka.admin import AdminClient
 
 from e2e.support import kafka, objects
 from e2e.support.cluster import KafkaCluster, numbered
 from e2e.support.kubectl import Body, Kubectl, KubectlError, condition
-from e2e.support.waiting import wait_until
+from e2e.support.waiting import PATIENCE, wait_until
 from tests.integration.support.holds import tried
 
 CLASSES = [{"name": "payments", "keep": "2h", "atLeast": "1h"}, {"name": "standard", "keep": "2h"}]
+KEY = "ann@example.org"
 DAY_MS = 86_400_000
 
 
 @pytest.fixture(scope="module")
 def classified(solo: KafkaCluster) -> KafkaCluster:
-    """The shared cluster, with retention classes. They stay: Topics without a class don't notice them."""
-    solo.patch({"retention": {"classes": CLASSES}})
+    """The shared cluster, with retention classes and a quick cleaner. Neither restarts it, and both stay."""
+    solo.patch({"retention": {"classes": CLASSES}, "config": {"log.cleaner.backoff.ms": "1000"}})
+    solo.wait_ready()
     return solo
 
 
@@ -96,3 +98,47 @@ def test_a_hold_keeps_records_topic_cluster_and_namespaces_until_it_is_released(
     legal.wait_gone("topic", "evidence")
     wait_until(lambda: "evidence" not in admin.list_topics(timeout=30).topics, "the topic is deleted")
     legal.delete("retentionhold", "case")
+
+
+def test_a_deleted_topic_stops_its_producers_and_comes_back_with_records_and_offsets(
+    solo: KafkaCluster, space: Kubectl
+) -> None:
+    space.apply(objects.topic("receipts", solo.reference, deletionPolicy="Delete", deletionWindow="1h"))
+    space.wait_ready("topic", "receipts")
+    solo.produce("receipts", numbered(100))
+    admin, place = AdminClient(solo.client()), TopicPartition("receipts", 0, 40)
+    wait_until(lambda: _commit(admin, "accounting", place), "the group's coordinator is there", every=0.5)
+
+    space.delete("topic", "receipts")
+    [window] = [body for body in solo.space.list("deletedtopics") if body["spec"]["topicName"] == "receipts"]
+    solo.space.wait_condition("deletedtopic", window["metadata"]["name"], "Ready", "True", reason="Enforced")
+    with pytest.raises(kafka.ProduceError, match="uthoriz"):
+        kafka.produce(solo.client(), "receipts", numbered(1))
+    with pytest.raises(KubectlError, match="is in its deletion window"):
+        space.apply(objects.topic("receipts", solo.reference))
+    admin.delete_consumer_groups(["accounting"])["accounting"].result(30)  # as if its offsets had expired
+
+    print(space.run("sluice", "topic", "restore", "receipts", timeout=PATIENCE))
+    solo.produce("receipts", numbered(1, start=100))
+    assert len(solo.read("receipts")) == 101
+    assert kafka.committed_offsets(solo.client(), "accounting") == {("receipts", 0): 40}
+
+
+def _commit(admin: AdminClient, group: str, place: TopicPartition) -> bool:
+    try:
+        done = admin.alter_consumer_group_offsets([ConsumerGroupTopicPartitions(group, [place])])[group].result(30)
+    except KafkaException:
+        return False
+    return all(found.error is None for found in done.topic_partitions)
+
+
+def test_an_erased_key_is_gone_and_is_named_nowhere(classified: KafkaCluster, space: Kubectl) -> None:
+    space.apply(objects.topic("customers", classified.reference, config={"cleanup.policy": "compact"}))
+    space.wait_ready("topic", "customers")
+    classified.produce("customers", [kafka.Write(key, b"address") for key in (KEY.encode(), b"bob@example.org")])
+
+    erase = ("sluice", "topic", "erase", "customers", "--name=request-4711", "--key-file=-")
+    print(space.run(*erase, stdin=KEY, timeout=PATIENCE))
+    assert [record.key for record in classified.read("customers") if record.value] == [b"bob@example.org"]
+    space.wait_gone("secret", "request-4711")
+    assert KEY not in space.run("get", "erasures,events", "--output=yaml")
