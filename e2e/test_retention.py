@@ -17,15 +17,23 @@ from tests.integration.support.holds import tried
 
 CLASSES = [{"name": "payments", "keep": "2h", "atLeast": "1h"}, {"name": "standard", "keep": "2h"}]
 KEY = "ann@example.org"
+TOPICS = ("invoices", "evidence", "receipts", "customers")
 DAY_MS = 86_400_000
 
 
 @pytest.fixture(scope="module")
-def classified(solo: KafkaCluster) -> KafkaCluster:
-    """The shared cluster, with retention classes and a quick cleaner. Neither restarts it, and both stay."""
+def classified(solo: KafkaCluster) -> Iterator[KafkaCluster]:
+    """The shared cluster, with retention classes and a quick cleaner. Neither restarts it."""
     solo.patch({"retention": {"classes": CLASSES}, "config": {"log.cleaner.backoff.ms": "1000"}})
     solo.wait_ready()
-    return solo
+    yield solo
+    # Other scenarios run the first release beside this cluster, which knows neither classes nor DeletedTopics.
+    for body in solo.space.list("topics.sluice.dev", everywhere=True):
+        if body["spec"]["clusterRef"] == solo.reference and body["metadata"]["name"] in TOPICS:
+            solo.space.within(body["metadata"]["namespace"]).delete("topic", body["metadata"]["name"])
+    solo.space.delete("deletedtopics", "--all")
+    solo.patch({"retention": None, "config": {"log.cleaner.backoff.ms": None}})
+    solo.wait_ready()
 
 
 def of_class(name: str, cluster: KafkaCluster, class_: str, **spec: object) -> Body:
