@@ -29,10 +29,8 @@ def in_force(hold: RetentionHold, seen: Observed, seconds: float, why_watched: s
     enforced = [name for name in topics if seen.enforces(name)]
     said = [f"{named('topic', topics, 'keep')} all records {until}"]
     if enforced:
-        which = "them" if enforced == topics else named("topic", enforced)
-        said.append(
-            f"Kafka refuses to delete {which} or the records, and to change the settings, except to super users"
-        )
+        which = "" if enforced == topics else f" for {named('topic', enforced)}"
+        said.append(f"Kafka enforces that{which}: only super users can delete topics or records, or change settings")
     if watched := [name for name in topics if name not in enforced]:
         why = (
             why_watched

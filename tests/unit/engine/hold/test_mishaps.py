@@ -198,7 +198,7 @@ async def test_a_hold_says_which_of_its_topics_kafka_protects_and_which_are_only
     await world.settle(key, held(world, "other", ("others",)))
     assert world.kafka.acls >= on_cluster() | on_topic("orders")
     assert world.condition(key) == ("True", "Watched")
-    assert "Kafka refuses to delete topic orders" in world.message(key)
+    assert "Kafka enforces that for topic orders:" in world.message(key)
     assert "Sluice only watches topic plain, because" in world.message(key)
     assert "others" not in world.message(key)
 
