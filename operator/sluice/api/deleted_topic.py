@@ -16,6 +16,8 @@ RESTORE_ANNOTATION: Final = f"{GROUP}/restore"
 """On a Topic: the name of the DeletedTopic whose topic it takes back."""
 RESTORED_BY: Final = f"{GROUP}/restored-by"
 """On a Topic: who has set `RESTORE_ANNOTATION`. Admission writes it."""
+BEFORE_WINDOW: Final = f"{GROUP}/before-window"
+"""On a DeletedTopic: what its status remembers of the topic. Backups restore annotations, but seldom a status."""
 
 
 class FormerTopic(Model):

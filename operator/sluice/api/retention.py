@@ -151,6 +151,7 @@ class AppliedRetention(Model):
     class_: str = Field(alias="class", description="Name of the class.")
     keep: str = Field(description="Its `keep` when it was last applied.")
     at_least: str | None = Field(default=None, description="Its `atLeast` at that time.")
+    at_most: str | None = Field(default=None, description="Its `atMost` at that time.")
     late_records: LateRecords | None = Field(default=None, description="Its `lateRecords` at that time.")
     until_consumed_by: UntilConsumedBy | None = Field(
         default=None, description="`spec.retention.untilConsumedBy` at that time."

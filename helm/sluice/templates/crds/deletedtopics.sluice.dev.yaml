@@ -165,6 +165,9 @@ spec:
                       atLeast:
                         type: string
                         description: Its `atLeast` at that time.
+                      atMost:
+                        type: string
+                        description: Its `atMost` at that time.
                       lateRecords:
                         description: Its `lateRecords` at that time.
                         enum:

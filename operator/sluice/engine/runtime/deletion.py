@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Collection, Sequence
 from typing import Final
 
 from sluice.api.objects import Key
@@ -39,6 +39,7 @@ async def leave(
     *,
     take: Sequence[ResourceT],
     undo: Callable[[list[ResourceT]], Awaitable[Errors]],
+    unhurried: Collection[Key] = (),
 ) -> Errors:
     """Let objects go; before, those of ``take`` by ``undo``, where there still is something to undo.
 
@@ -46,12 +47,15 @@ async def leave(
 
     Args:
         undo: takes back what the objects have in Kafka; the errors of those where that failed.
+        unhurried: those for which a namespace waits however long it takes, as ``undo`` writes to the API server.
     """
     spaces = sorted({resource.namespace for resource in take})
     duties = dict(zip(spaces, await each(spaces, lambda space: duty_of(context, cluster, space)), strict=True))
     errors: Errors = {r.key: duty for r in take if isinstance(duty := duties[r.namespace], Exception)}
     errors |= await _undone([r for r in take if duties[r.namespace] is Duty.ALL], undo)
-    errors |= await last_try([r for r in take if duties[r.namespace] is Duty.TRY], undo)
+    tried = [r for r in take if duties[r.namespace] is Duty.TRY]
+    errors |= await last_try([r for r in tried if r.key in unhurried], undo, hurried=False)
+    errors |= await last_try([r for r in tried if r.key not in unhurried], undo)
     free = [resource for resource in resources if resource.key not in errors]
     for resource, answer in zip(free, await each(free, lambda resource: let_go(context, resource)), strict=True):
         if isinstance(answer, Exception):
@@ -92,13 +96,15 @@ async def _undone(resources: list[ResourceT], undo: Callable[[list[ResourceT]], 
         return {resource.key: error for resource in resources}
 
 
-async def last_try(resources: list[ResourceT], undo: Callable[[list[ResourceT]], Awaitable[Errors]]) -> Errors:
+async def last_try(
+    resources: list[ResourceT], undo: Callable[[list[ResourceT]], Awaitable[Errors]], *, hurried: bool = True
+) -> Errors:
     """Undo what objects have in a Kafka that stays, while their namespace goes, as far as that is done within a moment.
 
     Returns what may be tried again; what else Kafka doesn't do is left there, and the log says so.
     """
     try:
-        async with asyncio.timeout(LAST_TRY_SECONDS):
+        async with asyncio.timeout(LAST_TRY_SECONDS if hurried else None):
             errors = await _undone(resources, undo)
     except TimeoutError:
         errors = dict.fromkeys((r.key for r in resources), TimeoutError(f"no answer within {LAST_TRY_SECONDS:g} s"))

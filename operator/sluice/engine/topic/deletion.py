@@ -17,6 +17,7 @@ from sluice.engine.runtime.errors import ClusterRefusesNamespaceError, WaitingEr
 from sluice.engine.runtime.holds import all_held
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.topic.window_opening import open_windows
+from sluice.engine.topic.windows import with_restored
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.hold.held_topics import Held, not_deleted
 from sluice.plan.kafka_types import TopicDescription
@@ -38,9 +39,11 @@ async def leave(context: Context, cluster: Key, topics: Sequence[Topic]) -> Erro
 
     Returns what failed, as errors that are tried again soon.
     """
-    take = [topic for topic in topics if topic.spec.deletion_policy is DeletionPolicy.DELETE or topic.status.floors]
+    known = with_restored(context, cluster, topics) if topics else []
+    take = [topic for topic in known if topic.spec.deletion_policy is DeletionPolicy.DELETE or topic.status.floors]
+    promised = {topic.key for topic in take if topic.status.floors or topic.status.deletion_window}
     return await deletion.leave(
-        context, cluster, topics, take=take, undo=lambda wanted: _undo(context, cluster, wanted)
+        context, cluster, topics, take=take, undo=lambda wanted: _undo(context, cluster, wanted), unhurried=promised
     )
 
 

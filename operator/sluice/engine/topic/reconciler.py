@@ -22,6 +22,7 @@ from sluice.engine.topic.replication_factor import slots, takers
 from sluice.engine.topic.retention_effect import with_effects
 from sluice.engine.topic.retention_watch import Watch, Watched
 from sluice.engine.topic.status import forget, report, with_error
+from sluice.engine.topic.window_opening import pass_floors_on
 from sluice.engine.topic.windows import claiming, with_restored, with_windows
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.requests import chunks
@@ -210,7 +211,9 @@ class TopicReconciler:
             if topic.key not in conflicts and topic.status.topic_name != (name := kafka_name(topic))
         }
         if taken:
-            kept = await forget(self._context, former_owners(bodies, taken))
+            former = former_owners(bodies, taken)
+            kept = await pass_floors_on(self._context, cluster, former)
+            kept |= await forget(self._context, [key for key in former if key not in kept])
             conflicts |= {
                 taken[name_in_kafka(body)]: kept[key] for body in bodies if (key := key_of_topic(body)) in kept
             }

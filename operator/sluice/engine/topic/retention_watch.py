@@ -33,6 +33,7 @@ from sluice.plan.topic.retention_change import applied, is_waiting
 from sluice.plan.topic.retention_readers import replays_of
 from sluice.plan.topic.retention_watch import Verdict, about_to_be_held, reports_late, to_write, watched
 from sluice.plan.topic.until_consumed import Backlog
+from sluice.plan.window.windows import Windows, is_catching_up
 
 logger = logging.getLogger(__name__)
 
@@ -216,10 +217,12 @@ class Watch:
         held = all_held(index)
         coming = about_to_be_held(index.of_cluster(cluster.key, "RetentionHold"))
         current = (index.get(cluster.key) or {}).get("metadata", {}).get("generation", cluster.generation)
-        notes = {}
+        windows, notes = Windows(index.list("DeletedTopic")), {}
         for name, look in looks.items():
             if name in coming or held.find(cluster.key, name, look.described.id):
                 notes[name] = "Sluice deletes no records while a RetentionHold names the topic"
+            elif any(map(is_catching_up, windows.of(cluster.key, name, look.described.id))):
+                notes[name] = "Sluice deletes no records while consumers can catch up after the topic's restore"
             elif is_read_only(cluster):
                 notes[name] = "Sluice deletes no records, because the cluster is read-only"
             elif look.waits or current != cluster.generation:

@@ -24,7 +24,7 @@ from sluice.plan.problem import Problem
 from sluice.plan.topic.changes import TopicPlan, kafka_name
 from sluice.plan.topic.config import managed_keys
 from sluice.plan.topic.origin import consent, origin_of, protection
-from sluice.plan.topic.retention_change import applied, floor_lowered
+from sluice.plan.topic.retention_change import applied, ceiling_raised, floor_lowered
 
 REASSIGNMENT_SECONDS: Final = 5.0
 """How often a running reassignment is looked at."""
@@ -160,6 +160,8 @@ def _tell_retention(context: Context, topic: Topic, watched: Watched, written: T
             context.events.publish(topic, "Warning", one.reason, one.message)
     if (lowered := floor_lowered(topic.status.retention, written.retention)) is not None:
         context.events.publish(topic, "Warning", "FloorLowered", lowered)
+    if (raised := ceiling_raised(topic.status.retention, written.retention)) is not None:
+        context.events.publish(topic, "Warning", "CeilingRaised", raised)
 
 
 def _tell(context: Context, topic: Topic, plan: TopicPlan, written: TopicStatus) -> None:

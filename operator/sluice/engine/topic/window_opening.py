@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from sluice.api.floor import Floor
 from sluice.api.objects import Cluster, Key, Topic
 from sluice.api.reasons import Reason
-from sluice.engine.runtime.bulk import confirm, each
+from sluice.engine.runtime.bulk import confirm, each, readable
 from sluice.engine.runtime.deletion import Errors
 from sluice.engine.runtime.finalizers import finalizer_of
 from sluice.engine.runtime.reconciler import Context
@@ -95,6 +95,14 @@ async def open_windows(
         if isinstance(answer, Exception):
             opened.errors[topic.key] = answer
     return opened
+
+
+async def pass_floors_on(context: Context, cluster: Cluster, keys: Sequence[Key]) -> Errors:
+    """Have DeletedTopics remember the floors of Topics that lose their topics to others; returns what failed."""
+    found: list[Topic | None] = [readable(context, key) for key in keys]
+    having = [topic for topic in found if topic is not None and topic.status.floors]
+    answers = await each(having, lambda topic: _create(context, cluster, topic, topic.status.floors, retained=True))
+    return {topic.key: answer for topic, answer in zip(having, answers, strict=True) if isinstance(answer, Exception)}
 
 
 def _is_anothers(context: Context, cluster: Cluster, topic: Topic) -> bool:

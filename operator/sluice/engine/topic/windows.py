@@ -16,7 +16,7 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.ownership import name_in_kafka
 from sluice.plan.topic.changes import kafka_name
-from sluice.plan.topic.classes import class_of
+from sluice.plan.topic.classes import class_of, drops_remote
 from sluice.plan.window.floors import floors_of
 from sluice.plan.window.opening import KIND, window_of
 from sluice.plan.window.windows import (
@@ -72,7 +72,9 @@ async def with_windows(
             own = topic.status.floors if found.id == (topic.status.topic_id or "") else []
             former = [*own, *inherited(known, found.id)]
         floors, window = floors_of(topic, cluster.spec, former, now), window_of(topic, cluster.spec)
-        if (floors, window) == (topic.status.floors, topic.status.deletion_window):
+        if why := next(filter(None, (drops_remote(topic.spec, one.class_, one.at_least) for one in floors)), None):
+            errors[topic.key] = UserError(Reason.BELOW_FLOOR, f"{why}. Until then the topic in Kafka stays as it is")
+        elif (floors, window) == (topic.status.floors, topic.status.deletion_window):
             ready.append(topic)
         else:
             status = topic.status.model_copy(update={"floors": floors, "deletion_window": window})

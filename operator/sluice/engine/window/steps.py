@@ -9,7 +9,8 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Final
 
-from sluice.api.deleted_topic import DeletedTopicStatus, Restoration
+from sluice.api.base import API_VERSION
+from sluice.api.deleted_topic import BEFORE_WINDOW, DeletedTopicStatus, Restoration
 from sluice.api.objects import Cluster, DeletedTopic, Key, Topic, key_of
 from sluice.api.reasons import Reason
 from sluice.api.topic import RETENTION_MS
@@ -25,11 +26,12 @@ from sluice.engine.window.journal import Journal
 from sluice.engine.window.observation import Seen
 from sluice.journal.audit_entries import Fact
 from sluice.kafka.admin.client import KafkaAdmin
+from sluice.plan.erasure.settings import lowered_topics
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.ownership import allows_namespace
 from sluice.plan.times import stamp
 from sluice.plan.topic.retention_watch import about_to_be_held
-from sluice.plan.window import keeping, text
+from sluice.plan.window import backups, keeping, text
 from sluice.plan.window.windows import Windows, is_open, open_one, own_retention, restores
 
 logger = logging.getLogger(__name__)
@@ -61,6 +63,7 @@ class Look:
         first = open_one(self._of_topic(window))
         if first is not None and first.key != window.key:  # deleted again while it was being restored
             raise WaitingError(Reason.PROGRESSING, f"the topic's former window, {first.key}, is still being closed")
+        window = await self._write(window, self._recalled(window, found))
         if found is None:
             return await self._gone(window)
         if restored is None and (topic := self._claimant(window)) is not None:
@@ -75,6 +78,7 @@ class Look:
         if not is_open(window):
             await self._own_retention(window, found)
             return
+        window = dataclasses.replace(window, status=self._recalled(window, found))
         message = f"{window.key} was deleted, so topic {window.spec.topic_name} stays, with its former settings"
         await self.journal.tell(window, Fact.WINDOW_CANCELLED, message)
         if found is not None:
@@ -87,7 +91,7 @@ class Look:
         name, rules = found.name, self.seen.rules
         config, rule = self.seen.config(name), keeping.stop_rule(name)
         await hold(self.context, window)
-        window = await self._write(window, keeping.remembered(window, config, rules, self._of_topic(window), self.now))
+        window = await self._remember(window, config)
         await self._configure(window, keeping.to_keep(window, config))
         stopped = rule in rules.acls
         if window.status.denies_writes and not stopped and not keeping.why_unstopped(name, rules):
@@ -116,6 +120,20 @@ class Look:
         if saving:
             self.saved_at[window.uid] = self.now
         return Outcome(CHECK_SECONDS) if due else next_look(until, self.now)
+
+    async def _remember(self, window: DeletedTopic, config: keeping.Config) -> DeletedTopic:
+        """Write down how the topic was, and how it would be without an erasure that is under way."""
+        lowered = lowered_topics(self.context.index.list("Erasure")).get(window.spec.topic_id)
+        own = {**config, **(lowered.former if lowered else {})}
+        status = keeping.remembered(window, own, self.seen.rules, self._of_topic(window), self.now)
+        if (note := backups.note_of(status)) != window.annotations.get(BEFORE_WINDOW):
+            key, patch = window.key, {"metadata": {"uid": window.uid, "annotations": {BEFORE_WINDOW: note}}}
+            written = await self.context.kube.patch(API_VERSION, key.kind, key.namespace, key.name, patch)
+            self.context.index.put(written, quietly=True)
+        return await self._write(window, status)
+
+    def _recalled(self, window: DeletedTopic, found: TopicDescription | None) -> DeletedTopicStatus:
+        return backups.recalled(window, self.seen.config(found.name) if found else {}, self.seen.rules)
 
     async def _tell_opened(self, window: DeletedTopic, until: str) -> None:
         spec = window.spec
@@ -211,8 +229,11 @@ class Look:
 
     async def _own_retention(self, window: DeletedTopic, found: TopicDescription | None) -> None:
         """End the longer retention, unless somebody has set another one since."""
-        if found is not None and (own := own_retention(window, self.seen.config(found.name).get(RETENTION_MS))):
-            await self._configure(window, keeping.former_settings([own]))
+        longer = self.seen.config(found.name).get(RETENTION_MS) if found else None
+        if longer is not None and (own := own_retention(window, longer)):
+            topic = self._claimant(window)
+            raised = keeping.raised_since(own, int(longer.value or 0), topic, self.cluster.spec) if topic else None
+            await self._configure(window, keeping.former_settings([own], raised))
 
     # Effects
 

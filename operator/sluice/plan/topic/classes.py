@@ -23,6 +23,7 @@ Body = Mapping[str, Any]
 _MINUTE: Final = 60_000
 _HOUR: Final = 60 * _MINUTE
 _WEEK: Final = 7 * 24 * _HOUR
+_DROP_REMOTE: Final = "remote.log.delete.on.disable"
 _SEGMENTS: Final = 100
 """About as many segments has a partition at most because of ``atMost``: each of them is several open files."""
 
@@ -117,6 +118,8 @@ def _conflict(spec: TopicSpec, of: RetentionClass, brokers: Brokers | None) -> s
             f"retention class {of.name} has atMost, which can't be held with tiered storage. Remove {REMOTE_STORAGE} "
             "from spec.config, or set another class"
         )
+    if of.at_least is not None and (why := drops_remote(spec, of.name, of.at_least)) is not None:
+        return why
     wanted = settings(of, brokers or Brokers(), cap)
     if not (twice := sorted(wanted.keys() & spec.config.keys())):
         return None
@@ -124,6 +127,16 @@ def _conflict(spec: TopicSpec, of: RetentionClass, brokers: Brokers | None) -> s
     return (
         f"spec.config has settings that retention class {of.name} sets itself ({reasons}). Remove them from "
         "spec.config, or set another class"
+    )
+
+
+def drops_remote(spec: TopicSpec, name: str, at_least: str) -> str | None:
+    """Why a Topic with the floor of a class can't have the setting by which Kafka deletes what is in tiered storage."""
+    if spec.config.get(_DROP_REMOTE, "").strip().lower() != "true":
+        return None
+    return (
+        f"with {_DROP_REMOTE}, Kafka could delete records in tiered storage before atLeast: {at_least} of retention "
+        f"class {name} is over. Remove it from spec.config"
     )
 
 

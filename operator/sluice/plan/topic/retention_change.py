@@ -44,6 +44,7 @@ class RetentionChange:
             class_=of.name,
             keep=normal(of.keep),
             at_least=normal(of.at_least) if of.at_least else None,
+            at_most=normal(of.at_most) if of.at_most else None,
             late_records=of.late_records,
             until_consumed_by=topic.spec.retention.until_consumed_by,
             earlier_consents=consents or None,
@@ -175,6 +176,20 @@ def floor_lowered(had: AppliedRetention | None, has: AppliedRetention | None) ->
         return None
     promise = f"atLeast: {now} of retention class {has.class_}" if has and now else "no atLeast"
     return f"the topic had atLeast: {had.at_least} of retention class {had.class_}, and has {promise} now"
+
+
+def ceiling_raised(had: AppliedRetention | None, has: AppliedRetention | None) -> str | None:
+    """What to know of a topic whose ``atMost`` is higher than before, or gone; None if it isn't."""
+    if had is None or had.at_most is None:
+        return None
+    now = has.at_most if has else None
+    if now is not None and milliseconds(now) <= milliseconds(had.at_most):
+        return None
+    promise = f"atMost: {now} of retention class {has.class_}" if has and now else "no atMost"
+    return (
+        f"the topic had atMost: {had.at_most} of retention class {had.class_}, and has {promise} now. That also holds"
+        " for the records that it has already"
+    )
 
 
 def _keep(retention: AppliedRetention | None) -> int:

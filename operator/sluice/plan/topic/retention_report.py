@@ -13,7 +13,7 @@ from sluice.api.base import Model
 from sluice.api.duration import in_short, milliseconds
 from sluice.api.objects import Key, clusters_of, key_of
 from sluice.api.topic import CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS
-from sluice.plan.ownership import name_in_kafka
+from sluice.plan.ownership import has_in_kafka, name_in_kafka
 from sluice.plan.text import written
 from sluice.plan.topic.lifetime import Brokers, lifetime
 
@@ -118,7 +118,8 @@ def rows(
         now: when the report is made.
     """
     key = Key("MessagingCluster", *cluster)
-    classes = {name_in_kafka(body): _applied(body) for body in bodies if key in clusters_of(body)}
+    owners_last = sorted(bodies, key=lambda body: has_in_kafka(body, name_in_kafka(body)))
+    classes = {name_in_kafka(body): _applied(body) for body in owners_last if key in clusters_of(body)}
     return [
         Row(
             topic=name,

@@ -16,6 +16,9 @@ from sluice.plan.kafka_types import TopicPartition
 TOLD_FOR: Final = timedelta(days=1)
 """How long a condition has a finding."""
 _WRITTEN_EVERY: Final = timedelta(hours=1)
+_OVER_OR_REFUSED: Final = frozenset(
+    {Reason.RELEASED, Reason.EXPIRED, Reason.INVALID_SPEC, Reason.CLUSTER_REFUSES_NAMESPACE, Reason.OUTSIDE_TENANT}
+)
 
 
 @dataclass(frozen=True)
@@ -49,7 +52,7 @@ def about_to_be_held(holds: Iterable[Mapping[str, Any]]) -> set[str]:
     names: set[str] = set()
     for body in holds:
         reasons = {one.get("reason") for one in (body.get("status") or {}).get("conditions") or ()}
-        if reasons.isdisjoint({Reason.RELEASED, Reason.EXPIRED, Reason.INVALID_SPEC, Reason.CLUSTER_REFUSES_NAMESPACE}):
+        if reasons.isdisjoint(_OVER_OR_REFUSED):
             names.update(body["spec"].get("topics") or ())
     return names
 

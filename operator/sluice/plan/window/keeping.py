@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Final
 
+from sluice.api.cluster import MessagingClusterSpec
 from sluice.api.deleted_topic import RESTORED_BY, DeletedTopicStatus, FormerSetting, Restoration
 from sluice.api.floor import Floor
 from sluice.api.objects import DeletedTopic, Topic
@@ -18,7 +19,9 @@ from sluice.api.topic import CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS
 from sluice.plan.hold.rules import is_ruled, on_topic
 from sluice.plan.kafka_types import AclBinding, ConfigValue
 from sluice.plan.replay.worker_logins import run_of_user
+from sluice.plan.topic.classes import class_of, with_class
 from sluice.plan.topic.config import holds
+from sluice.plan.topic.lifetime import Brokers
 from sluice.plan.user.open_access import SETTING
 from sluice.plan.window.floors import after, end_of
 from sluice.plan.window.windows import own_retention
@@ -88,6 +91,12 @@ def to_keep(window: DeletedTopic, config: Config) -> dict[str, str]:
     return {key: value for key, value in _lifted(window, config).items() if not holds(value, config[key])}
 
 
+def is_lifted(key: str, config: Config) -> bool:
+    """Whether a setting has the value that a window gives it."""
+    value = (_NO_DELETION | _NO_COMPACTION).get(key)
+    return value is not None and holds(value, config.get(key))
+
+
 def _lifted(window: DeletedTopic, config: Config) -> dict[str, str]:
     """A ceiling is a promise, too: with one, the topic keeps its settings. A held topic doesn't show its policy."""
     if window.spec.at_most is not None:
@@ -127,6 +136,22 @@ def restoration(window: DeletedTopic, topic: Topic, now: datetime) -> Restoratio
     lasts = shortest if longer is None else max(shortest, min(own, longest // _MS) * _MS)
     by = topic.annotations.get(RESTORED_BY)
     return Restoration(name=topic.name, uid=topic.uid, by=by, at=now, retention_ms=longer, until=now + lasts)
+
+
+def raised_since(own: FormerSetting, longer: int, topic: Topic, cluster: MessagingClusterSpec) -> int | None:
+    """``retention.ms`` that ends the ``longer`` one after a restore, if the Topic now asks for more than its ``own``.
+
+    Kafka could delete records in the moment between the former value and the Topic's.
+    """
+    of = class_of(topic.spec, cluster)
+    said = (topic if of is None else with_class(topic, of, Brokers())).spec.config.get(RETENTION_MS, "")
+    try:
+        asked = int(said)
+    except ValueError:
+        return None
+    if asked < 0:
+        return longer
+    return min(asked, longer) if asked > int(own.value) else None
 
 
 def former_settings(settings: Iterable[FormerSetting], retention_ms: int | None = None) -> dict[str, str | None]:

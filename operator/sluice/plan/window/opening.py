@@ -59,7 +59,7 @@ def deleted_topic(
         now: the time.
         retained: whether the topic stays for good, so that only its floors are remembered.
     """
-    of = class_of(topic.spec, cluster.spec)
+    of = class_of(topic.spec, cluster.spec) or topic.status.retention  # the class may have gone with the Topic
     said = DeletedTopicSpec(
         cluster_ref=ClusterReference(name=cluster.name, namespace=cluster.namespace),
         topic_name=kafka_name(topic),

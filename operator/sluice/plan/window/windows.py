@@ -63,6 +63,11 @@ def open_one(windows: Iterable[DeletedTopic]) -> DeletedTopic | None:
     return next(filter(is_open, windows), None)
 
 
+def is_catching_up(window: DeletedTopic) -> bool:
+    """Whether the topic was restored, and still keeps the records that became too old in its window."""
+    return window.status.restored is not None and window.status.restored.retention_ms is not None
+
+
 def inherited(windows: Iterable[DeletedTopic], topic_id: str) -> list[Floor]:
     """Floors that a retained topic brings to the next Topic that manages it."""
     retained = (one for one in windows if one.spec.window is None and one.spec.topic_id == topic_id)

@@ -146,12 +146,12 @@ class Shop(World):
             self.create({**body, "metadata": {**body["metadata"], **metadata}})
         return Key("Topic", metadata.get("namespace", "ns"), body["metadata"]["name"])
 
-    async def run(self, *, days: float = 0) -> None:
-        """Let time pass, then reconcile everything until nothing changes any more."""
+    async def run(self, *, days: float = 0, topics: bool = True) -> None:
+        """Let time pass, then reconcile everything, or all but ``topics``, until nothing changes any more."""
         self.now += timedelta(days=days)
         for _ in range(10):
             before = (self.kube.version, len(self.kube.objects))
-            for reconciler in self._all:
+            for reconciler in (one for one in self._all if topics or one.kind != "Topic"):
                 self._list()
                 lanes: dict[str, list[Key]] = {}
                 for key in self.context.index.keys(reconciler.kind):

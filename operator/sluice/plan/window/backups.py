@@ -1,0 +1,38 @@
+"""What a window has changed in Kafka, kept such that it survives a restore of the DeletedTopic without its status."""
+
+from __future__ import annotations
+
+import json
+from typing import Final
+
+from pydantic import ValidationError
+
+from sluice.api.deleted_topic import BEFORE_WINDOW, DeletedTopicStatus
+from sluice.api.objects import DeletedTopic
+from sluice.plan.window.keeping import Config, Rules, is_lifted, stop_rule
+
+_FIELDS: Final = ("deniesWrites", "settings", "retentionPausedAt")
+
+
+def note_of(status: DeletedTopicStatus) -> str:
+    """Text of the annotation `BEFORE_WINDOW`."""
+    said = status.manifest()
+    return json.dumps({name: said[name] for name in _FIELDS if said.get(name)}, sort_keys=True)
+
+
+def recalled(window: DeletedTopic, config: Config, rules: Rules) -> DeletedTopicStatus:
+    """The status; if it remembers nothing, with those changes of the annotation that Kafka still has."""
+    status = window.status
+    if status.denies_writes or status.settings or status.restored is not None:
+        return status
+    try:
+        noted = DeletedTopicStatus.model_validate_json(window.annotations.get(BEFORE_WINDOW, "{}"))
+    except ValidationError:  # somebody has edited it: the topic is taken as it is found
+        return status
+    settings = [one for one in noted.settings if is_lifted(one.key, config)]
+    known = {
+        "denies_writes": noted.denies_writes and stop_rule(window.spec.topic_name) in rules.acls,
+        "settings": settings,
+        "retention_paused_at": noted.retention_paused_at if settings else None,
+    }
+    return status.model_copy(update=known)
