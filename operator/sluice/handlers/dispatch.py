@@ -16,7 +16,7 @@ from sluice.engine.runtime.resync import Resync
 from sluice.plan.admission import ClusterView, judge
 from sluice.plan.ownership import name_in_kafka
 from sluice.plan.tenant.admission import accepted_names, effects
-from sluice.plan.window.windows import Windows
+from sluice.plan.window.windows import Windows, readable_ones
 
 MANAGED_BY: Final = "app.kubernetes.io/managed-by"
 _OWNERS: Final = {
@@ -85,7 +85,8 @@ class Edge:
     def _view(self, body: Mapping[str, Any]) -> ClusterView:
         spec = body.get("spec") or {}
         if body["kind"] == "MessagingCluster":
-            return ClusterView(topics=self._index.of_cluster(key_of(body), "Topic"), now=datetime.now(UTC))
+            topics, windows = (self._index.of_cluster(key_of(body), kind) for kind in ("Topic", "DeletedTopic"))
+            return ClusterView(topics=topics, windows=readable_ones(windows), now=datetime.now(UTC))
         key, cluster = self._named(body, spec)
         if key is None:
             return ClusterView()

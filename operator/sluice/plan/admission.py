@@ -81,6 +81,7 @@ def judge(body: Mapping[str, Any], old_body: Mapping[str, Any] | None, view: Clu
         found += sorted(known_conflicts(body) - known_conflicts(old_body))
         found += classes.refused_in_cluster(old_body, spec, view.topics)
         found += window_admission.refused_in_cluster(old_body, spec, view.now) if view.now else ()
+        found += window_admission.needed_classes(old_body, spec, view.windows)
     elif isinstance(spec, TopicSpec):
         found += _topic_refused(body, old_body, spec, view)
         if view.now is not None:

@@ -9,6 +9,7 @@ from typing import Any
 from sluice.api.deleted_topic import RESTORE_ANNOTATION
 from sluice.api.objects import Cluster, DeletedTopic, Key, Topic
 from sluice.api.reasons import Reason
+from sluice.engine.runtime.bulk import readable
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.topic.apply import Observation, ever_written
@@ -42,8 +43,8 @@ def claiming(context: Context, cluster: Key, names: Iterable[str]) -> list[Mappi
 
 def with_restored(context: Context, cluster: Key, topics: Sequence[Topic]) -> list[Topic]:
     """Topics, of which those that restore their topic know what the former ones knew."""
-    windows = Windows(context.index.list(KIND))
-    return [taken_over(topic, windows.of(cluster, kafka_name(topic), None)) for topic in topics]
+    windows, found = Windows(context.index.list(KIND)), readable(context, cluster)
+    return [taken_over(topic, windows.of(cluster, kafka_name(topic), None), found) for topic in topics]
 
 
 async def with_windows(

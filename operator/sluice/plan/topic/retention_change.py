@@ -11,6 +11,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
+from sluice.api.cluster import MessagingClusterSpec
 from sluice.api.duration import in_short, milliseconds, normal
 from sluice.api.objects import Topic
 from sluice.api.reasons import Reason
@@ -150,6 +151,15 @@ def spent(keep: str) -> str:
 def is_spent(had: Mapping[str, Any], keep: str) -> bool:
     """Whether the ``status.retention`` of a Topic has its class's consent to this ``keep`` as an earlier one."""
     return bool((had.get("earlierConsents") or {}).get(_OF_CLASS) == normal(keep))
+
+
+def with_spent_consent(had: AppliedRetention | None, cluster: MessagingClusterSpec) -> AppliedRetention | None:
+    """A retention for which its class's present consent doesn't count: nobody was shown what it would delete."""
+    classes = cluster.retention.classes if cluster.retention else []
+    consent = next((of.allow_shorter_keep for of in classes if had and of.name == had.class_), None)
+    if had is None or consent is None:
+        return had
+    return had.model_copy(update={"earlier_consents": {**(had.earlier_consents or {}), _OF_CLASS: normal(consent)}})
 
 
 def is_waiting(refused: frozenset[str]) -> bool:

@@ -11,7 +11,7 @@ from sluice.api.duration import milliseconds
 from sluice.api.objects import Cluster, DeletedTopic
 from sluice.api.topic import TopicSpec
 from sluice.plan.window.floors import after
-from sluice.plan.window.windows import open_one, restores, taken
+from sluice.plan.window.windows import is_open, is_original, open_one, restores, taken
 
 Body = Mapping[str, Any]
 
@@ -45,6 +45,19 @@ def refused_in_cluster(old: Body | None, spec: MessagingClusterSpec, now: dateti
     for of in spec.retention.classes:
         what = f"deletionWindow of retention class {of.name}"
         yield from _too_long(what, of.deletion_window, before.get(of.name), disks, now)
+
+
+def needed_classes(old: Body | None, spec: MessagingClusterSpec, windows: Iterable[DeletedTopic]) -> Iterator[str]:
+    """Sentences against removing a class without which a topic in its window couldn't be restored."""
+    before = (((old or {}).get("spec") or {}).get("retention") or {}).get("classes") or ()
+    gone = {one.get("name") for one in before} - {of.name for of in (spec.retention.classes if spec.retention else ())}
+    for window in windows:
+        had = window.spec.former.retention
+        if is_original(window) and is_open(window) and had is not None and had.class_ in gone:
+            yield (
+                f"retention class {had.class_} can't be removed, because topic {window.spec.topic_name} needs it to be"
+                f" restored. Wait for the end of its deletion window ({window.key})"
+            )
 
 
 def _too_long(what: str, window: str | None, before: str | None, disks: Iterable[Body], now: datetime) -> Iterator[str]:

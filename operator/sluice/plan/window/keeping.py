@@ -32,7 +32,7 @@ _NO_COMPACTION: Final = dict.fromkeys(("min.compaction.lag.ms", "max.compaction.
 KEYS: Final = (CLEANUP_POLICY, *_NO_DELETION, *_NO_COMPACTION)
 """Settings that have to be known."""
 _CATCH_UP: Final = (timedelta(hours=1), timedelta(days=7))
-"""Shortest and longest time for which the window doesn't count as age of a restored topic's records."""
+"""Shortest and longest time for which a restored topic loses no record to its ``retention.ms``."""
 _MS: Final = timedelta(milliseconds=1)
 
 Config = Mapping[str, ConfigValue]
@@ -126,14 +126,16 @@ def deciding_floor(window: DeletedTopic) -> Floor | None:
 def restoration(window: DeletedTopic, topic: Topic, now: datetime) -> Restoration:
     """How the topic is restored.
 
-    With its own ``retention.ms``, Kafka would at once delete the records that have become too old in the window. So the
-    window doesn't count as their age, until consumers have had time to catch up.
+    With its own ``retention.ms``, Kafka would at once delete the records that have become too old in the window. So it
+    is raised by the window and by the time for consumers to catch up: Kafka deletes no record before that is over.
     """
     shortest, longest = _CATCH_UP
     own = next((int(one.value) for one in window.status.settings if one.key == RETENTION_MS), -1)
     paused = max(0, (now - (window.status.retention_paused_at or now)) // _MS)
-    longer = own + paused if own >= 0 and paused and own + paused < _LARGEST else None
-    lasts = shortest if longer is None else max(shortest, min(own, longest // _MS) * _MS)
+    lasts = max(shortest, min(own, longest // _MS) * _MS)
+    longer: int | None = own + paused + lasts // _MS
+    if own < 0 or own + paused + lasts // _MS >= _LARGEST:
+        longer, lasts = None, shortest
     by = topic.annotations.get(RESTORED_BY)
     return Restoration(name=topic.name, uid=topic.uid, by=by, at=now, retention_ms=longer, until=now + lasts)
 

@@ -31,7 +31,7 @@ def in_window(window: DeletedTopic, until: datetime, unstopped: str) -> str:
         else "Kafka refuses its producers"
     )
     records = (
-        f"Kafka goes on deleting old records, because the topic's class has atMost: {spec.at_most}"
+        f"Unless the topic is held, Kafka goes on deleting old records, because its class has atMost: {spec.at_most}"
         if spec.at_most
         else "All records stay"
     )

@@ -9,12 +9,13 @@ from typing import Any
 
 from sluice.api.deleted_topic import RESTORE_ANNOTATION, FormerSetting
 from sluice.api.floor import Floor
-from sluice.api.objects import DeletedTopic, InvalidSpecError, Key, Topic, cluster_key, clusters_of, parse
+from sluice.api.objects import Cluster, DeletedTopic, InvalidSpecError, Key, Topic, cluster_key, clusters_of, parse
 from sluice.api.topic import RETENTION_MS
 from sluice.plan.kafka_types import ConfigValue
 from sluice.plan.times import stamp
 from sluice.plan.topic.changes import ObservedTopic
 from sluice.plan.topic.config import config_changes
+from sluice.plan.topic.retention_change import with_spent_consent
 from sluice.plan.window.floors import left
 
 Body = Mapping[str, Any]
@@ -91,16 +92,16 @@ def as_owner(body: Body, windows: Iterable[DeletedTopic]) -> Body:
     return body
 
 
-def taken_over(topic: Topic, windows: Iterable[DeletedTopic]) -> Topic:
+def taken_over(topic: Topic, windows: Iterable[DeletedTopic], cluster: Cluster | None) -> Topic:
     """A Topic that restores its topic, with the status of the former one: so the topic doesn't count as adopted."""
     for window in windows if topic.status.topic_name is None else ():
-        spec, restored = window.spec, window.status.restored
+        spec, restored, had = window.spec, window.status.restored, window.spec.former.retention
         if restored is not None and restored.uid == topic.uid:
             known = {
                 "topic_name": spec.topic_name,
                 "topic_id": spec.topic_id or None,
                 "origin": spec.former.origin,
-                "retention": spec.former.retention,
+                "retention": with_spent_consent(had, cluster.spec) if cluster else had,
                 "config_keys": spec.former.config_keys,
                 "floors": left(spec.floors, window.status.stopped_at or restored.at),
             }

@@ -62,6 +62,7 @@ async def test_hold_and_window_leave_each_others_rules_and_settings(shop: Shop, 
         assert (shop.kafka.acls, config["retention.ms"]) == ({STOP}, "-1")
     ends.popitem()[1]()
     await shop.run()
+    await shop.run(days=7)  # for consumers to catch up
     assert (shop.kafka.acls, shop.kafka.configs["orders"]) == (set(), before)
 
 

@@ -82,7 +82,7 @@ async def restored(shop: Shop, run: Run) -> None:
     shop.kafka.offsets.clear()
     key = shop.restore(shop.windows()[0])
     await run(0)
-    assert (shop.days(), shop.kafka.acls, shop.kafka.offsets) == (27, set(), {"billing": {ORDERS: 40}})
+    assert (shop.days(), shop.kafka.acls, shop.kafka.offsets) == (7 + 20 + 7, set(), {"billing": {ORDERS: 40}})
     await run(20)
     assert (shop.kafka.configs["orders"], shop.status(key)["origin"]) == (before, "Created")
     assert shop.said() == ["WindowOpened", "TopicRestored"]

@@ -96,7 +96,7 @@ async def test_a_topic_that_is_restored_without_its_class_keeps_the_floor(shop: 
     key = shop.restore(window)
     shop.topic("plain", allowShorterRetention=WEEK)
     await shop.run()
-    assert shop.days() == 400
+    assert shop.days() == 400 + 7  # with the time for consumers to catch up
     shop.kafka.ends[ORDERS] += 1
     shop.delete(key)
     await stays_for(shop, 365)

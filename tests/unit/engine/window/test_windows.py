@@ -14,6 +14,7 @@ from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.handlers.dispatch import Edge
 from sluice.kafka.errors import KafkaRefusedError
+from sluice.plan.admission import ClusterView, judge
 from sluice.plan.window.keeping import stop_rule
 from tests.unit.engine.kafka_fakes import CLUSTER, refusal
 from tests.unit.engine.window.window_fakes import CLASSES, ORDERS, Shop
@@ -104,7 +105,7 @@ async def test_a_ceiling_holds_in_the_window_and_after_a_restore(shop: Shop) -> 
     await shop.run()
     (window,) = shop.windows()
     assert (shop.kafka.configs["orders"], shop.kafka.acls) == (before, {STOP})
-    assert "goes on deleting old records, because the topic's class has atMost: 30d" in shop.message(window)
+    assert "goes on deleting old records, because its class has atMost: 30d" in shop.message(window)
     await shop.run(days=5)
     shop.restore(window)
     await shop.run()
@@ -169,16 +170,42 @@ async def test_a_restore_brings_back_object_producers_settings_and_expired_offse
     )
 
 
-async def test_the_window_does_not_count_as_age_until_consumers_could_catch_up(shop: Shop) -> None:
+async def test_a_restored_topic_loses_no_record_until_consumers_could_catch_up(shop: Shop) -> None:
     window = await shop.deleted()
     await shop.run(days=20)
     key = shop.restore(window)
     await shop.run()
     await shop.run(days=6)
-    assert (shop.days(), shop.results[key]) == (27, Outcome())
-    assert "Until 2026-12-21T00:00:00Z its retention is 27d" in shop.message(window)
+    assert (shop.days(), shop.results[key]) == (7 + 20 + 7, Outcome())
+    assert "Until 2026-12-21T00:00:00Z its retention is 34d" in shop.message(window)
     await shop.run(days=1)
     assert (shop.days(), shop.results[key], shop.windows(), shop.windows("ns")) == (7, Outcome(), [], [])
+
+
+async def test_a_consent_that_was_given_while_the_topic_was_in_its_window_deletes_nothing_of_it(shop: Shop) -> None:
+    window = await shop.deleted()
+    shop.classes({"name": "standard", "keep": "1d", "allowShorterKeep": "1d"})
+    await shop.run(days=2)
+    key = shop.restore(window)
+    await shop.run()
+    assert (refused(shop, key).reason, shop.days()) == (Reason.SHORTER_RETENTION_REFUSED, 7 + 2 + 7)
+    await shop.run(days=8)
+    assert "allowShorterKeep: 1d was set before this change" in refused(shop, key).message
+    assert shop.days() == 7
+    for consent in ({}, {"allowShorterKeep": "1d"}):
+        shop.classes({"name": "standard", "keep": "1d", **consent})
+        await shop.run()
+    assert shop.days() == 1
+
+
+async def test_a_class_stays_while_a_topic_in_its_window_needs_it(shop: Shop) -> None:
+    window = await shop.deleted()
+    old = shop.kube.objects[CLUSTER]
+    view = ClusterView(windows=[shop.context.index.resource(window)])
+    for classes, found in ((CLASSES[:1], 0), (CLASSES[1:], 1)):
+        new = {**old, "spec": {**old["spec"], "retention": {"classes": list(classes)}}}
+        said = [one for one in judge(new, old, view) if "topic orders needs it to be restored" in one]
+        assert len(said) == found
 
 
 async def test_another_retention_in_that_time_takes_the_usual_consent(shop: Shop) -> None:
@@ -188,7 +215,7 @@ async def test_another_retention_in_that_time_takes_the_usual_consent(shop: Shop
     await shop.run()
     key = shop.topic(None, config={"retention.ms": "864000000"})
     await shop.run()
-    assert (refused(shop, key).reason, shop.days()) == (Reason.SHORTER_RETENTION_REFUSED, 27)
+    assert (refused(shop, key).reason, shop.days()) == (Reason.SHORTER_RETENTION_REFUSED, 34)
     shop.topic(None, config={"retention.ms": "864000000"}, allowShorterRetention={"retention.ms": "864000000"})
     await shop.run()
     await shop.run(days=8)
@@ -210,7 +237,7 @@ async def test_a_restored_topic_gets_a_new_window_which_the_old_annotation_does_
     await shop.run()
     shop.restore(second)
     await shop.run()
-    assert shop.days() == 7 + 20 + 2
+    assert shop.days() == 34 + 2 + 7
     await shop.run(days=7)
     assert (shop.days(), shop.windows()) == (7, [])
 
