@@ -165,7 +165,7 @@ async def _topic(kube: Kube, namespace: str, name: str) -> Mapping[str, Any]:
     if not found:
         _fail(
             f"namespace {namespace} has no Topic {name}: name another namespace with -n (kubectl get"
-            " topics.sluice.dev -A lists them)"
+            " topics.sluice.dev -A lists them). If the topic is in its deletion window, restore it first"
         )
     if len(found) > 1:
         names = ", ".join(sorted(body["metadata"]["name"] for body in found))

@@ -101,14 +101,19 @@ def _kept(erasure: Erasure, seen: Seen) -> str | None:
     name = erasure.spec.topic
     if seen.hold is not None:
         return f"{seen.hold} keeps all records of topic {name}. Erase the key after the topic's last hold has ended"
-    for floor in seen.floors:
-        return (
-            f"topic {name} {'had' if floor.left_at else 'has'} retention class {floor.class_}, which keeps each record"
-            f" for at least {floor.at_least}. Erase the key after that, if the topic still has it"
-        )
+    if seen.floors and seen.method is ErasureMethod.COMPACTION:
+        return f"{promise(name, seen.floors[0])}. Erase the key after that, if the topic still has it"
     if seen.window is not None:
         return f"{seen.window} keeps topic {name} for its deletion window. Wait for its end, or restore the topic first"
     return None
+
+
+def promise(name: str, floor: Floor) -> str:
+    """Why records of a topic can't go early."""
+    return (
+        f"topic {name} {'had' if floor.left_at else 'has'} retention class {floor.class_}, which keeps each record"
+        f" for at least {floor.at_least}"
+    )
 
 
 def _changed(erasure: Erasure, seen: Seen) -> str | None:

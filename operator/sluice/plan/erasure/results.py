@@ -12,7 +12,7 @@ from typing import Final
 from sluice.api.erasure import ErasurePhase, ErasurePlan, ErasureResult, ErasureStatus, RecordPlace
 from sluice.api.objects import Erasure
 from sluice.plan.erasure.readings import Reading, as_of, last_places, offsets_of, with_key
-from sluice.plan.erasure.refusal import Seen
+from sluice.plan.erasure.refusal import Seen, promise
 from sluice.plan.erasure.settings import TOMBSTONES_KEPT
 from sluice.plan.erasure.steps import PATIENCE
 from sluice.plan.text import count, named
@@ -73,20 +73,24 @@ def by_retention(
     latest = max(now.timestamp() * 1000, *(one.latest_ms for one in readings if one.records))
     due = latest + lifetime(seen.values, brokers).longest
     gone_by = datetime.fromtimestamp(math.ceil(due / 1000), UTC) if due < _LAST_MS else None
-    rewrite = _all_but(offsets_of(readings))
-    way = (
-        "copy the other records to a new topic with a ReplayJob (status.result.rewrite is its select.value.cel), and"
-        " delete this topic"
-        if rewrite
-        else "copy the other records to a new topic with a ReplayJob, and delete this topic"
-    )
+    rewrite = None if seen.floors else _all_but(offsets_of(readings))
     there = f"the key is still in topic {name} ({found(plan)}): Kafka removes single keys only from compacted topics"
+    when = (
+        f"Its retention removes these records by {stamp(gone_by)}"
+        if gone_by
+        else "Its settings promise no date by which they are gone"
+    )
+    expression = " (status.result.rewrite is its select.value.cel)" if rewrite else ""
+    way = (
+        f"They can't go earlier, because {promise(name, seen.floors[0])}"
+        if seen.floors
+        else f"To be rid of them{' earlier' if gone_by else ''}, copy the other records to a new topic with a"
+        f" ReplayJob{expression}, and delete this topic"
+    )
     return ErasureResult(
         phase=ErasurePhase.EXPIRING if gone_by else ErasurePhase.NOT_ERASED,
         at=now,
-        message=f"{there}. Its retention removes these records by {stamp(gone_by)}. To be rid of them earlier, {way}"
-        if gone_by
-        else f"{there}. Its settings promise no date by which they are gone. To be rid of them, {way}",
+        message=f"{there}. {when}. {way}",
         left=last_places(readings),
         gone_by=gone_by,
         rewrite=rewrite,

@@ -135,14 +135,15 @@ async def test_a_hold_that_begins_at_any_look_stops_the_erasure_and_is_named(mon
         assert (scene.kafka.ends, scene.config, scene.has_secret(key)) == (written, COMPACTED, False)
 
 
-async def test_a_class_with_a_floor_refuses_and_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_class_with_a_floor_gets_the_date_and_no_way_round_it(monkeypatch: pytest.MonkeyPatch) -> None:
     scene = Scene(monkeypatch, {}, retention={"class": "payments"})
     classes = {"classes": [{"name": "payments", "keep": "400d", "atLeast": "365d"}]}
     scene.put("MessagingCluster", CLUSTER.name, {**EXTERNAL, "retention": classes}, namespace=CLUSTER.namespace)
     await scene.filled()
     key = scene.erase()
     await scene.run(key)
-    assert scene.phase(key) == "Refused"
+    assert (scene.phase(key), scene.tombstones(), "rewrite" in scene.status(key)["result"]) == ("Expiring", [], False)
+    assert "Its retention removes these records by 2028-" in scene.message(key)
     assert "retention class payments, which keeps each record for at least 365d" in scene.message(key)
     scene.put("Topic", TOPIC, {})
     await scene.repair()
