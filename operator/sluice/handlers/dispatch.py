@@ -74,6 +74,11 @@ class Edge:
         seen = {**body, "metadata": metadata}
         return judge(seen, old, ClusterView() if alone else self._view(seen))
 
+    async def has_newer_cluster(self, body: Mapping[str, Any]) -> bool:
+        """Read the object's cluster again: one ``kubectl apply`` may have changed it a moment ago."""
+        key, _ = self._named(body, body.get("spec"))
+        return key is not None and await self._resync.has_news(key)
+
     def tenant_warnings(self, body: Mapping[str, Any], old: Mapping[str, Any] | None) -> list[str]:
         """Warnings for an object that is admitted: names outside of tenants' prefixes that were accepted before."""
         if body["kind"] == "MessagingCluster":
@@ -85,8 +90,8 @@ class Edge:
     def _view(self, body: Mapping[str, Any]) -> ClusterView:
         spec = body.get("spec") or {}
         if body["kind"] == "MessagingCluster":
-            topics, windows = (self._index.of_cluster(key_of(body), kind) for kind in ("Topic", "DeletedTopic"))
-            return ClusterView(topics=topics, windows=readable_ones(windows), now=datetime.now(UTC))
+            topics, deleted = (self._index.of_cluster(key_of(body), kind) for kind in ("Topic", "DeletedTopic"))
+            return ClusterView(topics=topics, windows=readable_ones(deleted), now=datetime.now(UTC))
         key, cluster = self._named(body, spec)
         if key is None:
             return ClusterView()

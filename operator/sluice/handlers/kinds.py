@@ -22,7 +22,12 @@ async def on_event(event: kopf.RawEvent, memo: Any, **_: Any) -> None:
 
 async def validate(body: kopf.Body, memo: Any, **kwargs: Any) -> None:
     """Refuse invalid objects, with sentences that say what to do."""
-    judged(memo.edge, body, **kwargs)
+    try:
+        judged(memo.edge, body, **kwargs)
+    except kopf.AdmissionError:
+        if not await memo.edge.has_newer_cluster(body):
+            raise
+        judged(memo.edge, body, **kwargs)
     about_tenants = memo.edge.tenant_warnings(body, kwargs.get("old"))
     kwargs["warnings"] += [said for said in about_tenants if said not in kwargs["warnings"]]
     refused: list[str] = []

@@ -4,12 +4,16 @@ from __future__ import annotations
 
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
+from sluice.engine.runtime.index import Index
+from sluice.engine.runtime.resync import Resync
+from sluice.handlers import dispatch
 from sluice.handlers.admission_server import JUDGED, answering
 from sluice.kube.errors import InvalidError
-from tests.unit.engine.engine_fakes import topic
+from tests.unit.engine.engine_fakes import FakeKube, topic
 
 
 class Edge:
@@ -20,6 +24,9 @@ class Edge:
 
     def refusals(self, body: Any, old: Any, *, alone: bool = False) -> list[str]:
         return [] if alone else self.sentences
+
+    async def has_newer_cluster(self, body: Any) -> bool:
+        return False
 
     def tenant_warnings(self, body: Any, old: Any) -> list[str]:
         return []
@@ -49,6 +56,23 @@ async def test_a_refusal_tells_the_user_all_that_is_wrong() -> None:
     response = await answer(Edge("lower replicas", "choose another name"))
     assert not response["allowed"]
     assert response["status"] == {"message": "lower replicas; choose another name", "code": 422}
+
+
+async def test_a_class_that_was_applied_a_moment_ago_counts_before_the_watch_tells_of_it() -> None:
+    kube, index = FakeKube(), Index()
+    cluster = {
+        **topic("demo"),
+        "kind": "MessagingCluster",
+        "spec": {"external": {"bootstrapServers": ["a:1"]}, "retention": {"classes": [{"name": "old", "keep": "7d"}]}},
+    }
+    index.put(kube.put(cluster))
+    nobody = Mock()
+    edge = dispatch.Edge(index, nobody, nobody, Resync(kube, index, nobody, namespaces=(), interval=600))
+    classed = {**topic("a"), "spec": {"clusterRef": {"name": "demo"}, "retention": {"class": "new"}}}
+    assert not (await answer(edge, object=classed))["allowed"]
+    cluster["spec"]["retention"]["classes"].append({"name": "new", "keep": "1d"})
+    kube.put(cluster)
+    assert (await answer(edge, object=classed))["allowed"]
 
 
 async def test_a_dry_run_is_only_warned_of_other_objects() -> None:

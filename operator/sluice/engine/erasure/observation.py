@@ -9,7 +9,7 @@ from sluice.api.floor import Floor
 from sluice.api.objects import Cluster, Erasure, Key, key_of
 from sluice.api.reasons import Reason
 from sluice.engine.replay.topics import read_cluster, same_kafka
-from sluice.engine.runtime.bulk import readable
+from sluice.engine.runtime.bulk import readable, referred
 from sluice.engine.runtime.errors import ClusterNotReadyError, WaitingError
 from sluice.engine.runtime.holds import all_held
 from sluice.engine.runtime.kafka_id import kafka_id
@@ -86,4 +86,9 @@ def _floors(context: Context, cluster: Cluster, name: str) -> list[Floor]:
 
 
 def _windows(context: Context, topic_id: str) -> Iterator[Key]:
-    return (key_of(body) for body in context.index.list("DeletedTopic") if body["spec"].get("topicId") == topic_id)
+    """DeletedTopics that keep a topic: neither copies nor those of a restored topic do."""
+    for body in context.index.list("DeletedTopic"):
+        key, restored = key_of(body), (body.get("status") or {}).get("restored") or {}
+        is_original = referred(body).namespace == key.namespace
+        if body["spec"].get("topicId") == topic_id and is_original and not restored.get("complete"):
+            yield key

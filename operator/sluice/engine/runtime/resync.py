@@ -10,7 +10,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Final
 
 from sluice.api.base import API_VERSION
-from sluice.api.objects import KINDS
+from sluice.api.objects import KINDS, Key
 from sluice.engine.runtime.index import Index
 from sluice.engine.runtime.loop import Workers
 from sluice.engine.runtime.queue import backoff
@@ -121,6 +121,18 @@ class Resync:
                 ghosts += sum(len(self._index.replace(kind, [], [str(namespace)])) for kind in KINDS)
         self._on_absent([str(namespace) for namespace in absent])
         return ghosts
+
+    async def has_news(self, key: Key) -> bool:
+        """Read one object now; whether it is newer than what was known before. Without an answer it isn't."""
+        known = self._index.get(key)
+        try:
+            body = await self._kube.get(API_VERSION, key.kind, key.namespace, key.name)
+        except KubeError as error:
+            _LOG.warning("%s can't be read again: %s", key, error)
+            return False
+        if body is not None:
+            self._index.put(body)
+        return self._index.get(key) is not known
 
     async def _compare(self, kind: str, namespace: str | None) -> int:
         # Before the request is sent: what is learned while it is answered may well be newer than the list.

@@ -160,6 +160,18 @@ async def test_a_topic_in_its_deletion_window_is_left_alone(scene: Scene) -> Non
     assert (scene.phase(key), scene.fetches) == ("Refused", 0)
 
 
+async def test_neither_a_restored_window_nor_a_copy_of_one_holds_up_an_erasure(scene: Scene) -> None:
+    spec = {"topicId": scene.kafka.topics[TOPIC].id}
+    restored = scene.put("DeletedTopic", "back", spec, namespace=CLUSTER.namespace)
+    scene.context.index.put(
+        scene.kube.put({**scene.kube.objects[restored], "status": {"restored": {"complete": True}}})
+    )
+    scene.put("DeletedTopic", "copy", spec, namespace="other")
+    key = scene.erase(namespace=CLUSTER.namespace)
+    await scene.run(key)
+    assert scene.phase(key) == "ValuesErased"
+
+
 async def test_a_tenant_learns_nothing_of_the_topic_of_another_even_with_a_topic_that_claims_it(scene: Scene) -> None:
     scene.put("Topic", TOPIC, {}, namespace="other", day=2)
     key = scene.erase(namespace="other")
