@@ -348,7 +348,7 @@ spec:
                     type: string
                   retentionMs:
                     type: integer
-                    description: '`retention.ms` until `until`: the topic''s own, plus the time from the deletion until then.'
+                    description: '`retention.ms` until `until`: so long that Kafka deletes no record before then.'
                     format: int64
                   until:
                     description: When the topic gets its own `retention.ms` back, and this object is deleted.

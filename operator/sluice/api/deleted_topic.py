@@ -85,7 +85,7 @@ class Restoration(Model):
     at: Timestamp = Field(description="When Sluice began to restore it.")
     retention_ms: int | None = Field(
         default=None,
-        description="`retention.ms` until `until`: the topic's own, plus the time from the deletion until then.",
+        description="`retention.ms` until `until`: so long that Kafka deletes no record before then.",
     )
     until: Timestamp = Field(description="When the topic gets its own `retention.ms` back, and this object is deleted.")
     complete: bool = Field(default=False, description="Whether offsets, settings and producers are back.")

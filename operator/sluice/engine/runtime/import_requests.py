@@ -23,8 +23,8 @@ from sluice.plan.importing.inventory import (
     RETENTION_ONLY,
     inventory_name,
 )
-from sluice.plan.topic.retention_report import with_holds, with_trimming, with_window_ends
-from sluice.plan.window.windows import ends
+from sluice.plan.topic.retention_report import with_holds, with_trimming, with_window_ends, without_extras
+from sluice.plan.window.windows import catch_up_extras, ends
 
 logger = logging.getLogger(__name__)
 
@@ -76,7 +76,8 @@ class Inventories:
             return {"data": {ERROR_KEY: error.message}}
         if inventory.retention is not None:  # here, as people who ask may not see the objects of all namespaces
             facts = with_trimming(inventory.retention, self._context.index.of_cluster(cluster.key, "Topic"))
-            facts = with_window_ends(facts, ends(self._context.index.of_cluster(cluster.key, "DeletedTopic")))
+            windows = self._context.index.of_cluster(cluster.key, "DeletedTopic")
+            facts = without_extras(with_window_ends(facts, ends(windows)), catch_up_extras(windows))
             held = with_holds(facts, cluster.key, self._context.index.list("RetentionHold"))
             inventory = inventory.model_copy(update={"retention": held})
         packed = base64.b64encode(gzip.compress(inventory.model_dump_json().encode(), mtime=0)).decode()

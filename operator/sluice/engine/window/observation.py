@@ -43,11 +43,20 @@ class Seen:
 
     def offsets(self, topic: TopicDescription) -> tuple[int, int]:
         """Sums of the first and of the next offsets of a topic's partitions. Raises as `topic`."""
+        places = self._known(topic)
+        return sum(self.starts.found[place] for place in places), sum(self.ends.found[place] for place in places)
+
+    def first_offsets(self, topic: TopicDescription) -> dict[TopicPartition, int]:
+        """First offsets of those partitions of a topic that aren't empty. Raises as `topic`."""
+        starts, ends = self.starts.found, self.ends.found
+        return {place: starts[place] for place in self._known(topic) if starts[place] < ends[place]}
+
+    def _known(self, topic: TopicDescription) -> list[TopicPartition]:
         places = _places(topic)
         for place in places:
             if (error := self.starts.errors.get(place) or self.ends.errors.get(place)) is not None:
                 raise error
-        return sum(self.starts.found[place] for place in places), sum(self.ends.found[place] for place in places)
+        return places
 
 
 async def observe(cluster: Cluster, admin: KafkaAdmin, names: Collection[str]) -> Seen:

@@ -67,7 +67,7 @@ class Look:
         if found is None:
             return await self._gone(window)
         if restored is None and (topic := self._claimant(window)) is not None:
-            window = await self._decide_for(window, topic)
+            window = await self._decide_for(window, topic, found)
         if (restored := window.status.restored) is not None:
             return await self._restore(window, restored)
         return await self._keep(window, found)
@@ -126,6 +126,10 @@ class Look:
         lowered = lowered_topics(self.context.index.list("Erasure")).get(window.spec.topic_id)
         own = {**config, **(lowered.former if lowered else {})}
         status = keeping.remembered(window, own, self.seen.rules, self._of_topic(window), self.now)
+        return await self._write_noted(window, status)
+
+    async def _write_noted(self, window: DeletedTopic, status: DeletedTopicStatus) -> DeletedTopic:
+        """Write a status, and first the annotation by which a backup has it, too."""
         if (note := backups.note_of(status)) != window.annotations.get(BEFORE_WINDOW):
             key, patch = window.key, {"metadata": {"uid": window.uid, "annotations": {BEFORE_WINDOW: note}}}
             written = await self.context.kube.patch(API_VERSION, key.kind, key.namespace, key.name, patch)
@@ -190,11 +194,13 @@ class Look:
                 return topic
         return None
 
-    async def _decide_for(self, window: DeletedTopic, topic: Topic) -> DeletedTopic:
+    async def _decide_for(self, window: DeletedTopic, topic: Topic, found: TopicDescription) -> DeletedTopic:
         """Decide for the restore: from here on it is completed. With its finalizer the Topic gets a window again."""
         await hold(self.context, topic)
-        restored = keeping.restoration(window, topic, self.now)
-        return await self._write(window, window.status.model_copy(update={"restored": restored}))
+        first = (await self.admin.each_batch_time(self.seen.first_offsets(found), {found.name: found})).all()
+        oldest_ms = min((batch.timestamp_ms for batch in first.values()), default=None)
+        restored = keeping.restoration(window, topic, self.now, oldest_ms)
+        return await self._write_noted(window, window.status.model_copy(update={"restored": restored}))
 
     async def _restore(self, window: DeletedTopic, restored: Restoration) -> Outcome:
         """Offsets first and producers last: whoever sees new records finds the rest in place."""

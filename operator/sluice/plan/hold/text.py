@@ -100,8 +100,18 @@ def effect(
         said.append(
             f"Within minutes after a topic's last hold, Kafka deletes what its settings don't keep ({some(deleted)})"
         )
+    if trimmed := sorted(filter(None, (_trimmed(one) for one in objects if kafka_name(one) not in doomed))):
+        said.append(f"Sluice then deletes what untilConsumedBy doesn't keep ({some(trimmed)})")
     nothing = "After a topic's last hold, Kafka deletes nothing, because the topic's own settings keep all records"
     return ". ".join(said) or nothing
+
+
+def _trimmed(topic: Topic) -> str | None:
+    has = topic.status.retention
+    if has is None or (rule := has.until_consumed_by) is None:
+        return None
+    full = f", and unconsumed ones too if a disk reaches {rule.while_disk_below}" if rule.while_disk_below else ""
+    return f"{kafka_name(topic)}: consumed records older than {has.keep}{full}"
 
 
 def _asked(topic: Topic) -> str:

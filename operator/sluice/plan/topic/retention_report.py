@@ -106,6 +106,16 @@ def with_window_ends(facts: RetentionFacts, ends: Mapping[str, str]) -> Retentio
     return RetentionFacts(topics=facts.topics | found)
 
 
+def without_extras(facts: RetentionFacts, extras_ms: Mapping[str, int]) -> RetentionFacts:
+    """The facts without the time that restored topics keep in addition: it ends before a new record needs it."""
+    found = {
+        name: kept.model_copy(update={"shortest_ms": max(0, kept.shortest_ms - extra)})
+        for name, extra in extras_ms.items()
+        if (kept := facts.topics.get(name)) is not None and kept.shortest_ms is not None
+    }
+    return RetentionFacts(topics=facts.topics | found)
+
+
 def rows(
     facts: RetentionFacts, cluster: tuple[str, str], bodies: Iterable[Mapping[str, Any]], now: datetime
 ) -> list[Row]:

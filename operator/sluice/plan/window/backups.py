@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import json
 from typing import Final
 
@@ -9,9 +10,11 @@ from pydantic import ValidationError
 
 from sluice.api.deleted_topic import BEFORE_WINDOW, DeletedTopicStatus
 from sluice.api.objects import DeletedTopic
+from sluice.api.topic import RETENTION_MS
 from sluice.plan.window.keeping import Config, Rules, is_lifted, stop_rule
+from sluice.plan.window.windows import own_retention
 
-_FIELDS: Final = ("deniesWrites", "settings", "retentionPausedAt")
+_FIELDS: Final = ("deniesWrites", "settings", "retentionPausedAt", "restored")
 
 
 def note_of(status: DeletedTopicStatus) -> str:
@@ -29,7 +32,8 @@ def recalled(window: DeletedTopic, config: Config, rules: Rules) -> DeletedTopic
         noted = DeletedTopicStatus.model_validate_json(window.annotations.get(BEFORE_WINDOW, "{}"))
     except ValidationError:  # somebody has edited it: the topic is taken as it is found
         return status
-    settings = [one for one in noted.settings if is_lifted(one.key, config)]
+    raised = own_retention(dataclasses.replace(window, status=noted), config.get(RETENTION_MS))
+    settings = [one for one in noted.settings if is_lifted(one.key, config) or one == raised]
     known = {
         "denies_writes": noted.denies_writes and stop_rule(window.spec.topic_name) in rules.acls,
         "settings": settings,

@@ -24,7 +24,7 @@ from sluice.plan.topic.config import holds
 from sluice.plan.topic.lifetime import Brokers
 from sluice.plan.user.open_access import SETTING
 from sluice.plan.window.floors import after, end_of
-from sluice.plan.window.windows import own_retention
+from sluice.plan.window.windows import own_retention, promised_ms
 
 _LARGEST: Final = 2**63 - 1
 _NO_DELETION: Final = {RETENTION_MS: "-1", RETENTION_BYTES: "-1"}
@@ -123,18 +123,20 @@ def deciding_floor(window: DeletedTopic) -> Floor | None:
     return max(window.spec.floors, key=lambda floor: end_of(floor, since), default=None)
 
 
-def restoration(window: DeletedTopic, topic: Topic, now: datetime) -> Restoration:
+def restoration(window: DeletedTopic, topic: Topic, now: datetime, oldest_ms: int | None) -> Restoration:
     """How the topic is restored.
 
     With its own ``retention.ms``, Kafka would at once delete the records that have become too old in the window. So it
     is raised by the window and by the time for consumers to catch up: Kafka deletes no record before that is over.
+    ``oldest_ms`` is the time of the oldest record, which a hold may have kept for much longer.
     """
     shortest, longest = _CATCH_UP
     own = next((int(one.value) for one in window.status.settings if one.key == RETENTION_MS), -1)
     paused = max(0, (now - (window.status.retention_paused_at or now)) // _MS)
     lasts = max(shortest, min(own, longest // _MS) * _MS)
-    longer: int | None = own + paused + lasts // _MS
-    if own < 0 or own + paused + lasts // _MS >= _LARGEST:
+    age = 0 if oldest_ms is None else int(now.timestamp() * 1000) - oldest_ms
+    longer: int | None = max(own + paused, age) + lasts // _MS
+    if own < 0 or (longer or 0) >= _LARGEST:
         longer, lasts = None, shortest
     by = topic.annotations.get(RESTORED_BY)
     return Restoration(name=topic.name, uid=topic.uid, by=by, at=now, retention_ms=longer, until=now + lasts)
@@ -153,6 +155,7 @@ def raised_since(own: FormerSetting, longer: int, topic: Topic, cluster: Messagi
         return None
     if asked < 0:
         return longer
+    asked = max(asked, promised_ms(topic))  # a lower one waits for consent
     return min(asked, longer) if asked > int(own.value) else None
 
 

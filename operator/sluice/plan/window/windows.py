@@ -8,6 +8,7 @@ from contextlib import suppress
 from typing import Any
 
 from sluice.api.deleted_topic import RESTORE_ANNOTATION, FormerSetting
+from sluice.api.duration import milliseconds
 from sluice.api.floor import Floor
 from sluice.api.objects import Cluster, DeletedTopic, InvalidSpecError, Key, Topic, cluster_key, clusters_of, parse
 from sluice.api.topic import RETENTION_MS
@@ -143,16 +144,35 @@ def own_retention(window: DeletedTopic, found: ConfigValue | None) -> FormerSett
     return next((one for one in window.status.settings if one.key == RETENTION_MS), None)
 
 
+def promised_ms(topic: Topic) -> int:
+    """The longest ``keep`` of the class that was last applied to a Topic, and of its floors."""
+    return max((milliseconds(one.keep) for one in (*topic.status.floors, topic.status.retention) if one), default=0)
+
+
 def after_restore(topic: Topic, observed: ObservedTopic, windows: Iterable[DeletedTopic]) -> ObservedTopic:
-    """A restored topic as if it had its own ``retention.ms`` already, unless its spec asks for another one by now."""
+    """A restored topic as if it had its own ``retention.ms`` already, or a longer one that it gets later."""
     found = observed.config.get(RETENTION_MS)
     own = next(filter(None, (own_retention(window, found) for window in windows)), None)
-    if own is None:
+    if own is None or found is None:
         return observed
-    config = {**observed.config, RETENTION_MS: ConfigValue(own.value, own.overridden)}
+    asked = topic.spec.config.get(RETENTION_MS, "").strip()
+    is_raised = asked.isdecimal() and max(int(own.value) + 1, promised_ms(topic)) <= int(asked) <= int(found.value or 0)
+    seen = ConfigValue(asked, True) if is_raised else ConfigValue(own.value, own.overridden)
+    config = {**observed.config, RETENTION_MS: seen}
     if RETENTION_MS in config_changes(topic.spec, topic.status.config_keys, config):
         return observed
     return dataclasses.replace(observed, config=config)
+
+
+def catch_up_extras(bodies: Iterable[Body]) -> dict[str, int]:
+    """Milliseconds by which restored topics have more ``retention.ms`` than their own for now, by topic."""
+    return {
+        one.spec.topic_name: restored.retention_ms - int(own.value)
+        for one in readable_ones(bodies)
+        if is_original(one) and (restored := one.status.restored) and restored.complete and restored.retention_ms
+        for own in one.status.settings
+        if own.key == RETENTION_MS
+    }
 
 
 def ends(bodies: Iterable[Body]) -> dict[str, str]:

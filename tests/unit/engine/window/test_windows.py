@@ -208,18 +208,19 @@ async def test_a_class_stays_while_a_topic_in_its_window_needs_it(shop: Shop) ->
         assert len(said) == found
 
 
-async def test_another_retention_in_that_time_takes_the_usual_consent(shop: Shop) -> None:
+async def test_a_shorter_retention_in_that_time_takes_the_usual_consent(shop: Shop) -> None:
     window = await shop.deleted()
     await shop.run(days=20)
     shop.restore(window)
     await shop.run()
-    key = shop.topic(None, config={"retention.ms": "864000000"})
+    shorter = {"retention.ms": "432000000"}
+    key = shop.topic(None, config=shorter)
     await shop.run()
     assert (refused(shop, key).reason, shop.days()) == (Reason.SHORTER_RETENTION_REFUSED, 34)
-    shop.topic(None, config={"retention.ms": "864000000"}, allowShorterRetention={"retention.ms": "864000000"})
+    shop.topic(None, config=shorter, allowShorterRetention=shorter)
     await shop.run()
     await shop.run(days=8)
-    assert shop.days() == 10
+    assert shop.days() == 5
 
 
 async def test_a_restored_topic_gets_a_new_window_which_the_old_annotation_does_not_restore(shop: Shop) -> None:

@@ -1,0 +1,79 @@
+"""The time after a restore in which a topic keeps more, beside holds, backups, classes and the report."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from sluice.engine.runtime.reconciler import Outcome
+from sluice.plan.group.lag import BatchTime
+from sluice.plan.topic.lifetime import Brokers
+from sluice.plan.topic.retention_report import KeptTopic, RetentionFacts, without_extras
+from sluice.plan.window.windows import catch_up_extras
+from tests.unit.engine.window.test_beside_others import hold, release
+from tests.unit.engine.window.test_where_features_meet import WEEK, from_backup
+from tests.unit.engine.window.window_fakes import DAY, ORDERS, Shop
+
+
+async def test_records_that_a_hold_had_kept_come_back_with_the_topic(shop: Shop) -> None:
+    key = await shop.in_use()
+    shop.kafka.batches[ORDERS] = BatchTime(0, 99, int(shop.now.timestamp() * 1000), control=False)
+    case = hold(shop)
+    await shop.run()
+    await shop.run(days=100)
+    shop.delete(key)
+    await shop.run()
+    release(shop, case)
+    await shop.run(days=1)
+    shop.restore(*shop.windows())
+    await shop.run()
+    assert shop.days() == 101 + 7
+
+
+@pytest.mark.parametrize("spec", [{"config": WEEK, "allowShorterRetention": WEEK}, {}], ids=["set", "default"])
+async def test_a_backup_from_that_time_neither_ends_it_nor_makes_it_last(shop: Shop, spec: dict[str, Any]) -> None:
+    key = await shop.in_use(None, deletionWindow="30d", **spec)
+    before = dict(shop.kafka.configs["orders"])
+    shop.delete(key)
+    await shop.run()
+    (window,) = shop.windows()
+    await shop.run(days=20)
+    shop.restore(window)
+    await shop.run()
+    from_backup(shop, window)
+    await shop.run()
+    assert shop.days() == 7 + 20 + 7
+    await shop.run(days=8)
+    assert (shop.kafka.configs["orders"], shop.windows()) == (before, [])
+
+
+async def test_a_class_that_keeps_more_by_now_is_applied_at_once_and_its_keep_afterwards(shop: Shop) -> None:
+    window = await shop.deleted()
+    shop.classes({"name": "standard", "keep": "12d", "atLeast": "10d"})
+    await shop.run(days=1)
+    key = shop.restore(window)
+    await shop.run()
+    assert (shop.results[key], shop.days()) == (Outcome(), 7 + 1 + 7)
+    assert shop.kafka.configs["orders"]["message.timestamp.before.max.ms"] == str(2 * DAY)
+    shop.classes({"name": "standard", "keep": "11d", "atLeast": "10d"})
+    await shop.run(days=8)
+    assert shop.days() == 12, "nobody has consented to 11 days"
+
+
+async def test_the_report_promises_a_new_record_no_more_than_the_topics_own_retention(shop: Shop) -> None:
+    window = await shop.deleted("payments")
+    await shop.run(days=100)
+    shop.restore(window)
+    await shop.run()
+    facts = RetentionFacts(topics={"orders": KeptTopic.of(shop.kafka.configs["orders"], Brokers(), None)})
+    extras = catch_up_extras(shop.context.index.list("DeletedTopic"))
+    assert without_extras(facts, extras).topics["orders"].shortest_ms == 365 * DAY
+
+
+async def test_a_hold_says_that_consumed_records_go_at_its_end(shop: Shop) -> None:
+    rule = {"groups": ["billing"], "atMost": "14d", "whileDiskBelow": "80%"}
+    await shop.in_use(None, retention={"class": "standard", "untilConsumedBy": rule})
+    case = hold(shop)
+    await shop.run()
+    assert "orders: consumed records older than 7d, and unconsumed ones too if a disk reaches 80%" in shop.message(case)
