@@ -163,7 +163,7 @@ func carryOut(limited context.Context, properties string, registration *registra
 	begun := time.Now()
 	epoch, err := registration.last()
 	if err != nil {
-		return false, fmt.Sprintf("the process %s, and its last will isn't known: %v", how, err)
+		return false, fmt.Sprintf("the process %s, and the supervisor doesn't know which broker to fence: %v", how, err)
 	}
 	node, err := readNode(properties)
 	if err != nil {

@@ -21,7 +21,7 @@ from sluice.worker.selection.selected_batches import Piece
 from sluice.worker.target_partitions import Lane
 
 if TYPE_CHECKING:
-    from sluice.worker.selection.deduplication import Sieves
+    from sluice.worker.selection.deduplication import Deduplicator
 
 
 Follow = Callable[[memoryview, int, Sequence[AbortedTransaction]], Awaitable[int]]
@@ -47,7 +47,7 @@ class PartitionCopy:
     """Of the last batch that came."""
     open: bool = False
     """Whether some pieces were sent of records that were shared out, and others weren't: then nothing is committed."""
-    sieves: Sieves | None = None
+    sieves: Deduplicator | None = None
     """What else is known of it, where that matters."""
     refresh: Callable[[], Awaitable[None]] | None = None
     """Awaited before fetched batches are judged, where the target matters."""

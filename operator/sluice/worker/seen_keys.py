@@ -12,7 +12,7 @@ from sluice.worker.partition import PartitionCopy
 from sluice.worker.protocol.cluster import ReplayCluster
 from sluice.worker.protocol.offsets import EARLIEST, LATEST, offset_at
 from sluice.worker.scanning import Reading, Watch, read_through
-from sluice.worker.selection.deduplication import Sieves
+from sluice.worker.selection.deduplication import Deduplicator
 from sluice.worker.selection.fetched_batches import Selection
 from sluice.worker.selection.key_table import Room
 from sluice.worker.selection.record_rules import RecordRules
@@ -26,13 +26,13 @@ class Knowledge:
     def __init__(self, limits: Limits) -> None:
         self._limits = limits
         self._room = Room()
-        self._sieves: dict[TopicPartition, Sieves] = {}
+        self._sieves: dict[TopicPartition, Deduplicator] = {}
 
-    def of(self, source: TopicPartition, rules: RecordRules) -> Sieves:
+    def of(self, source: TopicPartition, rules: RecordRules) -> Deduplicator:
         """What is known of a partition, whose records go by ``rules``."""
         if source not in self._sieves:
             mark = f"{source.topic}/{source.partition}"
-            self._sieves[source] = Sieves(rules, mark, self._room.take)
+            self._sieves[source] = Deduplicator(rules, mark, self._room.take)
         return self._sieves[source]
 
     async def learn(
@@ -64,7 +64,7 @@ class Knowledge:
             self._sieves[reading.place].indexed = reading.done
 
     async def _learn_target(self, target: ReplayCluster, partitions: Sequence[PartitionCopy], watch: Watch) -> None:
-        readings: list[tuple[Sieves, Reading]] = []
+        readings: list[tuple[Deduplicator, Reading]] = []
         for p in partitions:
             sieves = self._sieves[p.source]
             if not sieves.looks_at_target:

@@ -12,7 +12,7 @@ from typing import Any
 from sluice.api.objects import Key
 from sluice.engine.runtime import conditions as status
 from sluice.engine.runtime import namespaces
-from sluice.engine.runtime.finalizers import hold, let_go
+from sluice.engine.runtime.finalizers import hold, remove_finalizer
 from sluice.engine.runtime.reconciler import Context, Outcome, Reconciler
 from sluice.handlers.process import run
 from sluice.handlers.startup import Operator
@@ -49,7 +49,7 @@ class MirrorReconciler:
             return Outcome()
         if topic.deleting:
             await kube.delete("v1", "ConfigMap", key.namespace, key.name)
-            await let_go(self._context, topic)
+            await remove_finalizer(self._context, topic)
             return Outcome()
         if key.name.startswith("quarrel") and self._quarrels.setdefault(key, 0) < 2:
             self._quarrels[key] += 1

@@ -16,7 +16,7 @@ from sluice.api.topic import DeletionPolicy
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.cluster.upgrade.restarts import pod_health
 from sluice.engine.runtime import conditions
-from sluice.engine.runtime.finalizers import fresh, hold, let_go
+from sluice.engine.runtime.finalizers import fresh, hold, remove_finalizer
 from sluice.engine.runtime.holds import all_held
 from sluice.engine.runtime.reconciler import Context
 from sluice.manifests import labels, names
@@ -49,7 +49,7 @@ class ClusterData:
         # (An operator of the first release made the MessagingCluster the owner of data with `deletionPolicy: Delete`.)
         await _disown(objects)
         if cluster.spec.deletion_policy is DeletionPolicy.RETAIN:
-            await let_go(self._context, cluster)
+            await remove_finalizer(self._context, cluster)
 
     async def pause(self, cluster: Cluster) -> None:
         """Guard the data of a paused cluster, of which nothing else is touched, and say that it is paused.
@@ -111,7 +111,7 @@ class ClusterData:
             else:
                 await _disown(objects)
         self._seen.discard(cluster.uid)
-        await let_go(self._context, cluster)
+        await remove_finalizer(self._context, cluster)
 
 
 async def _disown(objects: ClusterObjects) -> None:

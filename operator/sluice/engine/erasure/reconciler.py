@@ -22,7 +22,7 @@ from sluice.engine.erasure.report import ended, save
 from sluice.engine.erasure.work import GO_ON, Work
 from sluice.engine.runtime.bulk import each, readable, referred
 from sluice.engine.runtime.deletion import Errors, leave
-from sluice.engine.runtime.finalizers import finalizer_of, fresh, hold, let_go
+from sluice.engine.runtime.finalizers import finalizer_of, fresh, hold, remove_finalizer
 from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
@@ -84,7 +84,7 @@ class ErasureReconciler:
             self._progress.pop(key, None)
             await delete_key(self._context, erasure)
             erasure = await ended(self._context, await self._conclude(erasure, result), result)
-        await let_go(self._context, erasure)
+        await remove_finalizer(self._context, erasure)
         if result.phase in results.FOLLOWED and erasure.status.plan is not None:
             return await self._follow(erasure, erasure.status.plan, result, seconds)
         await ended(self._context, erasure, result)

@@ -11,7 +11,7 @@ from sluice.engine.hold.observation import Sight
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.bulk import readable
 from sluice.engine.runtime.errors import UserError
-from sluice.engine.runtime.finalizers import hold, let_go
+from sluice.engine.runtime.finalizers import hold, remove_finalizer
 from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.engine.runtime.tenants import outside_tenant
 from sluice.plan.hold.refusal import NOTHING_HELD, refused_spec
@@ -61,7 +61,7 @@ async def report_end(context: Context, one: RetentionHold, over: End, held: Coll
     now = context.clock()
     if one.status.held_since is None and (why := refused_spec(one.spec, now)) is not None and over.released is None:
         raise UserError(Reason.INVALID_SPEC, f"{NOTHING_HELD}: {why}")
-    await let_go(context, one)
+    await remove_finalizer(context, one)
     message = over.message
     if still := sorted(set(one.spec.topics).intersection(held)):
         message += f". {named('topic', still, 'are')} still held by another RetentionHold"

@@ -18,7 +18,7 @@ from sluice.engine.replay.identity import is_going, key_of, objects_of, position
 from sluice.engine.replay.jobs import remove
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.deletion import Errors, last_try
-from sluice.engine.runtime.finalizers import finalizer_of, let_go
+from sluice.engine.runtime.finalizers import finalizer_of, remove_finalizer
 from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.journal.ledger import Ledger, LedgerState
 from sluice.journal.positions import end_transactions
@@ -65,7 +65,7 @@ class ReplayEnd:
             if job.status.phase in (ReplayPhase.FAILED, ReplayPhase.CANCELLED):
                 await self._stop_workers(job)
             await self._take_back(job)
-            await let_go(self._context, job)
+            await remove_finalizer(self._context, job)
         return await self.expire(job)
 
     async def leave(self, job: ReplayJob) -> Outcome:
@@ -83,7 +83,7 @@ class ReplayEnd:
                 raise error
         else:
             await self._take_back(job)
-        await let_go(self._context, job)
+        await remove_finalizer(self._context, job)
         return Outcome()
 
     async def expire(self, job: ReplayJob) -> Outcome:

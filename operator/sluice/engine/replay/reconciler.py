@@ -18,7 +18,7 @@ from sluice.engine.replay.clusters import Kafkas, sides
 from sluice.engine.replay.clusters import kafkas as kafkas_of
 from sluice.engine.replay.control import ReplayControl
 from sluice.engine.replay.credentials.access import ReplayAccess
-from sluice.engine.replay.credentials.grant import Entrance
+from sluice.engine.replay.credentials.grant import WorkerCredentials
 from sluice.engine.replay.credentials.revocation import Revocation
 from sluice.engine.replay.identity import key_of, positions_of
 from sluice.engine.replay.ledger_entries import Entries
@@ -56,7 +56,7 @@ class ReplayJobReconciler:
     def __init__(self, context: Context) -> None:
         self._context = context
         access = ReplayAccess(context)
-        self._entrance = Entrance(context, access)
+        self._credentials = WorkerCredentials(context, access)
         self._trail = ReplayTrail(context)
         self._end = ReplayEnd(context, access, self._trail)
         self._report = ReplayReport(context, self._trail)
@@ -67,7 +67,7 @@ class ReplayJobReconciler:
         self._endings = Endings(context, self._report, self._control)
         self._workers = ReplayWorkers(context, self._report, self._trail, self._control)
         self._running = RunningReplays(
-            context, self._report, self._trail, self._control, self._workers, self._entrance, self._endings
+            context, self._report, self._trail, self._control, self._workers, self._credentials, self._endings
         )
         self._entries = Entries(context, self._report, self._trail)
         self._rewinds = Rewinds(context, self._end, self._trail)
@@ -172,7 +172,7 @@ class ReplayJobReconciler:
         if not job.spec.dry_run and (why := await self._trail.forgotten(job, never_began=never_began)) is not None:
             await self._report.refused(job, why)
             return Outcome(requeue_after=0.0)
-        foreseen = await self._entrance.foreseen(job, kafkas)
+        foreseen = await self._credentials.foreseen(job, kafkas)
         made = await plan_of(self._context, kafkas, job, foreseen.notes)
         planned, schemas = made.planned, made.schemas
         if isinstance(planned, Done) and planned.left is not None:
@@ -200,7 +200,7 @@ class ReplayJobReconciler:
         await self._report.planned(job, plan.model_copy(update={"warnings": warnings}), estimate)
 
     async def _show_plan(self, job: ReplayJob, kafkas: Kafkas, entry: LedgerEntry) -> Outcome:
-        withheld = (await self._entrance.foreseen(job, kafkas)).withheld
+        withheld = (await self._credentials.foreseen(job, kafkas)).withheld
         await self._tell_plan(job, kafkas, entry.plan, entry.schemas, withheld=withheld)
         return Outcome(requeue_after=0.0)
 

@@ -17,7 +17,7 @@ from sluice.engine.replay.assignment import assignment, starts
 from sluice.engine.replay.audit_trail import ReplayTrail
 from sluice.engine.replay.clusters import Kafkas
 from sluice.engine.replay.control import ReplayControl
-from sluice.engine.replay.credentials.grant import Entrance
+from sluice.engine.replay.credentials.grant import WorkerCredentials
 from sluice.engine.replay.identity import positions_of, run_of
 from sluice.engine.replay.outcomes import Endings
 from sluice.engine.replay.planning.continuation import retire
@@ -74,7 +74,7 @@ class RunningReplays:
         trail: ReplayTrail,
         control: ReplayControl,
         workers: ReplayWorkers,
-        entrance: Entrance,
+        credentials: WorkerCredentials,
         endings: Endings,
     ) -> None:
         self._context = context
@@ -82,7 +82,7 @@ class RunningReplays:
         self._trail = trail
         self._control = control
         self._workers = workers
-        self._entrance = entrance
+        self._credentials = credentials
         self._endings = endings
         self._sharing = ReplaySharing(context, report)
         self._running: dict[Key, Running] = {}
@@ -113,8 +113,8 @@ class RunningReplays:
             await ledger.write(entry)
         await self._workers.audit_pace(job)
         entry = await self._sharing.settle(job, kafkas.target, ledger, entry)
-        routes = await self._entrance.routes(job)
-        made = await self._entrance.let_in(job, kafkas, routes)
+        routes = await self._credentials.routes(job)
+        made = await self._credentials.let_in(job, kafkas, routes)
         for note in made.notes:
             if note not in entry.plan.warnings:
                 warnings = [*entry.plan.warnings, note]
@@ -193,7 +193,7 @@ class RunningReplays:
         if repaced:
             await self._workers.audit_pace(job)
         if repaced or self._context.clock() >= running.renew_at:
-            made = await self._entrance.let_in(job, kafkas, await self._entrance.routes(job))
+            made = await self._credentials.let_in(job, kafkas, await self._credentials.routes(job))
             running.renew_at = made.renew_at
             notes = list(made.notes) if repaced else []
             if made.lost and not repaced and not rests:  # (for another pace they may need more than they had)

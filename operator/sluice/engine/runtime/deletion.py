@@ -11,7 +11,7 @@ from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.bulk import ResourceT, each
 from sluice.engine.runtime.errors import ChangedError, NotLeaderError, WaitingError
-from sluice.engine.runtime.finalizers import Duty, duty_of, let_go
+from sluice.engine.runtime.finalizers import Duty, duty_of, remove_finalizer
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.errors import KafkaError, KafkaUnreachableError
 
@@ -57,7 +57,9 @@ async def leave(
     errors |= await last_try([r for r in tried if r.key in unhurried], undo, hurried=False)
     errors |= await last_try([r for r in tried if r.key not in unhurried], undo)
     free = [resource for resource in resources if resource.key not in errors]
-    for resource, answer in zip(free, await each(free, lambda resource: let_go(context, resource)), strict=True):
+    for resource, answer in zip(
+        free, await each(free, lambda resource: remove_finalizer(context, resource)), strict=True
+    ):
         if isinstance(answer, Exception):
             errors[resource.key] = answer
     for resource in take:

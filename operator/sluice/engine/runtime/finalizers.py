@@ -31,7 +31,7 @@ async def hold(context: Context, resource: AnyResource) -> None:
         await _change(context, resource, add=name)
 
 
-async def let_go(context: Context, resource: AnyResource) -> None:
+async def remove_finalizer(context: Context, resource: AnyResource) -> None:
     """Remove the finalizer, if the object (still) has it."""
     name = finalizer_of(resource.key.kind)
     if name in resource.finalizers:

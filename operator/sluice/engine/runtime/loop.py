@@ -15,7 +15,7 @@ from sluice.api.reasons import Reason
 from sluice.engine.runtime import conditions as status
 from sluice.engine.runtime.bulk import each
 from sluice.engine.runtime.errors import NotLeaderError, UserError, WaitingError
-from sluice.engine.runtime.finalizers import let_go
+from sluice.engine.runtime.finalizers import remove_finalizer
 from sluice.engine.runtime.queue import Batch, Lane, Schedule
 from sluice.engine.runtime.reconciler import Context, Outcome, Reconciler
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
@@ -313,7 +313,7 @@ class Workers:
         if reason is Reason.INVALID_SPEC and resource.deleting:
             # Not even its cluster can be read, so that nothing can be undone, and the object must not hang for ever.
             _LOG.warning("%s goes, and what it has in Kafka is left there: %s", key, message)
-            await let_go(self.context, resource)
+            await remove_finalizer(self.context, resource)
             return
         build = status.stalled if stalled else status.reconciling
         before = {(c.type, c.status, c.reason) for c in resource.status.conditions}

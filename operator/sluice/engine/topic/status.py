@@ -12,7 +12,7 @@ from sluice.api.topic import RETENTION_KEYS, DeletionPolicy, TopicOrigin, TopicS
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.bulk import each
 from sluice.engine.runtime.errors import ChangedError, UserError, WaitingError
-from sluice.engine.runtime.finalizers import hold, let_go
+from sluice.engine.runtime.finalizers import hold, remove_finalizer
 from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.engine.topic.configs import ConfigRefusedError
 from sluice.engine.topic.creation import withdraw
@@ -57,7 +57,7 @@ async def report(
     if topic.status.floors or (topic.spec.deletion_policy is DeletionPolicy.DELETE and not plan.due):
         await hold(context, topic)
     elif topic.spec.deletion_policy is DeletionPolicy.RETAIN:
-        await let_go(context, topic)
+        await remove_finalizer(context, topic)
     now = context.clock()
     moving = plan.reassigning or bool(plan.placements)
     if problem is not None:

@@ -180,14 +180,14 @@ def digest_of(access: ClientAccess, cluster_id: str = "") -> str:
 
 
 async def access_of(
-    context: Context, cluster: Cluster, user: User, secret: Held, login: str | None = None, *, anew: bool = False
+    context: Context, cluster: Cluster, user: User, secret: Held, login: str | None = None, *, renewed: bool = False
 ) -> tuple[ClientAccess, tuple[datetime, datetime] | None]:
     """How the user connects, with the credentials that it has, or new ones; and when a certificate is renewed and
     ends.
 
-    ``login``: its name, if that isn't the principal's. ``anew``: the credentials in the Secret aren't used again.
+    ``login``: its name, if that isn't the principal's. ``renewed``: the credentials in the Secret aren't used again.
     """
-    name, data = login or user_name(user), {} if anew else secret.data
+    name, data = login or user_name(user), {} if renewed else secret.data
     where = replace(await _where(context, cluster, user, secret), user_name=name)
     if user.spec.authentication is AuthenticationType.SCRAM_SHA_512:
         return replace(where, password=data.get("password") or new_password()), None

@@ -110,7 +110,7 @@ class UserLogins:
         if replacement.ends_others:
             await end_logins(self.admin, name, {**self.observed.logins, name: self.observed.scram}, but=login)
             former = []
-        access, times = await access_of(self.context, self.cluster, user, self.secret, login, anew=True)
+        access, times = await access_of(self.context, self.cluster, user, self.secret, login, renewed=True)
         if access.password:
             await self.admin.upsert_scram(login, access.password, SCRAM)
         await self._confirm(login, replacement, password=bool(access.password))

@@ -17,7 +17,7 @@ from sluice.api.topic import RETENTION_MS
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.bulk import readable
 from sluice.engine.runtime.errors import WaitingError
-from sluice.engine.runtime.finalizers import fresh, hold, let_go
+from sluice.engine.runtime.finalizers import fresh, hold, remove_finalizer
 from sluice.engine.runtime.holds import all_held
 from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.engine.topic.configs import alter
@@ -288,7 +288,7 @@ def next_look(until: datetime, now: datetime) -> Outcome:
 
 async def close(context: Context, window: DeletedTopic) -> Outcome:
     """Delete a DeletedTopic of which nothing is left in Kafka."""
-    await let_go(context, window)
+    await remove_finalizer(context, window)
     await remove(context, window.key, window.uid)
     context.enqueue(copy_key(window))
     wake_topics(context, window)

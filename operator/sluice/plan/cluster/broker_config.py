@@ -191,7 +191,11 @@ def endpoints(node: Node, listeners: Sequence[Listener], advertised: Mapping[str
 
 
 def defaults(brokers: int) -> dict[str, str]:
-    """Static keys that Sluice sets unless the user does: as safe as the number of brokers allows."""
+    """Static keys that Sluice sets unless the user does: as safe as the number of brokers allows.
+
+    Socket buffers stay at Kafka's 100 kB. The system's own made replays a fifth faster, but they grow, and thousands of
+    slow consumers could fill a broker's memory with them.
+    """
     copies = str(min(3, brokers))
     in_sync = str(min_insync(brokers))
     return {

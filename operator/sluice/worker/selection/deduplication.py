@@ -38,7 +38,7 @@ def all_of(wanted: Mask) -> Sifted:
     return Sifted(wanted, nothing, nothing)
 
 
-class Sieves:
+class Deduplicator:
     """What is known of one partition. ``source``: topic/partition, as records' marks say it.
 
     ``own``: producer ids of this very replay, whose records in the target say nothing: they are behind the position.

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from sluice.worker.records.arrays import Mask
     from sluice.worker.records.batch_columns import BatchColumns
     from sluice.worker.records.columns import Columns
-    from sluice.worker.selection.deduplication import Sieves
+    from sluice.worker.selection.deduplication import Deduplicator
     from sluice.worker.selection.opened_batches import Opener
 from sluice.worker.records.batch import AbortedTransaction
 
@@ -98,7 +98,7 @@ class Selection:
     where: str
     rules: RecordRules = NO_RULES
     source: str = ""
-    sieves: Sieves | None = None
+    sieves: Deduplicator | None = None
     routing: Routing | None = None
     grain_ms: Grain = no_grain
     epochs: LeaderEpochs = field(default_factory=LeaderEpochs, compare=False)

@@ -15,7 +15,7 @@ from sluice.worker.records.batch_columns import BatchColumns, Expansion, TooMuch
 from sluice.worker.records.codec import Part
 from sluice.worker.records.columns import Columns, scan
 from sluice.worker.records.packing import write
-from sluice.worker.selection.deduplication import Sieves, all_of
+from sluice.worker.selection.deduplication import Deduplicator, all_of
 from sluice.worker.selection.expression_match import expressions
 from sluice.worker.selection.header_changes import HeaderEdit
 from sluice.worker.selection.key_and_header_match import matcher
@@ -44,7 +44,7 @@ class Opener:
     limit: int
     where: str
     source: str
-    sieves: Sieves | None = None
+    sieves: Deduplicator | None = None
     routing: Routing | None = None
     grain_ms: Grain = no_grain
     expansion: Expansion = field(default_factory=Expansion)

@@ -19,7 +19,7 @@ from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.ledger_key import ledger_key
 from sluice.plan.replay.position.counts import Counts
 from sluice.plan.replay.progress import Committed
-from sluice.worker.selection.deduplication import Sieves
+from sluice.worker.selection.deduplication import Deduplicator
 from sluice.worker.selection.header_changes import HeaderEdit
 from tests.unit.engine.replay.replay_fakes import JOB, Stage, seen_as, stage
 from tests.unit.engine.replay.replay_kafka_fake import ReplayKafka
@@ -298,7 +298,7 @@ async def test_marks_say_which_cluster_records_are_from(here: Stage) -> None:
     rules = here.plan_of_workers().rules
     assert rules.origin == "kafka/demo/"
     assert HeaderEdit(rules, "source/0")._place == b"kafka/demo/source/0/"
-    sieves = Sieves(replace(rules, skip_present=True), "source/0", lambda _: None)
+    sieves = Deduplicator(replace(rules, skip_present=True), "source/0", lambda _: None)
     assert sieves._place == b"kafka/demo/source/0/"
 
 

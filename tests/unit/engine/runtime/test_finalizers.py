@@ -6,7 +6,7 @@ import pytest
 
 from sluice.api.objects import Key, parse
 from sluice.engine.runtime.errors import ChangedError
-from sluice.engine.runtime.finalizers import Duty, duty_of, finalizer_of, fresh, hold, let_go
+from sluice.engine.runtime.finalizers import Duty, duty_of, finalizer_of, fresh, hold, remove_finalizer
 from sluice.engine.runtime.index import Change
 from tests.unit.engine.engine_fakes import FakeKube, make_context, topic, topic_key
 
@@ -55,14 +55,14 @@ async def test_nothing_is_held_for_an_object_that_is_going_or_gone() -> None:
 
 async def test_letting_go_of_what_is_gone_is_fine() -> None:
     context = make_context(FakeKube())
-    await let_go(context, parse(topic("a", finalizers=[OURS])))
+    await remove_finalizer(context, parse(topic("a", finalizers=[OURS])))
 
 
 async def test_letting_go_keeps_others() -> None:
     kube = FakeKube()
     context = make_context(kube)
     body = kube.put(topic("a", finalizers=[OURS, "other/one"], deletionTimestamp="2026-11-24T00:00:00Z"))
-    await let_go(context, parse(body))
+    await remove_finalizer(context, parse(body))
     assert kube.objects[topic_key("a")]["metadata"]["finalizers"] == ["other/one"]
 
 
@@ -115,12 +115,12 @@ async def test_own_finalizers_are_no_news_and_what_others_changed_meanwhile_is()
     kube.put(topic("a", finalizers=[OURS], labels={"changed": "by another"}))
     held = context.index.resource(topic_key("a"))
     assert held is not None
-    await let_go(context, held)
+    await remove_finalizer(context, held)
     assert heard == [Change.OBJECT]
 
 
 async def test_an_object_that_is_found_gone_is_not_known_any_more() -> None:
     context = make_context(FakeKube())
     context.index.put(topic("a", finalizers=[OURS]))
-    await let_go(context, parse(topic("a", finalizers=[OURS])))
+    await remove_finalizer(context, parse(topic("a", finalizers=[OURS])))
     assert context.index.get(topic_key("a")) is None

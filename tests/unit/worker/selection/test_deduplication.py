@@ -14,7 +14,7 @@ from sluice.plan.replay.position.counts import Counts, producers_of
 from sluice.plan.schema.schema import Schema
 from sluice.worker.errors import InvalidRecordError, RefusedError
 from sluice.worker.protocol.transaction import Position
-from sluice.worker.selection.deduplication import Sieves
+from sluice.worker.selection.deduplication import Deduplicator
 from sluice.worker.selection.fetched_batches import Selection
 from sluice.worker.selection.key_table import LOWEST, Offsets, Room, Table
 from sluice.worker.selection.record_rules import ExpressionRule, HeaderRule, Match, RecordRules, ValueRule
@@ -95,7 +95,7 @@ def test_several_replays_share_out_the_keys_that_one_cant_remember() -> None:
     remembered = []
     for share in ((0, 50), (50, 100)):
         room: list[int] = []
-        made = Sieves(RecordRules(hash_range=share, skip_superseded=True), "t/3", room.append)
+        made = Deduplicator(RecordRules(hash_range=share, skip_superseded=True), "t/3", room.append)
         learn(selection(RecordRules(), LIMIT), target, 0, made.learn_target)
         empty = selection(RecordRules(), LIMIT)
         learn(empty, target, 0, made.sift)
@@ -123,9 +123,9 @@ class World:
     target: list[Laid]
     rules: RecordRules
 
-    def sieves(self, position: int, end: int) -> Sieves:
+    def sieves(self, position: int, end: int) -> Deduplicator:
         """What a worker that begins at this position knows."""
-        made = Sieves(self.rules, "t/3", Room().take)
+        made = Deduplicator(self.rules, "t/3", Room().take)
         source = selection(self.rules, end)
         learn(source, log_bytes(self.source), position, made.learn_range)
         learn(selection(RecordRules(), LIMIT), log_bytes(self.target), 0, made.learn_target)
@@ -166,7 +166,7 @@ def own_id(offset: int, row: Row, rules: RecordRules) -> object:
     return identity(row, rules) if rules.id_header or rules.id_field else f"t/3/{offset}".encode()
 
 
-def selection(rules: RecordRules, end: int, sieves: Sieves | None = None) -> Selection:
+def selection(rules: RecordRules, end: int, sieves: Deduplicator | None = None) -> Selection:
     return Selection(end, None, None, LIMIT, "t-3", rules, "t/3", sieves)
 
 
@@ -216,7 +216,7 @@ def test_what_an_expression_says_nothing_of_ends_it_while_it_is_looked_through()
 
 
 def test_our_own_records_say_nothing() -> None:
-    made = Sieves(RecordRules(skip_superseded=True), "t/3", Room().take)
+    made = Deduplicator(RecordRules(skip_superseded=True), "t/3", Room().take)
     data = built([(b"a", b"v", [], 5)], 0)
     data[43:51] = (7).to_bytes(8, "big")
     from tests.unit.worker.records.test_batches import change

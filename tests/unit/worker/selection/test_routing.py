@@ -11,7 +11,7 @@ from kafka.partitioner.default import murmur2
 
 from sluice.plan.replay.position.counts import Counts
 from sluice.worker.assignment import Access, Assignment, Partitioning, Slice, TopicRoute
-from sluice.worker.selection.deduplication import Sieves
+from sluice.worker.selection.deduplication import Deduplicator
 from sluice.worker.selection.fetched_batches import Selection
 from sluice.worker.selection.record_rules import NO_RULES, DeadLetters, Match, RecordRules, ValueRule
 from sluice.worker.selection.routing import ByKey
@@ -97,7 +97,7 @@ def letters(pieces: list[Piece]) -> list[Row]:
 def test_the_latest_of_each_key_is_the_latest_of_its_source_partition(log: list[Laid], lanes: int) -> None:
     data = log_bytes(log)
     rules = RecordRules(latest_per_key=True)
-    sieves = Sieves(rules, "t/3", lambda _: None)
+    sieves = Deduplicator(rules, "t/3", lambda _: None)
     plain = Selection(10**6, None, None, LIMIT, "t-3", rules, "t/3", sieves)
     for batches, position, _ in plain.groups(memoryview(bytearray(data)), 0, (), frozenset()):
         sieves.learn_range(*plain.opened(batches, position))

@@ -1,6 +1,8 @@
 """Measurements of upgraded nodes while they soak: their own metrics, and answers of the user's Prometheus.
 
-They end with the process, like those of the probe. The next process measures again, and the upgrade waits for it.
+The operator reads the nodes' metrics itself, so that a canary is judged in clusters without a Prometheus, too.
+
+Measurements end with the process, like those of the probe. The next one measures again, and the upgrade waits.
 """
 
 from __future__ import annotations

@@ -67,7 +67,7 @@ class LetIn:
     notes: Sequence[str]
 
 
-class Entrance:
+class WorkerCredentials:
     """Lets workers in: their credentials, their rights, and the Secrets that they mount."""
 
     def __init__(self, context: Context, access: ReplayAccess) -> None:

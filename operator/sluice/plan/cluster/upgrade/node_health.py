@@ -14,6 +14,7 @@ from sluice.api.upgrade import Upgrade, UpgradedNode
 from sluice.plan.cluster.restart_gate import KafkaState
 from sluice.plan.cluster.upgrade.soak import Member
 from sluice.plan.text import times
+from sluice.plan.times import stamp
 
 GRACE: Final = timedelta(seconds=60)
 """How long a node may crash, or lack its image, before that counts: a registry may have a bad moment, and Kubernetes
@@ -124,8 +125,3 @@ def _unready(member: Member, node: UpgradedNode, now: datetime) -> timedelta:
     if began is None and (node.ready or node.interruptions):
         return timedelta(0)  # it ran, and its next pod is about to be made
     return now - max(filter(None, (member.since, began)), default=now)
-
-
-def stamp(time: datetime) -> str:
-    """As Kubernetes writes times."""
-    return time.strftime("%Y-%m-%dT%H:%M:%SZ")

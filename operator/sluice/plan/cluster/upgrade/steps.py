@@ -21,13 +21,14 @@ from typing import Final
 from sluice.api.upgrade import Upgrade, UpgradeCause, UpgradePhase, UpgradeStatus
 from sluice.plan.cluster.restart_gate import Done, Health, KafkaState, NodeState, Restart, Wait, decide
 from sluice.plan.cluster.upgrade.load_analysis import judge_loads
-from sluice.plan.cluster.upgrade.node_health import followed, late, stamp, steady, unwell
+from sluice.plan.cluster.upgrade.node_health import followed, late, steady, unwell
 from sluice.plan.cluster.upgrade.probe_analysis import WARM_AFTER, Window, failures, judge
 from sluice.plan.cluster.upgrade.prometheus_analysis import failing, judge_answers, silent
 from sluice.plan.cluster.upgrade.soak import Member, in_order, peers, soak_seconds, watched_since
 from sluice.plan.cluster.upgrade.verdict import Judgement, gravest
 from sluice.plan.maintenance_windows import ALWAYS, Permission
 from sluice.plan.text import are, count
+from sluice.plan.times import stamp
 
 _NO_LONGER: Final = "the spec no longer asks for it"
 
