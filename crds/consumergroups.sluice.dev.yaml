@@ -35,7 +35,7 @@ spec:
           metadata:
             type: object
           spec:
-            description: What Sluice does for a consumer group.
+            description: Settings that Sluice manages for a consumer group.
             properties:
               clusterRef:
                 description: The cluster that the group consumes from.
@@ -122,7 +122,7 @@ spec:
             - message: 'groupId can''t be changed: create another ConsumerGroup'
               rule: has(self.groupId) == has(oldSelf.groupId) && (!has(self.groupId) || self.groupId == oldSelf.groupId)
           status:
-            description: What is known of the group, without its ever-changing numbers (those are metrics).
+            description: Observed state of the group, without its ever-changing numbers (those are metrics).
             properties:
               observedGeneration:
                 type: integer

@@ -35,7 +35,7 @@ spec:
           metadata:
             type: object
           spec:
-            description: Which topic stays, and for how long.
+            description: The topic that stays in Kafka, and its deletion window.
             properties:
               clusterRef:
                 description: The cluster that has the topic. The DeletedTopic in the cluster's namespace decides. The one
@@ -238,7 +238,7 @@ spec:
               rule: self.clusterRef == oldSelf.clusterRef && self.topicName == oldSelf.topicName && self.topicId == oldSelf.topicId
                 && has(self.window) == has(oldSelf.window)
           status:
-            description: How long the topic stays, and what Sluice undoes if it is restored.
+            description: State of the deletion window, and the changes that Sluice undoes if the topic is restored.
             properties:
               observedGeneration:
                 type: integer

@@ -35,7 +35,7 @@ spec:
           metadata:
             type: object
           spec:
-            description: What is held, and why.
+            description: The topics to hold, and the reason.
             properties:
               clusterRef:
                 description: The cluster that has the topics.
@@ -90,7 +90,7 @@ spec:
             - message: 'a hold can''t be changed: create another RetentionHold, and release this one once the other is ready'
               rule: self == oldSelf
           status:
-            description: What the hold keeps, and what is undone at its end.
+            description: The topics that the hold keeps, and the changes that Sluice undoes at its end.
             properties:
               observedGeneration:
                 type: integer

@@ -35,7 +35,7 @@ spec:
           metadata:
             type: object
           spec:
-            description: Who may do what.
+            description: A principal and its permissions.
             properties:
               clusterRef:
                 description: The cluster that the user connects to.
@@ -267,7 +267,7 @@ spec:
             - message: 'with authentication: External, Sluice has no credentials to rotate: leave out keys'
               rule: '!has(self.keys) || self.authentication != ''External'''
           status:
-            description: What exists for the user.
+            description: Observed state of the user.
             properties:
               observedGeneration:
                 type: integer

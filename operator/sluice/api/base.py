@@ -1,4 +1,4 @@
-"""What every kind shares: naming, references, conditions, and how a CEL rule is attached to a model."""
+"""Parts that all kinds share: naming, references, conditions, and helpers that attach CEL rules to a model."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ class Model(BaseModel):
 
 
 def problems(error: ValidationError) -> list[str]:
-    """What is wrong with a spec, field by field."""
+    """Validation errors of a spec, field by field."""
     return [
         f"{'.'.join(map(str, ('spec', *found['loc'])))}: {found['msg'].removeprefix('Value error, ')}"
         for found in error.errors()
@@ -115,7 +115,7 @@ CONFIG_KEYS: Final[tuple[JsonDict, ...]] = (
 
 
 class ClusterReference(Model):
-    """Which MessagingCluster an object belongs to."""
+    """Reference to the MessagingCluster that an object belongs to."""
 
     name: str = Field(description="Name of the MessagingCluster.", min_length=1, max_length=253)
     namespace: str | None = Field(
@@ -170,7 +170,7 @@ class Condition(Model):
 
 
 class Status(Model):
-    """What every kind's status starts with."""
+    """Status fields that all kinds share."""
 
     observed_generation: int | None = Field(
         default=None, description="Generation of the spec that this status belongs to."

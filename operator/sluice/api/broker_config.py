@@ -1,4 +1,4 @@
-"""Which broker configurations are the operator's own: it computes them, so nobody else may set them."""
+"""Broker configurations that the operator owns: it computes them, so users may not set them."""
 
 from __future__ import annotations
 
@@ -73,7 +73,7 @@ def may_set(key: str) -> bool:
 
 
 def owned_rule() -> str:
-    """What :func:`is_owned` says as a CEL rule on the map of configurations."""
+    """The check of :func:`is_owned` as a CEL rule on the map of configurations."""
     keys = ", ".join(f"'{key}'" for key in OWNED_KEYS)
     prefixes = " && ".join(f"!k.startsWith('{prefix}')" for prefix in OWNED_PREFIXES)
     return f"self.all(k, !(k in [{keys}]) && {prefixes})"

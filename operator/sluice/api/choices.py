@@ -6,7 +6,7 @@ from enum import StrEnum
 
 
 class OnError(StrEnum):
-    """What becomes of a record of which an expression says nothing."""
+    """Policy for a record for which an expression has no result."""
 
     FAIL = "Fail"
     EXCLUDE = "Exclude"
@@ -14,7 +14,7 @@ class OnError(StrEnum):
 
 
 class OnExpired(StrEnum):
-    """What becomes of a replay whose source deletes records before they are copied."""
+    """Policy for a replay whose source deletes records before they are copied."""
 
     FAIL = "Fail"
     SKIP = "Skip"
@@ -28,14 +28,14 @@ class SchemaFormat(StrEnum):
 
 
 class Framing(StrEnum):
-    """What stands before the value proper."""
+    """Framing of a value: the bytes before its payload."""
 
     NONE = "None"
     CONFLUENT = "Confluent"
 
 
 class OnInvalid(StrEnum):
-    """What becomes of a record whose value isn't what the target's schema says."""
+    """Policy for a record whose value doesn't match the target's schema."""
 
     FAIL = "Fail"
     SKIP = "Skip"
@@ -43,7 +43,7 @@ class OnInvalid(StrEnum):
 
 
 class DeadLetterFormat(StrEnum):
-    """Whose headers say where a dead letter comes from."""
+    """Format of the headers that name a dead letter's origin."""
 
     CONNECT = "Connect"
     SPRING = "Spring"

@@ -158,7 +158,7 @@ class Probe(Model):
 
 
 class NetworkPolicy(Model):
-    """Who may connect to client listeners on the network level."""
+    """Network-level access to client listeners."""
 
     enabled: bool = Field(
         default=True,
@@ -170,7 +170,7 @@ class NetworkPolicy(Model):
 
 
 class MessagingClusterSpec(Model):
-    """What a cluster should be: nodes run by Sluice, or an external cluster."""
+    """Desired state of a cluster: nodes run by Sluice, or an external cluster."""
 
     model_config = rules(
         cel(
@@ -345,14 +345,14 @@ class NodeStatus(Model):
 
 
 class ListenerStatus(Model):
-    """Where clients connect."""
+    """Address at which clients connect to a listener."""
 
     name: str = Field(description="Name of the listener.")
     bootstrap_servers: str = Field(description="Value for `bootstrap.servers`.")
 
 
 class MessagingClusterStatus(Status):
-    """What a cluster is."""
+    """Observed state of a cluster."""
 
     cluster_id: str | None = Field(default=None, description="Kafka's cluster id.")
     version: str | None = Field(default=None, description="Kafka version that every node runs.")

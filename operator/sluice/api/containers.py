@@ -36,7 +36,7 @@ SOURCES: Final = (
     "projected",
     "secret",
 )
-"""Where volumes come from. Not from the machine: `hostPath` would let a cluster's author into it."""
+"""Allowed volume sources. `hostPath` is left out: it would give a cluster's author access to the machine."""
 
 MAX_CONTAINERS: Final = 5
 MAX_MOUNTS: Final = 20
@@ -108,7 +108,7 @@ _OF_SLUICE: Final = cel(
 
 
 class VolumeMount(Passed):
-    """Where a container has a volume."""
+    """Mount of a volume in a container."""
 
     model_config = rules(_OF_SLUICE)
 
@@ -128,7 +128,7 @@ class VolumeMount(Passed):
 
 
 class KafkaVolumeMount(VolumeMount):
-    """Where Kafka's container has a volume."""
+    """Mount of a volume in Kafka's container."""
 
     model_config = rules(
         _OF_SLUICE,

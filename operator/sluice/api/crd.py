@@ -240,7 +240,7 @@ def model_schema(model: type[Any], path: str) -> Schema:
 
 
 def _summary(kind: Kind) -> str:
-    """What a kind is, in the words that its module starts with."""
+    """Summary of a kind, from the first paragraph of its module's docstring."""
     text = (sys.modules[kind.spec.__module__].__doc__ or "").split("\n\n")[0].strip()
     _, _, summary = text.partition(": ")
     if not summary:

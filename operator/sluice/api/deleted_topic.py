@@ -34,7 +34,7 @@ class FormerTopic(Model):
 
 
 class DeletedTopicSpec(Model):
-    """Which topic stays, and for how long."""
+    """The topic that stays in Kafka, and its deletion window."""
 
     model_config = rules(
         cel(
@@ -77,7 +77,7 @@ class FormerSetting(Model):
 
 
 class Restoration(Model):
-    """How the topic was restored."""
+    """Details of the topic's restoration."""
 
     name: str = Field(description="Name of the Topic that has restored it.")
     uid: str = Field(description="UID of that Topic.")
@@ -93,7 +93,7 @@ class Restoration(Model):
 
 
 class DeletedTopicStatus(Status):
-    """How long the topic stays, and what Sluice undoes if it is restored."""
+    """State of the deletion window, and the changes that Sluice undoes if the topic is restored."""
 
     until: Timestamp | None = Field(default=None, description="When the window ends.")
     remaining: str | None = Field(default=None, description="Time until then, in its largest unit.")

@@ -17,7 +17,7 @@ SECRET_KEY: Final = "key"  # noqa: S105 - the name of a field
 
 
 class ErasureSpec(Model):
-    """Which key is erased, and where."""
+    """The key to erase, and its topic."""
 
     model_config = rules(
         cel("self == oldSelf", "an Erasure can't be changed: delete it, and create another one"),
@@ -48,7 +48,7 @@ class ErasureSpec(Model):
 
 
 class ErasurePhase(StrEnum):
-    """How far an erasure is. Each phase is also the reason of the condition `Ready`."""
+    """Phase of an erasure. Each phase is also the reason of the condition `Ready`."""
 
     SEARCHING = "Searching"
     AWAITING_APPROVAL = "AwaitingApproval"
@@ -63,7 +63,7 @@ class ErasurePhase(StrEnum):
 
 
 class ErasureMethod(StrEnum):
-    """How Kafka removes the records."""
+    """Mechanism by which Kafka removes the records."""
 
     COMPACTION = "Compaction"
     RETENTION = "Retention"
@@ -79,7 +79,7 @@ class KeyInPartition(Model):
 
 
 class ErasurePlan(Model):
-    """What the search has found."""
+    """Result of the search for the key."""
 
     hash: str = Field(description="Hash of this plan, which approvals name.")
     cluster_id: str | None = Field(default=None, description="Id of the Kafka cluster that was searched.")
@@ -92,7 +92,7 @@ class ErasurePlan(Model):
 
 
 class RecordPlace(Model):
-    """Where a record is."""
+    """Partition and offset of a record."""
 
     partition: int = Field(description="Partition.")
     offset: int = Field(description="Offset.")
@@ -107,7 +107,7 @@ class FormerSetting(Model):
 
 
 class Compaction(Model):
-    """How far compaction is."""
+    """Progress of compaction."""
 
     started_at: Timestamp = Field(description="When the erasure began to change the topic.")
     tombstones: list[RecordPlace] = Field(
@@ -130,7 +130,7 @@ class Copy(Model):
 
 
 class ErasureResult(Model):
-    """What the erasure has achieved."""
+    """Outcome of the erasure."""
 
     phase: ErasurePhase = Field(description="The phase that it ends in.")
     at: Timestamp = Field(description="When Sluice found that.")
@@ -148,7 +148,7 @@ class ErasureResult(Model):
 
 
 class ErasureStatus(Status):
-    """What was found, done and proved."""
+    """Plan, progress and proof of an erasure."""
 
     phase: ErasurePhase | None = Field(default=None, description="How far the erasure is.")
     plan: ErasurePlan | None = Field(default=None, description="What the search has found.")

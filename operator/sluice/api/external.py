@@ -19,7 +19,7 @@ class ExternalTls(Model):
 
 
 class ExternalAuthenticationType(StrEnum):
-    """How Sluice authenticates at an external cluster."""
+    """Mechanism by which Sluice authenticates to an external cluster."""
 
     TLS = "TLS"
     SCRAM_SHA_512 = "SCRAM-SHA-512"

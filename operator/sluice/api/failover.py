@@ -1,4 +1,4 @@
-"""What Sluice does when brokers are lost, and what it may do: consents to what can't be undone, and what became of them."""
+"""Failover of lost brokers: Sluice's policy, consents to irreversible steps, and the outcome of each consent."""
 
 from __future__ import annotations
 
@@ -46,14 +46,14 @@ class UncleanElection(Model):
 
 
 class LostVolume(StrEnum):
-    """What becomes of a node whose volume is on a machine that is lost."""
+    """Policy for a node whose volume is on a lost machine."""
 
     RETAIN = "Retain"
     REPLACE = "Replace"
 
 
 class Failover(Model):
-    """What is done, and may be done, when brokers don't come back."""
+    """Policy and consents for brokers that don't come back."""
 
     replace_after: str = Field(
         default="1h",
@@ -82,7 +82,7 @@ class Failover(Model):
 
     @property
     def patience(self) -> timedelta | None:
-        """How long a broker is waited for; None: for ever."""
+        """Time to wait for a broker, or None to wait for ever."""
         return None if self.replace_after == "Never" else timedelta(milliseconds=milliseconds(self.replace_after))
 
 

@@ -11,7 +11,7 @@ from sluice.api.topic import TopicName
 
 
 class StartFrom(StrEnum):
-    """Where a group without committed offsets starts."""
+    """Start position of a group without committed offsets."""
 
     EARLIEST = "Earliest"
     LATEST = "Latest"
@@ -20,7 +20,7 @@ class StartFrom(StrEnum):
 
 
 class StartPosition(Model):
-    """Where the group starts, before its first member connects."""
+    """Start position of the group, set before its first member connects."""
 
     model_config = rules(
         cel("(self.from == 'Time') == has(self.time)", "time is needed with from: Time, and not allowed otherwise"),
@@ -37,7 +37,7 @@ class StartPosition(Model):
 
 
 class LagObjective(Model):
-    """How far behind the group may be."""
+    """Maximum lag of the group."""
 
     max_records: int | None = Field(
         default=None, ge=0, description="Records between the committed offsets and the ends of all partitions."
@@ -48,7 +48,7 @@ class LagObjective(Model):
 
 
 class ConsumerGroupSpec(Model):
-    """What Sluice does for a consumer group."""
+    """Settings that Sluice manages for a consumer group."""
 
     model_config = rules(
         cel("self.clusterRef == oldSelf.clusterRef", "clusterRef can't be changed: create another ConsumerGroup"),
@@ -76,7 +76,7 @@ class ConsumerGroupSpec(Model):
 
 
 class ConsumerGroupStatus(Status):
-    """What is known of the group, without its ever-changing numbers (those are metrics)."""
+    """Observed state of the group, without its ever-changing numbers (those are metrics)."""
 
     group_id: str | None = Field(default=None, description="Group id in Kafka.")
     cluster_id: str | None = Field(default=None, description="Cluster id of the Kafka that has the group.")

@@ -31,7 +31,7 @@ def _between(field: str, shortest: str, longest: str, why: str) -> JsonDict:
 
 
 class UserKeys(Model):
-    """When a User gets a new login, and when its former ones end."""
+    """Rotation policy of a User: when it gets a new login, and when its former logins end."""
 
     model_config = rules(
         _between("passwordLifetime", "10m", "3650d", "clients need time to read a new password"),
@@ -68,7 +68,7 @@ class ClusterKeys(Model):
 
 
 class Cause(StrEnum):
-    """Why a User gets a new login."""
+    """The reason for a User's new login."""
 
     FIRST = "First"
     ROTATION = "Rotation"

@@ -16,7 +16,7 @@ class Passed(Model):
     """A part that is passed on."""
 
     def given(self) -> dict[str, Any]:
-        """What was said, and nothing else: a default written out would be another pod template."""
+        """Only the fields that the user has set: writing out a default would change the pod template."""
         return self.model_dump(mode="json", by_alias=True, exclude_unset=True)
 
 
@@ -48,7 +48,7 @@ class LabelSelectorRequirement(Passed):
 
 
 class LabelSelector(Passed):
-    """Which labels objects must have."""
+    """Labels that objects must have."""
 
     match_labels: dict[str, str] = Field(default_factory=dict, description="Labels with these values.")
     match_expressions: list[LabelSelectorRequirement] = Field(
@@ -57,7 +57,7 @@ class LabelSelector(Passed):
 
 
 class TopologySpreadConstraint(Passed):
-    """How pods are spread over Kubernetes nodes."""
+    """Constraint on the spread of pods over Kubernetes nodes."""
 
     max_skew: int = Field(description="How unevenly pods may be spread.")
     topology_key: str = Field(description="Label of Kubernetes nodes over whose values pods are spread.")
@@ -79,7 +79,7 @@ class IPBlock(Passed):
 
 
 class NetworkPolicyPeer(Passed):
-    """Who may connect."""
+    """Pods or addresses that may connect."""
 
     pod_selector: LabelSelector | None = Field(default=None, description="Pods; all of the namespaces if empty.")
     namespace_selector: LabelSelector | None = Field(

@@ -1,4 +1,4 @@
-"""How clients reach the brokers of a MessagingCluster that Sluice runs."""
+"""Listeners through which clients reach the brokers of a MessagingCluster that Sluice runs."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from sluice.api.user import AuthenticationType
 
 
 class ListenerType(StrEnum):
-    """How clients reach a listener."""
+    """Type of a listener: the way clients reach it."""
 
     CLUSTER_IP = "ClusterIP"
     NODE_PORT = "NodePort"
@@ -21,7 +21,7 @@ class ListenerType(StrEnum):
 
 
 class ExternalTrafficPolicy(StrEnum):
-    """Which machines pass traffic from outside on to a broker."""
+    """Policy that decides which machines forward external traffic to a broker."""
 
     CLUSTER = "Cluster"
     LOCAL = "Local"
@@ -31,7 +31,7 @@ _LABEL: Final = "[a-z0-9]([a-z0-9-]*[a-z0-9])?"
 _NODE_LABEL: Final = r"([a-z0-9]|\{nodeId\})(([a-z0-9-]|\{nodeId\})*([a-z0-9]|\{nodeId\}))?"
 """Part of a host name in which ``{nodeId}`` may stand."""
 _LAST_LABEL: Final = "[a-z]([a-z0-9-]*[a-z0-9])?"
-"""What no IP address ends with: clients name the host in TLS, and an address can't be named there."""
+"""Last label of a host name. It rules out IP addresses, which clients can't send as the server name in TLS."""
 
 
 class GatewayReference(Model):
@@ -50,7 +50,7 @@ class GatewayReference(Model):
 
 
 class TlsRoute(Model):
-    """How a Gateway leads clients to the brokers: by the host name that they ask for, without opening TLS."""
+    """Route from a Gateway to the brokers: by the host name that clients ask for, without terminating TLS."""
 
     parent_refs: list[GatewayReference] = Field(
         min_length=1,

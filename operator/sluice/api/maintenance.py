@@ -1,4 +1,4 @@
-"""When nodes may be restarted for a change that nobody asked for, as by a new release of Sluice."""
+"""Maintenance windows: times when nodes may be restarted for an unrequested change, such as a new Sluice release."""
 
 from __future__ import annotations
 

@@ -22,7 +22,7 @@ from sluice.api.user import UserSpec, UserStatus
 
 
 class Key(NamedTuple):
-    """Which object: what queues and indexes are keyed by."""
+    """Identity of an object: the key of queues and indexes."""
 
     kind: str
     namespace: str
@@ -60,7 +60,7 @@ KINDS: Final[dict[str, Kind]] = {
 }
 
 OLDER_THAN_CRDS: Final = "this operator is older than the CRDs and doesn't know the field; upgrade the operator"
-"""Why a field of a spec isn't acted on."""
+"""The reason that the operator ignores a field of a spec."""
 
 SpecT = TypeVar("SpecT", bound=Model)
 StatusT = TypeVar("StatusT", bound=Status)

@@ -1,4 +1,4 @@
-"""Where replicas are: when Sluice moves them from broker to broker, and how fast."""
+"""Replica placement: when Sluice moves replicas between brokers, and how fast."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ REBALANCE_ANNOTATION: Final = f"{GROUP}/rebalance"
 
 
 class NewBrokers(StrEnum):
-    """What brokers get that are added to a cluster that has topics."""
+    """Policy for brokers that are added to a cluster that has topics."""
 
     FILL = "Fill"
     LEAVE = "Leave"
@@ -42,7 +42,7 @@ class Rebalance(Model):
 
 
 class Transfer(StrEnum):
-    """What becomes of a broker's replicas."""
+    """Kind of transfer that a broker's replicas are in."""
 
     FILLING = "Filling"
     DRAINING = "Draining"

@@ -1,4 +1,4 @@
-"""What users add to the pods that Sluice runs: fields of Kubernetes' pods, by their names there."""
+"""Users' additions to the pods that Sluice runs: fields of Kubernetes' pods, under their Kubernetes names."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def _free_of(prefixes: tuple[str, ...], names: tuple[str, ...] = ()) -> str:
 
 
 class WorkerPodTemplate(Model):
-    """What users add to the pods of a replay."""
+    """Users' additions to the pods of a replay."""
 
     labels: dict[str, str] = Field(default_factory=dict, description="Further labels.")
     annotations: dict[str, str] = Field(default_factory=dict, description="Further annotations.")
@@ -79,7 +79,7 @@ class WorkerPodTemplate(Model):
 
 
 class PodTemplate(WorkerPodTemplate):
-    """What users add to the pods of Kafka's nodes; what the operator needs stays its own."""
+    """Users' additions to the pods of Kafka's nodes. The operator keeps control of the settings that it needs."""
 
     model_config = rules(
         cel(

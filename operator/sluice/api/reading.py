@@ -18,7 +18,7 @@ from sluice.api.base import Model
 
 _UNKNOWN: Final = "extra_forbidden"
 _OWN: Final = "value_error"
-"""What the models' own validators say: no CRD knows all of it."""
+"""Error type of the models' own validators. No CRD has all of their rules."""
 
 ModelT = TypeVar("ModelT", bound=Model)
 

@@ -1,4 +1,4 @@
-"""Why conditions and Events are as they are. No models here: what only tells reasons needs none."""
+"""Reasons of conditions and Events. No models here: code that only reports reasons needs none."""
 
 from __future__ import annotations
 

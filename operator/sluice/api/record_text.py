@@ -28,7 +28,7 @@ def record_texts(model: type[Model]) -> frozenset[str]:
 
 
 def holders(model: type[Model]) -> dict[str, frozenset[str]]:
-    """Where such texts are below a model: the names of fields that hold objects with them, and their `record_texts`."""
+    """The fields below a model whose objects hold record texts: each field's name, with its `record_texts`."""
     found: dict[str, frozenset[str]] = {}
     for name, field in model.model_fields.items():
         for inner in _models(field.annotation):

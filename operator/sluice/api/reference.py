@@ -113,7 +113,7 @@ def _description(field: Mapping[str, Any]) -> str:
 
 
 def _rules(schema: Mapping[str, Any], spec: Mapping[str, Any]) -> list[str]:
-    """What admission refuses, in the words that users get; empty without rules."""
+    """The section on admission rules, with the messages that users get; empty without rules."""
     found = list(_messages(spec, "spec"))
     for rule in schema.get("x-kubernetes-validations", ()):  # about the object as a whole: its name, unless said
         about = "spec" if rule.get("fieldPath", "").startswith(".spec") else "metadata"

@@ -26,7 +26,7 @@ Part = TypeVar("Part", bound=Model)
 
 
 class Ordering(StrEnum):
-    """What to do where a replay puts old values after newer ones."""
+    """Policy for a replay that puts old values after newer ones."""
 
     REFUSE = "Refuse"
     ACCEPT_REORDERING = "AcceptReordering"
@@ -34,7 +34,7 @@ class Ordering(StrEnum):
 
 
 class Mode(StrEnum):
-    """What a replay does."""
+    """Mode of a replay."""
 
     COPY = "Copy"
     REWIND = "Rewind"
@@ -216,7 +216,7 @@ class ReplayJobSpec(Model):
         return self
 
     def _topics_fit(self) -> str | None:
-        """What is wrong with several topics, if something is."""
+        """The reason to refuse the source and target lists of a replay of several topics, or None."""
         read = None if self.source_ is None else self.source_.topics
         written = None if self.target_ is None else self.target_.topics
         if read is None and written is None:
@@ -233,17 +233,17 @@ class ReplayJobSpec(Model):
 
     @property
     def source(self) -> Source:
-        """What a Copy or a Redrive reads; only for those who know that it is one."""
+        """The source of a Copy or a Redrive. Use it only in these modes."""
         return _there(self.source_)
 
     @property
     def target(self) -> Target:
-        """Where a Copy goes; only for those who know that it is one."""
+        """The target of a Copy. Use it only in this mode."""
         return _there(self.target_)
 
     @property
     def redrive(self) -> Redrive:
-        """What a Redrive does; only for those who know that it is one."""
+        """The settings of a Redrive. Use them only in this mode."""
         return _there(self.redrive_)
 
     @property
@@ -276,7 +276,7 @@ class ReplayJobSpec(Model):
 
     @property
     def rewind(self) -> Rewind:
-        """What a Rewind moves; only for those who know that it is one."""
+        """The settings of a Rewind. Use them only in this mode."""
         return _there(self.rewind_)
 
 
@@ -287,7 +287,7 @@ def _there(part: Part | None) -> Part:
 
 
 class ReplayPhase(StrEnum):
-    """Where a replay stands; the conditions decide, this is for the eye."""
+    """Phase of a replay, for display only: the conditions are authoritative."""
 
     PENDING = "Pending"
     PLANNED = "Planned"
@@ -316,7 +316,7 @@ ENDED: Final = frozenset(
 
 
 class Wanted(StrEnum):
-    """What people want of a replay, by the annotations that they wrote last."""
+    """The latest request that users made of a replay by annotation."""
 
     RUN = "Run"
     SUSPEND = "Suspend"
@@ -331,7 +331,7 @@ class Wanted(StrEnum):
 
 
 class ReplayControl(Model):
-    """What people asked for by `sluice.dev/suspend`, `/resume`, `/cancel`, `/revoke` and `/undo`."""
+    """Requests that users made with `sluice.dev/suspend`, `/resume`, `/cancel`, `/revoke` and `/undo`."""
 
     wanted: Wanted = Field(description="The latest request.")
     handled: list[str] = Field(
@@ -341,7 +341,7 @@ class ReplayControl(Model):
 
 
 class ReplayJobStatus(Status):
-    """What became of a replay."""
+    """Observed state of a replay."""
 
     phase: ReplayPhase | None = Field(default=None, description="State of the replay.")
     plan: ReplayPlan | None = Field(default=None, description="The frozen plan of a Copy.")

@@ -1,4 +1,4 @@
-"""Who let a ReplayJob begin that needed approval."""
+"""Approvals that let a ReplayJob begin."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ class BrokenGlass(Model):
 
 
 class ReplayApproval(Model):
-    """What let a replay begin that needed approval."""
+    """The approvals, or the break-glass override, that let a replay begin."""
 
     plan_hash: str = Field(description="Hash of the plan that was approved.")
     needed: int = Field(description="How many approvals it needed.")

@@ -1,4 +1,4 @@
-"""What a dry run of a ReplayJob expects."""
+"""Estimate from a dry run of a ReplayJob."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ class SampleRecord(Model):
 
 
 class ReplayEstimate(Model):
-    """What a dry run expects of the replay, by some batches from all over its range."""
+    """A dry run's estimate of the replay, from batches sampled across its range."""
 
     records: int = Field(
         description="About how many records would be written. Records that `latestPerKey`, `SkipSuperseded` and `skipPresent` would leave out count as written, because their number isn't known."

@@ -1,4 +1,4 @@
-"""What a ReplayJob needs of what it says, by its mode: sentences for those who say something else."""
+"""Requirements on a ReplayJob's spec by mode, as messages for users whose spec breaks them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""How fast a ReplayJob may copy, and what makes it wait."""
+"""Pace of a ReplayJob: its rate limits, and the conditions that make it wait."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from sluice.api.topic import TopicName
 
 
 class LagHold(Model):
-    """How far behind a group may be."""
+    """Maximum lag of a consumer group."""
 
     model_config = rules(
         cel(
@@ -48,7 +48,7 @@ class LagHold(Model):
 
 
 class HoldWhile(Model):
-    """What makes a replay hold: nothing is written, and no transaction is open, until it is over."""
+    """Conditions that hold a replay. While it is held, it writes nothing and has no open transaction."""
 
     model_config = rules(
         cel(
@@ -136,5 +136,5 @@ class Pace(Model):
 
 
 def in_words(pace: Pace | None) -> str:
-    """How fast a replay may copy; None: no pace is said."""
+    """The rate limit of a replay, in words. ``pace`` is None if the user has set none."""
     return str(pace) if pace else "as fast as brokers take it"

@@ -12,7 +12,7 @@ Place = tuple[str, int]
 
 
 class TopicPlan(Model):
-    """What is planned of one of several topics."""
+    """Plan for one of several topics."""
 
     source: str = Field(description="The topic that is read.")
     source_id: str = Field(description="Kafka's id of it.")
@@ -60,12 +60,12 @@ class PartitionRange(Model):
 
     @property
     def place(self) -> Place:
-        """What its position is known by."""
+        """The key of this partition's position."""
         return self.topic or "", self.partition
 
 
 class Sharing(Model):
-    """How partitions are shared out among workers since `spec.parallelism` was changed midway."""
+    """Assignment of partitions to workers after `spec.parallelism` was changed midway."""
 
     epoch: int = Field(
         description="How often partitions were reassigned to workers. Results of workers with an earlier assignment "
@@ -128,7 +128,7 @@ class ReplayPlan(Model):
 
     @property
     def epoch(self) -> int:
-        """How often partitions were shared out anew."""
+        """Number of times that partitions were reassigned to workers."""
         return self.sharing.epoch if self.sharing else 0
 
     @property

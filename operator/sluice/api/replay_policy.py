@@ -1,4 +1,4 @@
-"""What replays need before they may begin: said by a cluster, or by a topic that is replayed into, or out of."""
+"""Requirements that replays must meet before they begin, set by a cluster or by a source or target topic."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from sluice.api.base import Model
 
 
 class ReplayPolicy(Model):
-    """What replays need before they may begin."""
+    """Requirements that replays must meet before they begin."""
 
     approvals: int = Field(
         default=0,

@@ -1,4 +1,4 @@
-"""How far a Copy or a Redrive is, and what holds it up."""
+"""Progress of a Copy or a Redrive, and the causes of its delays."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ class ReplayOutage(Model):
 
 
 class ReplayProgress(Model):
-    """How far the replay is, from the committed positions."""
+    """Progress of the replay, from the committed positions."""
 
     offsets_done: int = Field(description="Offsets passed.")
     percent: int = Field(ge=0, le=100, description="Offsets passed, in per cent.")

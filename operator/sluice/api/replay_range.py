@@ -1,4 +1,4 @@
-"""What part of a topic a ReplayJob speaks of: from where, to where, in which partitions."""
+"""Range of a ReplayJob in a topic: start, end and partitions."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ class To(StrEnum):
 
 
 class Start(Model):
-    """Where the range starts (inclusive)."""
+    """Start of the range (inclusive)."""
 
     model_config = rules(cel(_ONE_BOUND, _ONE_BOUND_MESSAGE))
 
@@ -76,7 +76,7 @@ class Start(Model):
 
 
 class End(Model):
-    """Where the range ends (exclusive)."""
+    """End of the range (exclusive)."""
 
     model_config = rules(cel(_ONE_BOUND, _ONE_BOUND_MESSAGE))
 
@@ -111,7 +111,7 @@ class RangeOverride(Model):
 
 
 class Range(Model):
-    """What is replayed. It is turned into offsets, and frozen in status, before anything moves."""
+    """The range to replay. Sluice resolves it to offsets and freezes them in the status before the replay begins."""
 
     model_config = rules(*ORDERED)
 

@@ -1,4 +1,4 @@
-"""What a ReplayJob of mode Redrive says: whose dead letters they are, and where they may go."""
+"""Settings of a ReplayJob of mode Redrive: the format of the dead letters, and their allowed destinations."""
 
 from __future__ import annotations
 
@@ -13,14 +13,14 @@ from sluice.api.topic import NOT_A_TOPIC_NAME, TOPIC_NAME
 
 
 class OnUnroutable(StrEnum):
-    """What becomes of a dead letter that can't be sent back."""
+    """Policy for a dead letter that can't be sent back."""
 
     FAIL = "Fail"
     SKIP = "Skip"
 
 
 class RedriveTopic(Model):
-    """Where the dead letters of one topic go."""
+    """Destination of the dead letters of one topic."""
 
     model_config = rules(
         cel(
@@ -82,7 +82,7 @@ class Redrive(Model):
 
 
 class Destination(Model):
-    """Where the dead letters of one topic go."""
+    """Planned destination of the dead letters of one topic."""
 
     origin: str = Field(description="The topic that they come from.")
     origin_id: str | None = Field(

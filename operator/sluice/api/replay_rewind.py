@@ -1,4 +1,4 @@
-"""What a ReplayJob of mode Rewind says: whose positions are moved, and where to; and what became of it."""
+"""Settings and outcome of a ReplayJob of mode Rewind, which moves a group's positions."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from sluice.api.base import Model, Timestamp, cel, rules, unwritten, worded
 from sluice.api.topic import NOT_A_TOPIC_NAME, TOPIC_NAME
 
 RESERVED_GROUPS: Final = "sluice-"
-"""How names of groups start that are Sluice's own: with the positions of a copy moved, records would come twice."""
+"""Prefix of Sluice's own groups. Moving the positions of a copy would duplicate records."""
 SHOWN: Final = 100
 """Positions that a status shows at most."""
 
@@ -24,7 +24,7 @@ class Edge(StrEnum):
 
 
 class RewindTo(Model):
-    """Where the positions are moved to. What lies outside of what a partition has is brought to its nearer end."""
+    """Target of the positions. A target outside a partition's offsets is clamped to the nearer end."""
 
     model_config = rules(
         cel(

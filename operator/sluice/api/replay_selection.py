@@ -1,4 +1,4 @@
-"""What of a range a ReplayJob takes, and what it changes in the records that it takes."""
+"""Selection of records from a ReplayJob's range, and changes to the selected records."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ class HashRange(Model):
 
 
 class KeySelection(Model):
-    """Which keys are taken. A record without a key isn't, whatever is said here."""
+    """Selection by key. A record without a key is never selected."""
 
     model_config = rules(
         cel(
@@ -71,7 +71,7 @@ class HeaderSelection(Model):
 
 
 class ValueSelection(Model):
-    """Which values are taken, by an expression about the record."""
+    """Selection by value, with an expression about the record."""
 
     cel: str = Field(
         min_length=1,
@@ -96,7 +96,7 @@ _HEADER: Final = (
 
 
 class Selection(Model):
-    """Which records of the range are taken: those that all of it holds for."""
+    """Selection of records from the range. A record has to match all criteria."""
 
     model_config = rules(
         cel(
@@ -125,7 +125,7 @@ class Selection(Model):
 
 
 class SkipPresentBy(StrEnum):
-    """How a record is known in the target."""
+    """Means of recognizing a record in the target."""
 
     PROVENANCE = "Provenance"
     HEADER = "Header"
@@ -178,7 +178,7 @@ class SkipPresent(Model):
 
 
 class HeaderChanges(Model):
-    """What is changed in the headers of records that are taken. Their order stays."""
+    """Changes to the headers of selected records. The headers keep their order."""
 
     model_config = rules(
         cel(
@@ -202,7 +202,7 @@ class HeaderChanges(Model):
 
 
 class Provenance(StrEnum):
-    """What a copied record says of where it comes from."""
+    """Provenance that a copied record carries."""
 
     NONE = "None"
     HEADERS = "Headers"

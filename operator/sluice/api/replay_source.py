@@ -1,4 +1,4 @@
-"""What a Copy or a Redrive reads: one topic, or several of which each has a target; and what is planned of each."""
+"""Source of a Copy or a Redrive: one topic, or several with a target each; and the plan for each topic."""
 
 from __future__ import annotations
 
@@ -39,13 +39,13 @@ class SourceTopic(Model):
     )
 
     def within(self, common: Range) -> Range:
-        """What is replayed of this topic, where ``common`` is said for all."""
+        """The range to replay of this topic: ``common``, overridden by the topic's own settings."""
         own = {"from_": self.from_, "to": self.to, "partitions": self.partitions}
         return common.model_copy(update={name: said for name, said in own.items() if said})
 
 
 class Source(Model):
-    """Where records come from."""
+    """Source of the records."""
 
     model_config = rules(
         cel("has(self.topic) != has(self.topics)", _ONE_OR_SEVERAL),

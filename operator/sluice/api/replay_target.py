@@ -1,4 +1,4 @@
-"""Where a Copy's records go: the topic, and which of its partitions."""
+"""Target of a Copy: the topic and its partitions."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from sluice.api.base import ClusterReference, Model, cel, rules, worded
 from sluice.api.topic import NOT_A_TOPIC_NAME, TOPIC_NAME
 
 RESERVED_TOPICS: Final = ("__", "sluice-")
-"""How names of topics start that are Kafka's or Sluice's own. Nothing is replayed into them: the ledger is one."""
+"""Prefixes of Kafka's and Sluice's own topics, such as the ledger. No replay may have such a topic as its target."""
 _PARTITIONS_SAID: Final = (
     "target.partitioning Explicit needs partition (for all records) or partitions (for those of each "
     "source partition), and other values need neither"
@@ -21,7 +21,7 @@ _ONE_OR_SEVERAL: Final = "target needs either topic, or topics for several sourc
 
 
 class TargetPartitioning(StrEnum):
-    """Which partition of the target a record goes to."""
+    """Strategy for choosing a record's target partition."""
 
     PRESERVE = "Preserve"
     BY_KEY = "ByKey"
@@ -29,14 +29,14 @@ class TargetPartitioning(StrEnum):
 
 
 class PartitionPair(Model):
-    """Where the records of a source partition go."""
+    """A source partition and its target partition."""
 
     source: int = Field(ge=0, description="Partition of the source.")
     target: int = Field(ge=0, description="Partition of the target.")
 
 
 class TopicPair(Model):
-    """Where the records of one of several source topics go."""
+    """One of several source topics, and its target topic."""
 
     model_config = rules(
         cel(
@@ -63,7 +63,7 @@ class TopicPair(Model):
 
 
 class Target(Model):
-    """Where records go."""
+    """Target of the records."""
 
     model_config = rules(
         cel("has(self.topic) != has(self.topics)", _ONE_OR_SEVERAL),

@@ -1,4 +1,4 @@
-"""What a ReplayJob asks of the values that it copies, and what it tells of those that aren't so."""
+"""Validation of the values that a ReplayJob copies, and its report on invalid values."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from sluice.api.topic import NOT_A_TOPIC_NAME, TOPIC_NAME
 
 
 class Samples(StrEnum):
-    """How much of invalid records is told."""
+    """Level of detail in samples of invalid records."""
 
     REDACTED = "Redacted"
     FULL = "Full"

@@ -26,14 +26,14 @@ _AT_MOST: Final = f"({length_in_cel('self.atMost')})"
 
 
 class LateRecords(StrEnum):
-    """What Kafka does with records whose timestamps are older than a class allows."""
+    """Kafka's handling of records whose timestamps are older than a class allows."""
 
     REFUSE = "Refuse"
     ACCEPT = "Accept"
 
 
 class RetentionClass(Model):
-    """How long topics keep records. Kafka counts from the timestamps that producers set."""
+    """Time for which topics keep records. Kafka counts from the timestamps that producers set."""
 
     model_config = rules(
         cel(f"!{_READABLE} || {_KEEP} > 0", "keep has to be longer than nothing: Kafka would delete every record"),
@@ -131,7 +131,7 @@ class UntilConsumedBy(Model):
 
 
 class TopicRetention(Model):
-    """How long a topic keeps records."""
+    """Retention of a topic's records."""
 
     class_: str = Field(
         alias="class",

@@ -11,7 +11,7 @@ from sluice.api.base import GROUP, ClusterReference, Model, Status, Timestamp, c
 from sluice.api.topic import TopicName
 
 RELEASE_ANNOTATION: Final = f"{GROUP}/release"
-"""Whoever sets it, to a reason, releases the hold; admission checks the right to do so."""
+"""Annotation that releases the hold; its value is the reason. Admission checks the user's right to set it."""
 _UNTIL: Final = r"^\d{4}-(0[1-9]|1[0-2])-(0[1-9]|[12]\d|3[01])(T([01]\d|2[0-3]):[0-5]\d:[0-5]\dZ)?$"
 
 
@@ -60,7 +60,7 @@ Until = Annotated[
 
 
 class RetentionHoldSpec(Model):
-    """What is held, and why."""
+    """The topics to hold, and the reason."""
 
     model_config = rules(
         cel(
@@ -100,7 +100,7 @@ class HeldTopic(Model):
 
 
 class RetentionHoldStatus(Status):
-    """What the hold keeps, and what is undone at its end."""
+    """The topics that the hold keeps, and the changes that Sluice undoes at its end."""
 
     topics: list[HeldTopic] = Field(
         default_factory=list,

@@ -1,4 +1,4 @@
-"""What the status of a Topic says of records that are about to go, or went too early."""
+"""Status of a Topic about records that will soon be deleted, or were deleted too early."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from sluice.api.base import Model, Timestamp
 
 
 class Shortening(Model):
-    """What a shorter retention would delete. Sluice counts again about every ten minutes."""
+    """Records that a shorter retention would delete. Sluice counts again about every ten minutes."""
 
     changes: list[str] = Field(description="The changes that wait for consent.")
     records: int | None = Field(

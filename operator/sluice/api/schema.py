@@ -1,4 +1,4 @@
-"""What the values of a topic's records should be."""
+"""Schema of the values of a topic's records."""
 
 from __future__ import annotations
 

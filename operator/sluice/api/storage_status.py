@@ -1,4 +1,4 @@
-"""What the status of a MessagingCluster says of its brokers' disks."""
+"""Status of the broker disks of a MessagingCluster."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from sluice.api.base import Model
 
 
 class Room(StrEnum):
-    """How a disk stands."""
+    """State of a disk's free space."""
 
     ENOUGH = "Enough"
     FILLING = "Filling"

@@ -28,7 +28,7 @@ from sluice.api.retention_status import RetentionWatch, Shortening
 from sluice.api.schema import TopicSchema
 
 TOPIC_NAME: Final = r"^(\.{0,2}[a-zA-Z0-9_-]|\.{3})[a-zA-Z0-9._-]*$"
-"""What Kafka allows as the name of a topic: these characters, but not . or .. alone."""
+"""Topic names that Kafka allows: these characters, but not . or .. alone."""
 NOT_A_TOPIC_NAME: Final = (
     "isn't a name that Kafka allows: use only letters, digits and the characters "
     '"." "_" "-", and neither "." nor ".." alone'
@@ -62,21 +62,21 @@ TopicName = Annotated[
 
 
 class DeletionPolicy(StrEnum):
-    """What becomes of the thing in Kafka when its Kubernetes object is deleted."""
+    """Policy for the resource in Kafka when its Kubernetes object is deleted."""
 
     RETAIN = "Retain"
     DELETE = "Delete"
 
 
 class TopicOrigin(StrEnum):
-    """Where a topic comes from."""
+    """Origin of a topic."""
 
     CREATED = "Created"
     ADOPTED = "Adopted"
 
 
 class TopicSpec(Model):
-    """What a topic should be."""
+    """Desired state of a topic."""
 
     model_config = rules(
         cel(
@@ -215,7 +215,7 @@ class TopicSpec(Model):
 
 
 class TopicStatus(Status):
-    """What a topic is."""
+    """Observed state of a topic."""
 
     topic_name: str | None = Field(default=None, description="Name in Kafka.")
     topic_id: str | None = Field(default=None, description="Kafka's id of the topic; a recreated topic has another.")

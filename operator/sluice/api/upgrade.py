@@ -1,4 +1,4 @@
-"""How a MessagingCluster's nodes are brought to another version, image or configuration, and what became of it."""
+"""Upgrades of a MessagingCluster's nodes to another version, image or configuration: strategy and status."""
 
 from __future__ import annotations
 
@@ -51,14 +51,14 @@ class Canary(Model):
 
 
 class Finalize(StrEnum):
-    """When feature levels are raised after an upgrade to another version."""
+    """Policy for raising feature levels after an upgrade to another version."""
 
     MANUAL = "Manual"
     AFTER_SOAK = "AfterSoak"
 
 
 class Upgrade(Model):
-    """How nodes are brought to another version, image or configuration."""
+    """Strategy for upgrading nodes to another version, image or configuration."""
 
     canary: Canary = Field(default=Canary(), description="The first nodes, and the steps after them.")
     soak_seconds: int = Field(
@@ -78,7 +78,7 @@ class Upgrade(Model):
 
 
 class UpgradePhase(StrEnum):
-    """How far an upgrade is."""
+    """Phase of an upgrade."""
 
     PROGRESSING = "Progressing"
     ROLLING_BACK = "RollingBack"
@@ -88,7 +88,7 @@ class UpgradePhase(StrEnum):
 
 
 class UpgradeCause(StrEnum):
-    """Who wants an upgrade."""
+    """Cause of an upgrade."""
 
     SPEC = "Spec"
     RELEASE = "Release"

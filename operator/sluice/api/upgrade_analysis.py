@@ -9,13 +9,13 @@ from pydantic import Field
 from sluice.api.base import Model, SecretKeyReference, cel, rules, worded
 
 PLACEHOLDERS: Final = ("pod", "node", "others", "namespace", "cluster")
-"""What a query may name in double braces."""
+"""Placeholders that a query may use in double braces."""
 
 _TEMPLATE: Final = r"^([^{]|\{[^{]|\{\{ ?(" + "|".join(PLACEHOLDERS) + r") ?\}\})+$"
 
 
 class LoadLimits(Model):
-    """What a node's own metrics may say."""
+    """Limits on a node's own metrics."""
 
     enabled: bool = Field(
         default=True,
@@ -95,7 +95,7 @@ class Prometheus(Model):
 
 
 class Analysis(Model):
-    """When an upgrade has failed, by what is measured while nodes soak."""
+    """Criteria for a failed upgrade, measured while nodes soak."""
 
     failure_limit: int = Field(
         default=2,

@@ -15,7 +15,7 @@ USER_NAME: Final = "^[a-zA-Z0-9._-]{1,64}$"
 
 
 class AuthenticationType(StrEnum):
-    """How a client proves who it is. ``External``: by credentials that Sluice neither has nor changes."""
+    """Authentication mechanism of a client. ``External``: credentials that Sluice neither has nor changes."""
 
     TLS = "TLS"
     SCRAM_SHA_512 = "SCRAM-SHA-512"
@@ -23,7 +23,7 @@ class AuthenticationType(StrEnum):
 
 
 class UserOrigin(StrEnum):
-    """Where a principal comes from."""
+    """Origin of a principal."""
 
     CREATED = "Created"
     ADOPTED = "Adopted"
@@ -41,7 +41,7 @@ class ResourceType(StrEnum):
 
 
 class PatternType(StrEnum):
-    """How an ACL's resource name is compared."""
+    """Pattern type of an ACL's resource name."""
 
     LITERAL = "Literal"
     PREFIXED = "Prefixed"
@@ -115,7 +115,7 @@ class Quotas(Model):
 
 
 class UserSpec(Model):
-    """Who may do what."""
+    """A principal and its permissions."""
 
     model_config = rules(
         cel("self.clusterRef == oldSelf.clusterRef", "clusterRef can't be changed: create another User"),
@@ -183,7 +183,7 @@ class UserSpec(Model):
 
 
 class UserStatus(Status):
-    """What exists for the user."""
+    """Observed state of the user."""
 
     user_name: str | None = Field(default=None, description="Name of the principal in Kafka.")
     cluster_id: str | None = Field(default=None, description="Cluster id of the Kafka that has the principal.")

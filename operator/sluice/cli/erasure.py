@@ -16,7 +16,7 @@ Timeout = Annotated[int, typer.Option(min=0, help="Seconds to wait for the resul
 
 
 class Encoding(StrEnum):
-    """How a key is written down."""
+    """Encoding of a key."""
 
     TEXT = "text"
     HEX = "hex"

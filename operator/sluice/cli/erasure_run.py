@@ -39,7 +39,7 @@ _SETTLED: Final = 4.0
 
 @dataclass(frozen=True)
 class Request:
-    """What is to be erased; ``topic`` is the name of a Topic, or its name in Kafka."""
+    """A request to erase a key; ``topic`` is the name of a Topic, or its name in Kafka."""
 
     topic: str
     key: bytes = field(repr=False)

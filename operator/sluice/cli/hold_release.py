@@ -52,7 +52,7 @@ async def _release(name: str, reason: str, yes: bool, namespace: str, context: s
 
 
 def pointless(hold: RetentionHold) -> str | None:
-    """Why there is nothing to release; None if there is."""
+    """The reason that there is nothing to release, or None."""
     if (found := released(hold.annotations)) is not None:
         return f"{hold.name} was released already, by {found.user} at {found.at}"
     if not hold.status.topics:
@@ -61,7 +61,7 @@ def pointless(hold: RetentionHold) -> str | None:
 
 
 def effect(hold: RetentionHold) -> str:
-    """What the hold does, and what its end will do, as its condition says."""
+    """The effect of the hold and of its end, according to its condition."""
     ready = next((found for found in hold.status.conditions if found.type == ConditionType.READY.value), None)
     if ready is not None and ready.reason in _IN_PLACE:
         return f"{hold.name}: {ready.message}"

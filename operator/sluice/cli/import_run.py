@@ -1,4 +1,4 @@
-"""What ``sluice import`` does: the operator takes the inventory, so that a kubeconfig is enough."""
+"""Implementation of ``sluice import``. The operator takes the inventory, so a kubeconfig is enough."""
 
 from __future__ import annotations
 
@@ -84,7 +84,7 @@ def _write_files(manifests: Sequence[Mapping[str, Any]], folder: Path) -> None:
 
 
 def report(made: Conversion, where: str) -> list[str]:
-    """What was written, what wasn't and why, and what no object declares."""
+    """Report of an import: objects written, objects left out and why, and resources that no object declares."""
     counts = [(kind, sum(body["kind"] == kind for body in made.manifests)) for kind in NAMED_BY]
     lines = [f"written{where}: " + ", ".join(f"{count} {KINDS[kind].plural}" for kind, count in counts)]
     for title, found in (

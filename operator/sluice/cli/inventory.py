@@ -1,4 +1,4 @@
-"""What a Kafka has, by way of the operator: whoever asks needs a kubeconfig, and no way to the brokers."""
+"""Inventory of a Kafka cluster, through the operator: the caller needs a kubeconfig, but no access to the brokers."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from sluice.plan.importing.inventory import ERROR_KEY, IMPORT_ANNOTATION, INVENT
 from sluice.plan.replay.control import token
 
 ANSWER_SECONDS: Final = 120.0
-"""How long the operator may take; it reads the configuration of every topic."""
+"""Timeout for the operator's answer. The operator reads the configuration of every topic."""
 _LOOK_SECONDS: Final = 0.5
 
 

@@ -67,14 +67,14 @@ async def _cluster(kube: Kube, user: User) -> Cluster | None:
 
 
 def refusal(user: User, cluster: Cluster | None) -> str | None:
-    """Why the operator wouldn't do it; None if nothing is known against it."""
+    """The reason that the operator would refuse the request, or None if none is known."""
     if user.paused:
         return f"the User is paused: remove its annotation {PAUSED_ANNOTATION} first"
     return None if cluster is None else unsupported(user, cluster)
 
 
 def unconfirmed(user: User, seconds: float, *, revoke: bool) -> str:
-    """What to say if the status hasn't confirmed the request."""
+    """The message for a request that the status hasn't confirmed."""
     ready = [one.message for one in user.status.conditions if one.type == ConditionType.READY.value and one.message]
     risk = ", so its credentials may still work" if revoke else ""
     why = f"The User says: {ready[0]}" if ready else "Check that the operator runs"
@@ -82,7 +82,7 @@ def unconfirmed(user: User, seconds: float, *, revoke: bool) -> str:
 
 
 def outcome(user: User, cluster: Cluster | None, *, revoke: bool) -> str:
-    """What was done, and what is left to do."""
+    """The message for a confirmed request: its result, and the remaining steps."""
     status = user.status
     new = f"Secret {status.secret_name} has the new login {status.login.name if status.login else ''}"
     if not revoke:

@@ -1,4 +1,4 @@
-"""How a human's command reaches the Kubernetes API: by kubectl's kubeconfig, under a field manager of its own."""
+"""The CLI's access to the Kubernetes API: with kubectl's kubeconfig, under a field manager of its own."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What ``sluice rebalance`` asks for: an annotation with a new token, which counts once."""
+"""The request of ``sluice rebalance``: an annotation with a new token, which counts once."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ async def _ask(name: str, namespace: str, context: str | None) -> int:
 
 
 def pointless(cluster: Cluster) -> str | None:
-    """Why nothing would come of it, if so."""
+    """The reason that a rebalance would have no effect, or None."""
     if cluster.spec.external is not None:
         return f"{cluster.name} is external: Sluice moves none of its replicas"
     if any(node.transfer is Transfer.BALANCING for node in cluster.status.nodes):

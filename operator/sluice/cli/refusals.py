@@ -1,4 +1,4 @@
-"""What the API server refuses, for whoever typed the command: without paths, HTTP codes and names of webhooks."""
+"""Refusals of the API server, worded for the CLI's user: without paths, HTTP codes and names of webhooks."""
 
 from __future__ import annotations
 
@@ -8,11 +8,11 @@ from typing import Final
 from sluice.kube.errors import AlreadyExistsError, KubeError, NotFoundError
 
 _ADDED: Final = re.compile(r'admission webhook "[^"]*" denied the request: |Invalid value: "object": ')
-"""What the API server puts before a sentence of ours."""
+"""Prefixes that the API server adds to Sluice's messages."""
 
 
 def in_words(error: KubeError) -> str:
-    """What is wrong, and what to do about it where that is known."""
+    """The error as a message for the user, with the remedy if one is known."""
     details = error.body.get("details") or {}
     kind, name = details.get("kind"), details.get("name")
     if isinstance(error, AlreadyExistsError) and kind == "replayjobs":

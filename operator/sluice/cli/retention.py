@@ -12,7 +12,7 @@ from sluice.cli.user_commands import ClusterName, Context, Namespace
 
 
 class Output(StrEnum):
-    """How a report is printed for programs."""
+    """Machine-readable format of a report."""
 
     JSON = "json"
     CSV = "csv"

@@ -1,6 +1,6 @@
-"""What ``sluice upgrade`` asks for: that levels are raised, an upgrade is tried again, or nodes don't wait any longer.
+"""Requests of ``sluice upgrade``: raise feature levels, retry an upgrade, or restart nodes without further waiting.
 
-An act is an annotation with a new token, as with replays: it counts once, and a GitOps tool doesn't take it back.
+An act is an annotation with a new token, as with replays: it counts once, and a GitOps tool doesn't remove it.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ KIND = "MessagingCluster"
 
 
 class UpgradeAct(StrEnum):
-    """What can be asked of an upgrade."""
+    """A request concerning an upgrade."""
 
     FINALIZE = "finalize"
     RETRY = "retry"
@@ -60,7 +60,7 @@ async def _ask(act: UpgradeAct, name: str, namespace: str, context: str | None) 
 
 
 def pointless(act: UpgradeAct, cluster: Cluster) -> str | None:
-    """Why an act would come to nothing, if it would."""
+    """The reason that an act would have no effect, or None."""
     latest = cluster.status.upgrade
     if act is UpgradeAct.ROLL:
         if all(node.current for node in cluster.status.nodes):
@@ -80,7 +80,7 @@ def pointless(act: UpgradeAct, cluster: Cluster) -> str | None:
 
 
 def said(act: UpgradeAct, cluster: Cluster) -> str:
-    """What was asked for, in words."""
+    """Confirmation of a request, in words."""
     if act is UpgradeAct.ROLL:
         return "the restart no longer waits for a maintenance window; it still begins with the canary"
     if act is UpgradeAct.RETRY:

@@ -58,7 +58,7 @@ AuditConfig = Annotated[
 
 
 class Output(StrEnum):
-    """How a manifest is printed."""
+    """Output format of a manifest."""
 
     YAML = "yaml"
     JSON = "json"

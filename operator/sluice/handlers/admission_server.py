@@ -59,7 +59,7 @@ class ReviewServer(AdmissionServer):
 
 
 def answering(memo: Any, others: Answer) -> Answer:
-    """What is called for each review."""
+    """The callback for each admission review."""
 
     async def answer(review: Mapping[str, Any], *, webhook: str | None = None, **kwargs: Any) -> Any:
         if webhook in JUDGED:

@@ -141,7 +141,7 @@ class Edge:
 
 
 def _reachability(body: Mapping[str, Any] | None) -> object:
-    """What of a cluster decides whether, and how, others can use it."""
+    """The fields of a cluster that decide whether, and how, other objects can use it."""
     if body is None:
         return None
     status = body.get("status") or {}

@@ -15,7 +15,7 @@ from kopf._core.reactor import processing
 _LOG = logging.getLogger(__name__)
 
 BY_KOPF: Final = processing.process_resource_event
-"""What kopf calls for each event of an object."""
+"""The function that kopf calls for each event of an object."""
 
 
 def install() -> None:

@@ -10,10 +10,10 @@ from datetime import UTC, datetime
 from typing import Final
 
 reconcile_id: contextvars.ContextVar[str] = contextvars.ContextVar("reconcile_id", default="")
-"""Which reconciliation the current task works for; every line of its log carries it."""
+"""Id of the reconciliation that the current task works for. Every log line of the task carries it."""
 
 _EXTRA: Final = ("kind", "namespace", "object", "failures", "identity", "count")
-"""What callers may pass as ``extra``: a closed set, so that nothing secret comes along by accident."""
+"""Keys that callers may pass as ``extra``: a closed set, so that no secret is logged by accident."""
 _QUIET: Final = ("kopf", "kafka", "aiohttp", "asyncio", "kubernetes")
 
 

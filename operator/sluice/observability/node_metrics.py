@@ -1,4 +1,4 @@
-"""What a Kafka node counts of itself: a few of the metrics that it serves for Prometheus.
+"""A Kafka node's own metrics: a few of those that it serves for Prometheus.
 
 The operator reads them itself, so that upgrades are judged in clusters without a Prometheus, too.
 """

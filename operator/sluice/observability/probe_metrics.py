@@ -11,7 +11,7 @@ _LABELS: Final = ("namespace", "cluster", "broker")
 
 
 class ProbeMetrics:
-    """What the probe measures, in the registry of the process."""
+    """Metrics of the probe, in the registry of the process."""
 
     def __init__(self, registry: CollectorRegistry) -> None:
         self.produce = Histogram(

@@ -19,7 +19,7 @@ PROCESS: Final = (
     "process_start_time_seconds",
     "process_virtual_memory_bytes",
 )
-"""What the client library tells of the process, on Linux only: by name, so that the page is the same everywhere."""
+"""Process metrics of the client library, on Linux only. Listed by name, so that the page is the same everywhere."""
 _OF_OBJECTS: Final = "namespace"
 """Label of what is told of objects, by the leader only."""
 

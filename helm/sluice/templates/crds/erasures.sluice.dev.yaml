@@ -39,7 +39,7 @@ spec:
           metadata:
             type: object
           spec:
-            description: Which key is erased, and where.
+            description: The key to erase, and its topic.
             properties:
               clusterRef:
                 description: The cluster that has the topic.
@@ -90,7 +90,7 @@ spec:
             - message: 'topic can''t start with __ or sluice-: such topics are reserved for Kafka and Sluice'
               rule: '!self.topic.startsWith(''__'') && !self.topic.startsWith(''sluice-'')'
           status:
-            description: What was found, done and proved.
+            description: Plan, progress and proof of an erasure.
             properties:
               observedGeneration:
                 type: integer
@@ -272,7 +272,7 @@ spec:
                   tombstones:
                     description: The first tombstone in each partition that has the key.
                     items:
-                      description: Where a record is.
+                      description: Partition and offset of a record.
                       properties:
                         partition:
                           description: Partition.
@@ -348,7 +348,7 @@ spec:
                   left:
                     description: The last record with the key in each partition that still has one.
                     items:
-                      description: Where a record is.
+                      description: Partition and offset of a record.
                       properties:
                         partition:
                           description: Partition.

@@ -39,7 +39,7 @@ spec:
           metadata:
             type: object
           spec:
-            description: 'What a cluster should be: nodes run by Sluice, or an external cluster.'
+            description: 'Desired state of a cluster: nodes run by Sluice, or an external cluster.'
             properties:
               version:
                 type: string
@@ -203,7 +203,7 @@ spec:
                         topologySpreadConstraints:
                           description: Topology spread constraints.
                           items:
-                            description: How pods are spread over Kubernetes nodes.
+                            description: Constraint on the spread of pods over Kubernetes nodes.
                             properties:
                               maxSkew:
                                 description: How unevenly pods may be spread.
@@ -503,7 +503,7 @@ spec:
                         volumeMounts:
                           description: Where Kafka's container mounts the volumes in `volumes`.
                           items:
-                            description: Where Kafka's container has a volume.
+                            description: Mount of a volume in Kafka's container.
                             properties:
                               name:
                                 description: Name of a volume in `volumes`.
@@ -670,7 +670,7 @@ spec:
                                 type: object
                               volumeMounts:
                                 items:
-                                  description: Where a container has a volume.
+                                  description: Mount of a volume in a container.
                                   properties:
                                     name:
                                       description: Name of a volume in `volumes`.
@@ -858,7 +858,7 @@ spec:
                                 type: object
                               volumeMounts:
                                 items:
-                                  description: Where a container has a volume.
+                                  description: Mount of a volume in a container.
                                   properties:
                                     name:
                                       description: Name of a volume in `volumes`.
@@ -1323,7 +1323,7 @@ spec:
                   topologySpreadConstraints:
                     description: Topology spread constraints.
                     items:
-                      description: How pods are spread over Kubernetes nodes.
+                      description: Constraint on the spread of pods over Kubernetes nodes.
                       properties:
                         maxSkew:
                           description: How unevenly pods may be spread.
@@ -1590,7 +1590,7 @@ spec:
                   volumeMounts:
                     description: Where Kafka's container mounts the volumes in `volumes`.
                     items:
-                      description: Where Kafka's container has a volume.
+                      description: Mount of a volume in Kafka's container.
                       properties:
                         name:
                           description: Name of a volume in `volumes`.
@@ -1728,7 +1728,7 @@ spec:
                           type: object
                         volumeMounts:
                           items:
-                            description: Where a container has a volume.
+                            description: Mount of a volume in a container.
                             properties:
                               name:
                                 description: Name of a volume in `volumes`.
@@ -1901,7 +1901,7 @@ spec:
                           type: object
                         volumeMounts:
                           items:
-                            description: Where a container has a volume.
+                            description: Mount of a volume in a container.
                             properties:
                               name:
                                 description: Name of a volume in `volumes`.
@@ -1995,7 +1995,7 @@ spec:
                   clientPeers:
                     description: NetworkPolicyPeers that may reach the listeners; any if empty.
                     items:
-                      description: Who may connect.
+                      description: Pods or addresses that may connect.
                       properties:
                         podSelector:
                           description: Pods; all of the namespaces if empty.
@@ -2513,7 +2513,7 @@ spec:
                   classes:
                     description: Classes that Topics can choose. One that a Topic has can't be removed.
                     items:
-                      description: How long topics keep records. Kafka counts from the timestamps that producers set.
+                      description: Time for which topics keep records. Kafka counts from the timestamps that producers set.
                       properties:
                         name:
                           description: Name of the class, for `spec.retention.class` of Topics.
@@ -2808,7 +2808,7 @@ spec:
                 != n.name || (has(n.template) ? n.template.?securityContext.?runAsUser.orValue(1001) : self.?template.?securityContext.?runAsUser.orValue(1001))
                 == (has(o.template) ? o.template.?securityContext.?runAsUser.orValue(1001) : oldSelf.?template.?securityContext.?runAsUser.orValue(1001))))'
           status:
-            description: What a cluster is.
+            description: Observed state of a cluster.
             properties:
               observedGeneration:
                 type: integer
@@ -2913,7 +2913,7 @@ spec:
               listeners:
                 description: Where clients connect.
                 items:
-                  description: Where clients connect.
+                  description: Address at which clients connect to a listener.
                   properties:
                     name:
                       description: Name of the listener.

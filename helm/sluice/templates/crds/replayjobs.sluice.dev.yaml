@@ -459,7 +459,7 @@ spec:
                         "." "_" "-", and neither "." nor ".." alone'
                   topics:
                     items:
-                      description: Where the records of one of several source topics go.
+                      description: One of several source topics, and its target topic.
                       properties:
                         source:
                           description: The topic in `source.topics`.
@@ -514,7 +514,7 @@ spec:
                     format: int64
                   partitions:
                     items:
-                      description: Where the records of a source partition go.
+                      description: A source partition and its target partition.
                       properties:
                         source:
                           description: Partition of the source.
@@ -574,7 +574,7 @@ spec:
                       in their headers, if it exists; otherwise it is chosen by key, as by Kafka's default partitioner. The
                       job's credentials are valid for these topics only.
                     items:
-                      description: Where the dead letters of one topic go.
+                      description: Destination of the dead letters of one topic.
                       properties:
                         origin:
                           description: Name in Kafka of the topic that records come from, as in their headers.
@@ -1173,7 +1173,7 @@ spec:
                   topologySpreadConstraints:
                     description: Topology spread constraints.
                     items:
-                      description: How pods are spread over Kubernetes nodes.
+                      description: Constraint on the spread of pods over Kubernetes nodes.
                       properties:
                         maxSkew:
                           description: How unevenly pods may be spread.
@@ -1469,7 +1469,7 @@ spec:
               rule: '!has(self.target) || self.target.partitioning == ''Preserve'' || (self.ordering != ''SkipSuperseded''
                 && !has(self.skipPresent))'
           status:
-            description: What became of a replay.
+            description: Observed state of a replay.
             properties:
               observedGeneration:
                 type: integer
@@ -1547,7 +1547,7 @@ spec:
                     type: string
                   topics:
                     items:
-                      description: What is planned of one of several topics.
+                      description: Plan for one of several topics.
                       properties:
                         source:
                           description: The topic that is read.
@@ -1597,7 +1597,7 @@ spec:
                     description: 'With several `source.topics`: each of them.'
                   destinations:
                     items:
-                      description: Where the dead letters of one topic go.
+                      description: Planned destination of the dead letters of one topic.
                       properties:
                         origin:
                           description: The topic that they come from.

@@ -39,7 +39,7 @@ spec:
           metadata:
             type: object
           spec:
-            description: What a topic should be.
+            description: Desired state of a topic.
             properties:
               clusterRef:
                 description: The cluster that holds the topic.
@@ -281,7 +281,7 @@ spec:
               rule: '!has(self.config) || !(''min.insync.replicas'' in self.config) || (type(self.config[''min.insync.replicas''])
                 == int ? self.config[''min.insync.replicas''] >= 1 : self.config[''min.insync.replicas''].matches(''^[1-9][0-9]{0,4}$''))'
           status:
-            description: What a topic is.
+            description: Observed state of a topic.
             properties:
               observedGeneration:
                 type: integer

@@ -32,7 +32,7 @@ _MADE: Final = (
     ("policy/v1", "PodDisruptionBudget"),
     ("networking.k8s.io/v1", "NetworkPolicy"),
 )
-"""What is made for a cluster, by its label."""
+"""Kinds of objects that are created for a cluster, and found by its label."""
 _MADE_FOR_REPLAYS: Final = (("batch/v1", "Job"), ("v1", "ConfigMap"), ("v1", "Secret"))
 
 Body = Mapping[str, Any]

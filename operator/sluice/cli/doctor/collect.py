@@ -1,4 +1,4 @@
-"""What the doctor looks at around a cluster: with the rights of whoever asks, and in Kubernetes only."""
+"""Collection of the doctor's data on a cluster: with the caller's permissions, and from Kubernetes only."""
 
 from __future__ import annotations
 
@@ -178,7 +178,7 @@ class Look:
         )
 
     async def _certificates(self) -> list[Certificate]:
-        """When those of the cluster end; of the Secrets nothing else is looked at."""
+        """Expiry times of the cluster's certificates. Nothing else in the Secrets is examined."""
         namespace, name = self._key.namespace, self._key.name
         found = []
         for secret in (
@@ -196,7 +196,7 @@ class Look:
 
 
 def ends(text: str) -> list[datetime]:
-    """When the certificates of a PEM file (in base64) end; none of what can't be read."""
+    """Expiry times of the certificates in a PEM file (in base64); empty if the file can't be read."""
     try:
         return [one.not_valid_after_utc for one in x509.load_pem_x509_certificates(base64.b64decode(text))]
     except ValueError:

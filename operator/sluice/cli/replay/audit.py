@@ -96,10 +96,10 @@ def run_report(name: str, reader: Reader, namespace: str | None, context: str | 
 
 
 def connection(text: str) -> ConnectionSettings:
-    """Where and as whom to connect, from a configuration of librdkafka as JSON, as the Secret of a User has it.
+    """Connection settings from a librdkafka configuration in JSON, as in the Secret of a User.
 
     Raises:
-        ValueError: it can't be used, with a sentence.
+        ValueError: the configuration can't be used; the message says why.
     """
     try:
         config = json.loads(text)
@@ -171,7 +171,7 @@ def _size(offsets: int, partitions: int) -> str:
 
 
 def timeline(job: ReplayJob, events: Sequence[Mapping[str, Any]]) -> list[Entry]:
-    """What Kubernetes knows of a replay, in order."""
+    """Timeline of a replay, from the data in Kubernetes."""
     status = job.status
     found = [Entry(_utc(job.created), "Made", f"by {job.annotations.get(REQUESTED_BY) or 'somebody (not recorded)'}")]
     if status.plan is not None:
@@ -235,7 +235,7 @@ async def _facts(reader: Reader, namespace: str | None, context: str | None) -> 
 
 
 def unreadable(reader: Reader, error: Exception) -> str:
-    """Why the audit can't be read, and what to do where a User's own address may be one that only pods know."""
+    """The reason that the audit log can't be read, with advice if only pods may be able to reach the User's address."""
     outside = reader.config is None and isinstance(error, KafkaUnreachableError)
     return f"the audit log can't be read: {error}{_FROM_OUTSIDE if outside else ''}"
 

@@ -1,7 +1,7 @@
-"""What ``sluice replay`` asks of a replay: that it begins, rests, goes on, is given up, or is undone.
+"""Requests of ``sluice replay``: begin, suspend, resume, cancel, revoke or undo a replay.
 
-An act is an annotation with a new token, under a field manager of its own: what a GitOps tool applies doesn't take it
-back. It is merged rather than applied: to apply one of them would take the others away.
+An act is an annotation with a new token, under a field manager of its own, so a GitOps tool's apply doesn't remove it.
+The annotation is merged rather than applied, because applying one annotation would remove the others.
 """
 
 from __future__ import annotations
@@ -88,7 +88,7 @@ async def _ask(act: Act, text: str, name: str, namespace: str, context: str | No
 
 
 def useless(act: Act, job: ReplayJob) -> str | None:
-    """Why an act would come to nothing, if it would."""
+    """The reason that an act would have no effect, or None."""
     if act is Act.REVOKE and job.spec.mode is Mode.REWIND:
         return f"{job.name} is a Rewind, which has no credentials of its own: kubectl sluice replay cancel {job.name}"
     if act is Act.RESUME and job.paused and _over(job, act.value) is None:
@@ -117,7 +117,7 @@ def _over(job: ReplayJob, act: str) -> str | None:
 
 
 def unapprovable(job: ReplayJob, plan: str | None) -> str | None:
-    """Why a replay can't be approved, if it can't; ``plan`` is the hash of the plan that is meant, if that was said."""
+    """The reason to refuse an approval, or None. ``plan`` is the plan hash that the user named, if any."""
     status = job.status
     if (refusal := _over(job, "approve")) is not None:
         return refusal

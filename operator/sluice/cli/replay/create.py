@@ -1,4 +1,4 @@
-"""What ``sluice replay create`` makes: the ReplayJob that flags ask for."""
+"""The ReplayJob that ``sluice replay create`` builds from its flags."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from sluice.plan.numbers import as_time, written
 
 @dataclass(frozen=True)
 class Selected:
-    """Which records, and what they say of where they come from, as flags say it."""
+    """Selection and provenance of records, as set by flags."""
 
     keys: Sequence[str] = ()
     key_prefixes: Sequence[str] = ()
@@ -308,10 +308,10 @@ def selected(asked: Selected) -> dict[str, Any]:
 
 
 def present(text: str) -> Mapping[str, str]:
-    """How records are known in the target: ``provenance``, ``header:NAME``, or ``field:value.ID``.
+    """Parse ``--skip-present``: records are recognized by ``provenance``, ``header:NAME`` or ``field:value.ID``.
 
     Raises:
-        ValueError: it is none of these.
+        ValueError: the text is none of these.
     """
     if text.lower() == "provenance":
         return {"by": "Provenance"}
@@ -322,7 +322,7 @@ def present(text: str) -> Mapping[str, str]:
 
 
 def validation(text: str | None) -> dict[str, Any]:
-    """What becomes of invalid records: ``Fail``, ``Skip``, or ``DeadLetter=TOPIC``."""
+    """Parse the policy for invalid records: ``Fail``, ``Skip``, or ``DeadLetter=TOPIC``."""
     if not text:
         return {}
     what, _, topic = text.partition("=")

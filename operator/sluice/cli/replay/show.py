@@ -1,4 +1,4 @@
-"""What ``sluice replay plan`` shows: a replay's frozen plan, and what a dry run expects."""
+"""Output of ``sluice replay plan``: a replay's frozen plan, and the estimate of a dry run."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from sluice.plan.replay.planning.shortfall import unread
 from sluice.plan.text import count, some
 
 _START_SECONDS: Final = 20
-"""What a replay takes before its workers copy, and after: pods start, and the operator looks at them now and then."""
+"""Overhead of a replay before and after its workers copy: pods start, and the operator checks them at intervals."""
 
 
 def run_plan(name: str, namespace: str | None, context: str | None, output: str | None = None) -> int:
@@ -66,7 +66,7 @@ def condition(job: ReplayJob) -> Condition | None:
 
 
 def sentence(job: ReplayJob) -> str:
-    """What the replay's condition Ready says, or that it says nothing yet."""
+    """Reason and message of the replay's condition Ready, or a note that the condition is still missing."""
     ready = condition(job)
     return f"{ready.reason}: {ready.message}" if ready else "the operator hasn't looked at it yet"
 
@@ -121,7 +121,7 @@ def plan_table(found: ReplayPlan) -> Table:
 
 
 def estimate_lines(found: ReplayEstimate) -> Iterator[str]:
-    """What a dry run expects, in sentences."""
+    """The estimate of a dry run, in sentences."""
     text = f"it would write about {count(found.records, 'record')} and {count(found.bytes, 'byte')}"
     if found.seconds is not None:
         whole = found.seconds + _START_SECONDS

@@ -21,7 +21,7 @@ Json = dict[str, Any]
 
 
 class Show(StrEnum):
-    """How a panel shows its numbers: Grafana's names."""
+    """Visualization of a panel, by Grafana's names."""
 
     LINES = "timeseries"
     NUMBER = "stat"
@@ -51,7 +51,7 @@ class Panel:
     by_name: bool = False
     """Whether a number stands for its series' name, and has only a colour."""
     none: str = ""
-    """What stands there if there is no series."""
+    """Text that is shown if there is no series."""
     link: str = ""
     """Address that its cells lead to."""
     width: int = 8
@@ -60,7 +60,7 @@ class Panel:
 
 @dataclass(frozen=True)
 class Variable:
-    """What a reader chooses above the panels: one of a label's values, or ``every`` of them."""
+    """A variable that readers choose above the panels: one of a label's values, or ``every`` value."""
 
     name: str
     label: str

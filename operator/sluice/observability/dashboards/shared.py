@@ -1,4 +1,4 @@
-"""What several dashboards have: their variables, colours, and what a person on call sees first."""
+"""Parts that several dashboards share: variables, colours, and the panels that a person on call sees first."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import Final
 from sluice.observability.dashboards.grafana import Panel, Query, Show, Variable
 
 RUNBOOKS: Final = "docs/runbooks/"
-"""Where the chart puts the address of the runbooks."""
+"""Placeholder that the chart replaces with the address of the runbooks."""
 
 CLUSTER: Final = (
     Variable("kafka_namespace", "Namespace", 'label_values(sluice_object_ready{kind="MessagingCluster"}, namespace)'),
