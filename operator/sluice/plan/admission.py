@@ -1,8 +1,8 @@
-"""What may not be asked for, beyond what the CRDs' own rules can see.
+"""Admission rules beyond those of the CRDs.
 
-Rules about one object alone are CEL in the CRDs, judged by the API server even when no operator runs. Here are those
-that need other objects or the status. The webhook asks when an object is written. Nobody asks again: what comes in
-while no webhook answers is acted on, and reconcilers tell what can't be done of it by themselves.
+Rules about a single object are CEL in the CRDs, which the API server checks even when no operator runs. The rules here
+need other objects or the status. The webhook checks them once, when an object is written. An object that is written
+while no webhook answers is acted on, and its reconciler reports what can't be done.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ MAX_TOPIC_NAME: Final = 249
 
 @dataclass(frozen=True)
 class ClusterView:
-    """What is known around an object that is judged."""
+    """The context of an object under validation."""
 
     cluster: Cluster | None = None
     """The MessagingCluster that it refers to; None while there is none."""

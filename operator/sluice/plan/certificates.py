@@ -1,4 +1,4 @@
-"""Which certificates a cluster needs, whom its nodes trust, and when a certificate has to be made anew."""
+"""The certificates that a cluster needs, the authorities that its nodes trust, and the time to renew a certificate."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _RENEW_AT: Final = 2 / 3
 
 @dataclass(frozen=True)
 class CertificateFacts:
-    """What matters of a certificate that exists. ``names``: DNS names and IP addresses that it is valid for."""
+    """Facts of an existing certificate. ``names``: DNS names and IP addresses that it is valid for."""
 
     common_name: str
     names: frozenset[str]
@@ -30,18 +30,17 @@ class CertificateFacts:
     trusted: bool
     """Whether the present authority has signed it, and its key fits."""
     latest: datetime
-    """When that authority ends, and with it every certificate that it signs."""
+    """Expiry of that authority, and so of every certificate that it signs."""
 
 
 @dataclass(frozen=True)
 class KeysInUse:
-    """What a node runs with: read when it started, whatever has been made since. Certificates are PEM.
+    """Certificates (PEM) that a node runs with: read when it started, even if newer ones exist.
 
     Attributes:
-        trusts: authorities of which those who connect to it may have their certificates: its peers and the operator, or
-            clients.
-        issuer: the one of them that signed the node's own; None if it is none of them.
-        not_after: when the node's own ends.
+        trusts: authorities that the node accepts from its peers and the operator, or from clients.
+        issuer: the trusted authority that signed the node's certificate; None if another authority did.
+        not_after: expiry of the node's certificate.
     """
 
     trusts: frozenset[str]
@@ -51,7 +50,7 @@ class KeysInUse:
 
 @dataclass(frozen=True)
 class Trust:
-    """Whom everybody trusts besides the present authority.
+    """Authorities that are trusted besides the present one.
 
     Attributes:
         former: authorities whose certificates nodes still run with.
@@ -63,14 +62,14 @@ class Trust:
 
 
 def trust(present: str, in_use: Iterable[KeysInUse], now: datetime) -> Trust:
-    """How nodes that work get from one authority to another while each can talk to each, by three rolling restarts.
+    """The next step in rotating the nodes' authority, by three rolling restarts that keep all nodes connected.
 
-    First all trust both, then they get certificates of the new one, then the former is dropped: what is to come follows
-    from what nodes run with. Nodes whose certificates have ended can't talk to anybody, and aren't waited for.
+    First all nodes trust both authorities, then they get certificates of the new one, then the former is dropped. The
+    step follows from what nodes run with. Nodes whose certificates have expired can't connect, and are ignored.
 
     Args:
         present: the authority that signs from now on (PEM).
-        in_use: what nodes run with.
+        in_use: certificates that nodes run with.
         now: the time.
     """
     lasting = [keys for keys in in_use if keys.not_after > now]
@@ -80,7 +79,7 @@ def trust(present: str, in_use: Iterable[KeysInUse], now: datetime) -> Trust:
 
 @dataclass(frozen=True)
 class Issuer:
-    """Who signs the certificates of clients. Authorities are PEM.
+    """The issuer of client certificates. Authorities are PEM.
 
     Attributes:
         authority: the one that signs; None: none that is left, and none before it is to be trusted.
@@ -92,15 +91,15 @@ class Issuer:
 
 
 def issuer_of_clients(wanted: str, present: Issuer | None, in_use: Sequence[KeysInUse], now: datetime) -> Issuer:
-    """How clients get from one authority to another while none is refused, by two rolling restarts of the nodes.
+    """The next step in rotating the clients' authority, by two rolling restarts of the nodes that refuse no client.
 
-    First all nodes trust both, then clients get certificates of the new one. The former is dropped when whatever it
-    signed has ended: so clients have as much time to take a new certificate as after any other renewal.
+    First all nodes trust both authorities, then clients get certificates of the new one. The former is dropped when all
+    that it signed has expired, so clients have as much time to load a new certificate as after any other renewal.
 
     Args:
-        wanted: the authority that is to sign (PEM).
-        present: who signs now; None if that isn't known any more.
-        in_use: what nodes run with, and whom they trust among clients.
+        wanted: the authority that should sign (PEM).
+        present: the current issuer; None if that isn't known any more.
+        in_use: certificates that nodes run with, and the client authorities that they trust.
         now: the time.
     """
     settled = trust(wanted, in_use, now).settled
@@ -117,7 +116,7 @@ def issuer_of_clients(wanted: str, present: Issuer | None, in_use: Sequence[Keys
 
 
 def renew_at(facts: CertificateFacts) -> datetime:
-    """When a certificate is to be renewed: not before its end if it ends with its authority, as any other would.
+    """Renewal time of a certificate; its expiry if it expires with its authority, as a new certificate would too.
 
     Otherwise the last year of an authority would bring renewals, and with them restarts, at ever shorter intervals.
     """
@@ -127,7 +126,7 @@ def renew_at(facts: CertificateFacts) -> datetime:
 
 
 def why_renew(facts: CertificateFacts | None, common_name: str, wanted: Collection[str], now: datetime) -> str | None:
-    """Why a certificate has to be made (anew), or None if the present one will do."""
+    """The reason to issue or renew a certificate, or None if the present one will do."""
     if facts is None:
         return "it has no readable certificate"
     if not facts.trusted:

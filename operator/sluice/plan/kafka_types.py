@@ -1,4 +1,4 @@
-"""What is observed of Kafka: plain values that the clients return and that plans decide on."""
+"""Observed state of Kafka: plain values that the clients return and that plans decide on."""
 
 from __future__ import annotations
 
@@ -97,7 +97,7 @@ class QuorumDescription:
 
     @property
     def majority(self) -> int:
-        """How many voters are needed to decide anything."""
+        """The number of voters needed for a decision."""
         return len(self.voters) // 2 + 1
 
     def lag(self, replica: QuorumReplica) -> int:
@@ -120,7 +120,7 @@ class PartitionDescription:
 
 @dataclass(frozen=True, slots=True)
 class Candidates:
-    """Who leads a partition, and who could (KIP-966).
+    """The leader of a partition, and the replicas that could become leader (KIP-966).
 
     Attributes:
         topic_id: of the topic that it is a partition of.

@@ -33,7 +33,7 @@ class Permission:
         return self.open or self.word
 
     def otherwise(self) -> str:
-        """What has to come, in words."""
+        """The next opportunity for maintenance, in words."""
         word = f"at once if you run kubectl sluice upgrade roll (it gives the annotation {ROLL_ANNOTATION} a new value)"
         if self.opens is None:
             return f"{word}, since no maintenance window is coming (spec.maintenanceWindows)"
@@ -49,9 +49,9 @@ half past one for the first, and a window would close and open again."""
 
 
 def permission(windows: Sequence[MaintenanceWindow], token: str | None, used: str | None, now: datetime) -> Permission:
-    """What may be done at ``now``. ``token``: the annotation's; ``used``: the one that was acted on last.
+    """The permission for maintenance at ``now``. ``token``: the annotation's; ``used``: the last token acted on.
 
-    A window that can't be understood never opens: `refused` says why.
+    An invalid window never opens: `refused` gives the reason.
     """
     windows = [window for window in windows if _refused(window) is None]
     return Permission(
@@ -62,7 +62,7 @@ def permission(windows: Sequence[MaintenanceWindow], token: str | None, used: st
 
 
 def refused(windows: Sequence[MaintenanceWindow]) -> Iterator[str]:
-    """What is wrong with windows, window by window."""
+    """Validation errors of the windows, window by window."""
     for number, window in enumerate(windows):
         if (why := _refused(window)) is not None:
             yield f"spec.maintenanceWindows[{number}].{why}"

@@ -1,4 +1,4 @@
-"""Whose a thing in Kafka is, when more than one object claims it."""
+"""Ownership of a resource in Kafka that more than one object claims."""
 
 from __future__ import annotations
 

@@ -14,7 +14,7 @@ MAX_REPLICAS: Final = 3
 
 @dataclass(frozen=True)
 class ProbePlan:
-    """What the probe's topic needs, and through which partition each broker can be measured now."""
+    """Changes that the probe's topic needs, and the partition through which each broker can be measured now."""
 
     create: tuple[Placement, ...] = ()
     """The topic doesn't exist: partitions that it gets."""

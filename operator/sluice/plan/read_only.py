@@ -1,4 +1,4 @@
-"""What Sluice would change in a Kafka that it only reads, in words."""
+"""Changes that Sluice would make in a Kafka that it only reads, in words."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ def topic_withheld(plan: TopicPlan, observed: ObservedTopic) -> TopicPlan:
 
 
 def topic_changes(plan: TopicPlan, observed: ObservedTopic) -> Iterable[str]:
-    """What a plan would do, each change as a verb with its object."""
+    """The changes of a plan, each as a verb with its object."""
     if plan.create is not None:
         new = plan.create
         config = "".join(f", {key}={value}" for key, value in new.config)
@@ -93,7 +93,7 @@ def user_changes(
     password: bool,
     unwanted: Collection[str],
 ) -> list[str]:
-    """What would be changed for a principal.
+    """The changes that would be made for a principal.
 
     Args:
         acls: ACLs to create and to delete.

@@ -19,7 +19,7 @@ _QUOTED: Final = re.compile(rf"(?:{_OPEN}|\\+u201f).*?(?:{_CLOSE}|\\+u201d|$)", 
 _INVALID: Final = re.compile(r"(?P<invalid>the value is invalid: )(?P<said>[^\r\n]*+)")
 _SHOWN: Final = re.compile("; key (?:['\"]|None)")
 _AFTER_SHOWN: Final = ". It isn't copied"
-"""How workers of the first release, which put no marks, told of an invalid record with ``samples: Full``."""
+"""Text after an invalid record in messages of first-release workers, which put no marks (``samples: Full``)."""
 
 
 def quoted(text: str) -> str:

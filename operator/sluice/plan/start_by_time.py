@@ -21,7 +21,7 @@ FOLLOWING: Final = 10
 
 @dataclass(frozen=True)
 class TimeStart:
-    """Where to start for a time.
+    """The start position for a timestamp.
 
     Attributes:
         offset: first record that is so late; None if there is none.

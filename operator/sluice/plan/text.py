@@ -28,7 +28,7 @@ def are(number: int) -> str:
 
 
 def times(number: int) -> str:
-    """How often something happened."""
+    """A number of occurrences, in words."""
     return "once" if number == 1 else f"{number:,} times"
 
 

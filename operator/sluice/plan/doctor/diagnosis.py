@@ -1,7 +1,6 @@
-"""What is wrong with a cluster: a pure function of what was observed.
+"""Diagnosis of a cluster: a pure function of what was observed.
 
-It needs no operator and no Kafka: nearly all of it is seen in Kubernetes, so that it says something also when nothing
-answers.
+It needs no operator and no Kafka: nearly all input comes from Kubernetes, so it has findings even when neither answers.
 """
 
 from __future__ import annotations
@@ -46,7 +45,7 @@ class OperatorSeen:
 
 @dataclass(frozen=True)
 class Certificate:
-    """When the first certificate of a Secret, or of another object, ends."""
+    """Expiry of the first certificate of a Secret, or of another object."""
 
     about: Key
     not_after: datetime
@@ -63,7 +62,7 @@ class Unwritable:
 
 @dataclass(frozen=True)
 class Seen:
-    """What was observed around one cluster.
+    """Observed state of one cluster and its surroundings.
 
     Attributes:
         volumes: PersistentVolumeClaims.

@@ -17,7 +17,7 @@ _ON_A_CLUSTER: Final = frozenset(KINDS) - {"MessagingCluster"}
 
 
 class Gravity(IntEnum):
-    """How bad it is, the worst first."""
+    """Severity of a finding, the worst first."""
 
     CRITICAL = 0
     """Clients are cut off, or nothing is looked after."""

@@ -1,4 +1,4 @@
-"""What the doctor finds in objects of this API: their conditions, and what people did to them."""
+"""The doctor's findings in objects of this API: their conditions, and manual interventions."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ Body = Mapping[str, Any]
 LONG: Final = timedelta(minutes=15)
 """From this time on, work that is under way should have been done."""
 SOON: Final = timedelta(minutes=2)
-"""What the operator does within seconds should be done by then."""
+"""Time limit for work that the operator normally does within seconds."""
 
 _DESCRIBE: Final = "kubectl -n {namespace} describe {plural}.sluice.dev {name}"
 _NOTHING: Final = "nothing else"
@@ -28,9 +28,9 @@ _NOTHING: Final = "nothing else"
 
 @dataclass(frozen=True)
 class Advice:
-    """What a reason means: how bad it is, what it holds up, and the next command.
+    """Advice for a reason: its severity, the work that it blocks, and the next command.
 
-    ``passing``: it is work that is under way, and only wrong if it takes long.
+    ``passing``: the reason means work in progress, which is only a problem if it takes long.
     """
 
     gravity: Gravity
@@ -162,7 +162,7 @@ _FINE: Final = frozenset({Reason.RUNNING, Reason.PAUSED})
 
 
 def of_object(body: Body, now: datetime) -> Iterator[Finding]:
-    """What is wrong with one object of this API."""
+    """Findings about one object of this API."""
     key = key_of(body)
     yield from _held(body, key, now)
     if "deletionTimestamp" in body["metadata"]:
@@ -195,7 +195,7 @@ def command(template: str, key: Key) -> str:
 
 
 def _unready(key: Key, condition: Body, now: datetime, ended: str | None = None) -> Iterator[Finding]:
-    """Why an object isn't ready: since it ``ended`` if it has, as it may never have been ready."""
+    """Findings about an unready object; dated from when it ``ended`` if it has, as it may never have been ready."""
     word = condition["reason"]
     if word in _FINE:
         return
@@ -306,7 +306,7 @@ def _filling(body: Body, key: Key) -> Iterator[Finding]:
 
 
 def _postponed(body: Body, key: Key, ready: Body) -> Iterator[Finding]:
-    """What a cluster that is as it should be waits with, since it was asked to."""
+    """Findings about changes that a healthy cluster postpones on request."""
     status = body.get("status") or {}
     waiting = [node["name"] for node in status.get("nodes") or () if not node.get("current", True)]
     if waiting:

@@ -1,4 +1,4 @@
-"""What the doctor finds in pods, volumes and the machines that they are on."""
+"""The doctor's findings in pods, volumes and the machines that they are on."""
 
 from __future__ import annotations
 
@@ -18,15 +18,15 @@ from sluice.plan.text import times
 Body = Mapping[str, Any]
 
 _STARTS: Final = timedelta(minutes=5)
-"""How long a pod may take to become ready. (A broker that recovers its log may take longer: its startup is watched.)"""
+"""Time for a pod to become ready. (A broker that recovers its log may take longer: its startup is watched.)"""
 _RECENT: Final = timedelta(hours=1)
-"""How long a container's death is told after it is back."""
+"""Time for which a container's termination is still reported after its restart."""
 _ENDED: Final = frozenset({"Succeeded", "Failed"})
 _IMAGE: Final = frozenset({"ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName"})
 
 
 def of_pod(pod: Body, blocks: str, now: datetime) -> Iterator[Finding]:
-    """Why a pod isn't ready, and what its containers died of lately.
+    """Findings about a pod: the reason that it isn't ready, and recent terminations of its containers.
 
     Args:
         pod: the pod.
@@ -81,7 +81,7 @@ def of_pod(pod: Body, blocks: str, now: datetime) -> Iterator[Finding]:
 
 
 def of_sidecars(pod: Body, now: datetime) -> Iterator[Finding]:
-    """Why containers beside Kafka aren't ready, in a pod in which Kafka itself is."""
+    """Findings about unready sidecars, in a pod in which Kafka itself is ready."""
     for finding in of_pod(pod, "what this container does; Kafka serves without it", now):
         yield replace(finding, gravity=max(finding.gravity, Gravity.WARNING))
 

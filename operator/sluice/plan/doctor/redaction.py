@@ -1,7 +1,7 @@
-"""What is taken out of a support archive, so that no secret is in it.
+"""Redaction of secrets from a support archive.
 
-Two ways that don't rely on each other: by place and name (values of Secrets and environments, fields and settings that
-are called like a password), and by value (whatever a Secret holds is taken out wherever it stands, in logs too).
+There are two independent methods: by place and name (values of Secrets and environments, fields and settings that are
+named like a password), and by value (every value of a Secret is removed wherever it occurs, in logs too).
 """
 
 from __future__ import annotations
@@ -143,7 +143,7 @@ class _Known:
         return _without(text, self._spans(text)) if self._by_start else text
 
     def _spans(self, text: str) -> Iterator[tuple[int, int]]:
-        """Where they stand, in order; those that overlap are one."""
+        """Spans of the values in a text, in order; overlapping spans are merged."""
         first = last = 0
         for at, size in self._found(text):
             if at >= last:
@@ -155,8 +155,10 @@ class _Known:
             yield first, last
 
     def _found(self, text: str) -> Iterator[tuple[int, int]]:
-        """Where the longest value of each place begins, and its size. Every start of a value covers a whole block at a
-        multiple of a step, so that most of the text needs no look."""
+        """Start and size of the longest value at each position.
+
+        Every start of a value covers a whole block at a multiple of a step, so most of the text can be skipped.
+        """
         for block in [at for at in range(0, len(text), _STEP) if text[at : at + _BLOCK] in self._blocks]:
             for at in range(max(0, block - _STEP + 1), block + 1):
                 start = text[at : at + _SHORTEST]

@@ -1,4 +1,4 @@
-"""Why volumes aren't there, or in the wrong zone: the StorageClass of a PersistentVolumeClaim."""
+"""Causes of volumes that are missing or in the wrong zone: the StorageClass of a PersistentVolumeClaim."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _ELSEWHERE: Final = ("volume node affinity conflict", "didn't match PersistentVo
 
 
 def no_volume(claim: Body, classes: Sequence[Body]) -> str:
-    """Why a claim gets no volume, as far as its StorageClass is the reason; ``classes``: all that there are."""
+    """The reason that a claim gets no volume, as far as its StorageClass explains it; ``classes``: all that exist."""
     name = (claim.get("spec") or {}).get("storageClassName")
     if not name:
         return (

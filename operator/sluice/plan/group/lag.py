@@ -1,4 +1,4 @@
-"""How far a group is behind: records and seconds per partition, and whether that keeps an objective."""
+"""Lag of a group: records and seconds per partition, and whether that meets an objective."""
 
 from __future__ import annotations
 
@@ -119,7 +119,7 @@ def judge(
 
 
 def _extent(lags: Mapping[TopicPartition, Lag]) -> str:
-    """How far a group is behind, and where."""
+    """A group's lag and its worst partitions, in words."""
     records, most, seconds, oldest = _worst(lags)
     told = f"about {records} records are not consumed yet"
     if len(lags) > 1:
@@ -150,7 +150,7 @@ def _still_tells(extent: str, objective: LagObjective, lags: Mapping[TopicPartit
 
 
 def astray(topics: Sequence[str]) -> str:
-    """What it means that committed offsets lie outside of the topics."""
+    """The explanation for committed offsets that are out of range in these topics."""
     return (
         f"committed offsets don't match the records of topic {' and topic '.join(topics)}: it was deleted "
         "and created again, or records were deleted before the group consumed them. The clients' "

@@ -1,4 +1,4 @@
-"""Where a consumer group starts, in partitions in which it has no committed offset."""
+"""Start positions of a consumer group, for partitions in which it has no committed offset."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def partitions_of(names: Iterable[str], topics: Mapping[str, TopicDescription]) 
 
 @dataclass(frozen=True)
 class Begun:
-    """Where a group has started before, in the Kafka that it belongs to.
+    """The topics in which a group has started before, in the Kafka that it belongs to.
 
     Attributes:
         topic_ids: Kafka's ids of the topics: one that was deleted and created again has another.
@@ -40,7 +40,7 @@ class Begun:
 def begun_before(
     group: ConsumerGroup, cluster: Cluster, cluster_id: str, topics: Mapping[str, TopicDescription]
 ) -> Begun:
-    """Where a group has started by its status, which tells nothing of a Kafka that it isn't about."""
+    """The topics in which a group has started, from its status; empty if the status is about another Kafka."""
     known = group.status.topic_ids
     about = is_about(group, cluster, cluster_id)
     if about or (about is None and any(found.id == known.get(name) for name, found in topics.items())):
@@ -68,13 +68,14 @@ def plan_start(
     committed: Mapping[TopicPartition, int],
     begun: Begun,
 ) -> StartPlan:
-    """Where to start in each partition without a committed offset.
+    """The start position in each partition without a committed offset.
 
-    A partition that was added to a topic starts at its beginning whatever the spec says about the first start, and so
-    does a topic that was created again: nothing in them may be missed. In partitions that the group knew, its offset
-    has expired, or somebody has deleted it: there it starts as if for the first time, as by ``auto.offset.reset``.
-    Where the number of partitions wasn't written down yet, as the first start was interrupted, the group knew those
-    before one with a committed offset: see `StartPlan`.
+    A partition that was added to a topic starts at its beginning, whatever the spec sets for the first start, and so
+    does a topic that was created again: none of their records may be missed. In a partition that the group knew, its
+    offset has expired or was deleted: there the group starts as if for the first time, as with ``auto.offset.reset``.
+
+    If an interrupted first start hasn't recorded the number of partitions, the group knew the partitions before one
+    with a committed offset: see `StartPlan`.
     """
     known = _known_partitions(committed, begun)
     standing = {place.topic for place in committed}
@@ -130,7 +131,7 @@ def begun_now(
 
 
 def inexact_starts(starts: Mapping[TopicPartition, TimeStart]) -> list[str]:
-    """Where a group can't start at the first record of a time, with all earlier ones before it."""
+    """Warnings about partitions in which no offset separates the records before a time from the later ones."""
     found = []
     if mixed := sorted(place for place, start in starts.items() if start.unordered):
         found.append(

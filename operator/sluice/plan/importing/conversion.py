@@ -67,7 +67,7 @@ def manifest(kind: str, name: str, namespace: str, cluster: str, real: str, spec
 
 
 def undeclarable(key: str, value: str, replicas: int) -> str | None:
-    """Why a Topic with so many replicas can't set a configuration, which the API server would refuse."""
+    """The reason that the API server would refuse a configuration in a Topic with so many replicas, or None."""
     if key == UNCLEAN_ELECTION and value != "false":
         return "a Topic can only set it to false"
     if key == _MIN_ISR and not (value.isdecimal() and 1 <= int(value) <= replicas):

@@ -220,7 +220,7 @@ def acls_of(bindings: Iterable[AclBinding]) -> tuple[list[dict[str, Any]], str |
 
 
 def _undeclarable(key: str, value: str | None, topic: TopicFacts) -> str | None:
-    """Why a Topic can't set a configuration as it is."""
+    """The reason that a Topic can't set a configuration as it is, or None."""
     if value is None:
         return "Kafka keeps its value secret"
     if key in _TRANSIENT:

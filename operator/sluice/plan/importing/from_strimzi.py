@@ -20,7 +20,7 @@ _MANAGED: Final = "strimzi.io/managed"
 _CLUSTER: Final = "strimzi.io/cluster"
 """Label with the name of the Kafka that an object is for."""
 _OTHERS: Final = ("strimzi.io/", "kubectl.kubernetes.io/", "kubernetes.io/")
-"""What the names of labels and annotations begin with that mean nothing here."""
+"""Prefixes of labels and annotations that mean nothing to Sluice."""
 _AUTHENTICATION: Final = {
     "tls": AuthenticationType.TLS,
     "tls-external": AuthenticationType.EXTERNAL,
@@ -33,7 +33,7 @@ _QUOTAS: Final = ("producerByteRate", "consumerByteRate", "requestPercentage")
 
 
 class _UnconvertibleError(Exception):
-    """Why there is no counterpart of an object."""
+    """An object without a counterpart; the message gives the reason."""
 
 
 def convert(documents: Iterable[Any], cluster: str, namespace: str | None) -> Conversion:
@@ -111,7 +111,7 @@ class _Rest:
         return self._inner[-1]
 
     def paths(self) -> list[str]:
-        """What is left."""
+        """Paths of the fields that haven't been taken."""
         return [f"{self._path}{name}" for name in self._part] + [path for one in self._inner for path in one.paths()]
 
 

@@ -54,7 +54,7 @@ class GroupFacts(_Part):
 
 
 class Inventory(_Part):
-    """What a Kafka has. ``unread`` says why a kind of thing is missing, by its name in words."""
+    """The contents of a Kafka cluster. ``unread`` has the reason that a kind of resource is missing, by its name."""
 
     cluster_id: str
     topics: dict[str, TopicFacts] = {}

@@ -33,7 +33,7 @@ _MAX_REASON: Final = 1000
 
 
 class Verb(StrEnum):
-    """What people may do for a replay to begin; each is a verb of RBAC on ``replayjobs``."""
+    """Actions by which people allow a replay to begin; each is an RBAC verb on ``replayjobs``."""
 
     APPROVE = "approve"
     BREAK_GLASS = "break-glass"
@@ -90,7 +90,7 @@ class Ruling:
 
 
 def claims(annotations: Mapping[str, str], before: Mapping[str, str]) -> dict[Verb, str]:
-    """What a change of annotations does, with its text; taking an annotation away does nothing."""
+    """The claims that a change of annotations makes, with their texts; removing an annotation makes none."""
     return {
         verb: found
         for verb in Verb
@@ -101,7 +101,7 @@ def claims(annotations: Mapping[str, str], before: Mapping[str, str]) -> dict[Ve
 def refusal(
     verb: Verb, text: str, user: str, requester: str | None, plan_hash: str | None, of: Subject = REPLAY
 ) -> str | None:
-    """Why a claim can't be, for whatever RBAC says; None if it can."""
+    """The reason to refuse a claim regardless of RBAC, or None."""
     if verb is Verb.BREAK_GLASS:
         if not text.strip() or len(text) > _MAX_REASON:
             return f"{verb.annotation} needs a reason of at most {_MAX_REASON:,} characters, which the audit log keeps"
@@ -122,9 +122,9 @@ def refusal(
 
 
 def restored(verb: Verb, text: str, annotations: Mapping[str, str], of: Subject = REPLAY) -> str | None:
-    """Why a claim on a ReplayJob that is being created does nothing, if it comes from a backup; None if it counts.
+    """The reason to ignore a claim on a ReplayJob that is created from a backup; None if the claim counts.
 
-    There is no plan yet, so an approval can't mean it. A glass that was broken before has admission's record beside it.
+    There is no plan yet that an approval could refer to. An earlier break-glass has admission's record beside it.
     """
     if verb is Verb.APPROVE:
         return (
@@ -141,7 +141,7 @@ def restored(verb: Verb, text: str, annotations: Mapping[str, str], of: Subject 
 
 
 def service_account_refusal(verb: Verb, user: str, allowed: Collection[str]) -> str | None:
-    """Why a user may not make a claim as a service account; None for people, and those ``allowed`` (namespace/name)."""
+    """The reason to refuse a service account's claim; None for people and ``allowed`` accounts (namespace/name)."""
     namespace, _, name = user.removeprefix(_SERVICE_ACCOUNT).partition(":")
     if not user.startswith(_SERVICE_ACCOUNT) or f"{namespace}/{name}" in allowed:
         return None
@@ -201,13 +201,13 @@ def _recorded_glass(annotations: Mapping[str, str]) -> Broken | None:
 
 
 def approvals_needed(cluster: Cluster, others: Iterable[Mapping[str, Any]]) -> int:
-    """How many approvals a replay needs: by a cluster, or by other objects with a policy, by their bodies."""
+    """The number of approvals that a replay needs: the most that the cluster or any of the ``others`` (bodies) asks."""
     policy = cluster.spec.replay_policy
     return max(policy.approvals if policy else 0, *map(approvals_by, others), 0)
 
 
 def approvals_by(body: Mapping[str, Any]) -> int:
-    """How many approvals the policy of an object asks for."""
+    """The number of approvals that the policy of an object requires."""
     said = (body.get("spec") or {}).get("replayPolicy")
     if said is None:
         return 0

@@ -1,4 +1,4 @@
-"""What people approve beside the plan of a replay: that records may be left out, and how much of them may be shown.
+"""Consents that people approve beside a replay's plan: to leave records out, and to show their content.
 
 Two specs may copy the same records, and so be the same replay to the ledger, and still differ in this. When another
 object goes on with a replay that has begun, it needs approvals of its own for what the first one didn't ask for.

@@ -1,7 +1,7 @@
-"""What people have asked of a replay by annotations: which of it is new, and what is wanted of the replay from then on.
+"""Requests to a replay by annotation: the new requests, and the desired state that follows from them.
 
-The answer is recorded before anything is done about it, and carried out by what can be seen: whoever comes after an
-operator that died in between finds what is wanted, and does it again.
+The desired state is recorded before any action, and carried out from observed state. If an operator dies in between,
+its successor finds the desired state and repeats the action.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ _TIME: Final = re.compile(r"\d{4}-\d{2}-\d{2}[Tt]\d{2}:\d{2}:\d{2}(\.\d+)?([Zz]|
 
 
 class Act(StrEnum):
-    """What can be asked of a replay, each time by another token; to revoke takes a reason, which is its token."""
+    """Requests to a replay, each made with a new token; the token of a revocation is its reason."""
 
     SUSPEND = "suspend"
     RESUME = "resume"
@@ -38,7 +38,7 @@ class Act(StrEnum):
 
 
 STEERING: Final = (Act.SUSPEND, Act.RESUME, Act.CANCEL, Act.REVOKE)
-"""What can be asked of a replay before its end; to be undone can only what has completed."""
+"""Requests that apply to a replay before its end; only a completed replay can be undone."""
 
 
 def token(now: datetime, salt: str) -> str:
@@ -49,7 +49,7 @@ def token(now: datetime, salt: str) -> str:
 def heed(
     annotations: Mapping[str, str], before: ReplayControl | None, acts: Sequence[Act] = STEERING
 ) -> ReplayControl | None:
-    """What is wanted now, with every token of ``acts`` handled that annotations hold; ``before`` if none is new."""
+    """The desired state after handling every token of ``acts`` in the annotations; ``before`` if no token is new."""
     present = {act: found for act in Act if (found := annotations.get(act.annotation))}
     handled = before.handled if before else []
     new = {act: present[act] for act in acts if act in present and digest(act, present[act]) not in handled}
@@ -61,9 +61,9 @@ def heed(
 
 
 def wanted(control: ReplayControl | None, *, paused: bool = False) -> Wanted:
-    """What is wanted of a replay; to run, if nobody ever said anything.
+    """The desired state of a replay; by default, to run.
 
-    A ``paused`` one is suspended as long as it is paused. Whatever else people asked for ranks above that.
+    A ``paused`` replay is suspended as long as it is paused. Any other request takes precedence over the pause.
     """
     asked = control.wanted if control else Wanted.RUN
     return Wanted.SUSPEND if paused and asked is Wanted.RUN else asked

@@ -1,7 +1,7 @@
-"""Who steered a replay: had it rest, go on, given up, cut off or put back, or gave it another pace.
+"""The record of users who suspended, resumed, cancelled, revoked or undid a replay, or changed its pace.
 
-These are brakes above all: whoever may change a ReplayJob may use them, also while nobody answers for admission, and
-only the record of who it was is guarded.
+These actions are mainly brakes: every user who may change a ReplayJob may use them, even while no webhook answers. Only
+the record of the user is guarded.
 """
 
 from __future__ import annotations
@@ -62,7 +62,7 @@ def record(body: Mapping[str, Any], old: Mapping[str, Any] | None, user: str, at
 
 
 def steered(annotations: Mapping[str, str]) -> Sequence[Steered]:
-    """What admission has recorded, the latest last; nothing, if what stands there isn't its record."""
+    """The actions that admission has recorded, the latest last; empty if the annotation isn't a valid record."""
     try:
         return _RECORD.validate_json(annotations.get(STEERED_BY) or "[]")
     except ValidationError:
@@ -70,18 +70,18 @@ def steered(annotations: Mapping[str, str]) -> Sequence[Steered]:
 
 
 def who(annotations: Mapping[str, str], act: str) -> Steered:
-    """Who did something, as far as that is known; ``act`` as `status.control` has it, or `pace_act`."""
+    """The record of an action, with its user if known; ``act`` as in `status.control`, or from `pace_act`."""
     known = (one for one in steered(annotations) if one.act == act)
     return next(known, Steered(act=act, reason=_asked(annotations).get(act, "")))
 
 
 def pace_act(pace: Pace | None) -> str:
-    """How a change to this pace is remembered."""
+    """The digest under which a change to this pace is recorded."""
     return digest(_PACE, pace.model_dump_json() if pace else "")
 
 
 def revoked(annotations: Mapping[str, str]) -> str:
-    """Who revoked a replay's credentials, and why, in words. The first counts: nothing was left to be revoked later."""
+    """The user and reason of a replay's revocation, in words. The first counts: it left no credentials to revoke."""
     acts = (one.act for one in steered(annotations))
     first = next((act for act in [*acts, *_asked(annotations)] if act.startswith(f"{Act.REVOKE}:")), "")
     found = who(annotations, first)
@@ -89,7 +89,7 @@ def revoked(annotations: Mapping[str, str]) -> str:
 
 
 def _asked(annotations: Mapping[str, str]) -> dict[str, str]:
-    """What annotations ask for: each token as it is remembered, and the reason where it is one."""
+    """The requests in annotations: the digest of each token, with the reason if the token is one."""
     present = {act: text for act in Act if (text := annotations.get(act.annotation))}
     return {digest(act, text): _short(text) if act is Act.REVOKE else "" for act, text in present.items()}
 

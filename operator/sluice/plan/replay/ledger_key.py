@@ -12,9 +12,9 @@ from sluice.plan.replay.planning import range, redrive, selection
 from sluice.plan.replay.rewind import new_positions
 
 RUN_PREFIX: Final = "sluice-replay-"
-"""What all run names begin with."""
+"""Prefix of all run names."""
 _KEY_FORMAT: Final = "v1"
-"""How ledger keys are made. By another way, completed replays would run again, unless both are looked for."""
+"""Version of the ledger key format. After a change, completed replays run again unless both versions are looked up."""
 
 
 def ledger_key(namespace: str, name: str, spec: ReplayJobSpec) -> str:
@@ -38,7 +38,7 @@ def _identity(namespace: str, spec: ReplayJobSpec) -> str:
 
 
 def records_asked_for(spec: ReplayJobSpec) -> dict[str, Any]:
-    """What of single records is asked for, as part of what is hashed; nothing of it hashes as if there were no such."""
+    """The per-record settings of a spec, as input of a hash; empty at their defaults, which keeps the hash."""
     return {"records": asked} if (asked := selection.differing(spec)) else {}
 
 

@@ -54,7 +54,7 @@ def _were(count: int, what: str = "") -> str:
 
 
 def _none_of(plan: ReplayPlan) -> str:
-    """Why offsets that were read gave no record."""
+    """The reason that the offsets that were read gave no record."""
     if plan.from_time is None and plan.to_time is None:
         return "its offsets hold no committed records, or they have been deleted"
     since = f" from {written(utc(plan.from_time))} on" if plan.from_time else ""

@@ -1,4 +1,4 @@
-"""How far a replay is, and what follows: decided from committed positions and from the state of its workers."""
+"""Progress and next step of a replay, decided from committed positions and from the state of its workers."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ class Workers:
 
 
 class Step(Enum):
-    """What to do next about a replay whose plan is frozen and whose start is recorded."""
+    """The next step for a replay whose plan is frozen and whose start is recorded."""
 
     COMPLETE = "every position is at its end"
     FAIL = "it can't go on"
@@ -168,7 +168,7 @@ def _told(place: Place) -> str:
 def progress(
     plan: ReplayPlan, positions: Mapping[Place, Committed], before: Sample | None, now: datetime
 ) -> tuple[ReplayProgress, Sample]:
-    """How far it is, with the rate since ``before``; and the sample to compare with next."""
+    """The replay's progress, with the rate since ``before``; and the sample to compare with next."""
     done = sum(min(max(positions[p.place].offset - p.start, 0), p.end - p.start) for p in plan.partitions)
     counted: dict[str, Any] = {name: sum(getattr(at.counts, name) for at in positions.values()) for name in NUMBERS}
     records = counted["records"]
@@ -191,7 +191,7 @@ def progress(
 
 
 def final_progress(plan: ReplayPlan, positions: Mapping[Place, Committed], now: datetime) -> ReplayProgress | None:
-    """How far a replay came that nobody moves any more; None if it never began, or nobody knows."""
+    """The progress of a replay that has stopped for good; None if it never began, or its positions are unknown."""
     known = plan.partitions and all(p.place in positions for p in plan.partitions)
     return progress(plan, positions, None, now)[0] if known else None
 
@@ -216,7 +216,7 @@ def _invalid_records(plan: ReplayPlan, positions: Mapping[Place, Committed]) -> 
 
 
 def worker_state(job: Mapping[str, Any] | None, pods: Sequence[Mapping[str, Any]]) -> Workers:
-    """What a Kubernetes Job and its pods say."""
+    """The state of the workers, from their Kubernetes Job and its pods."""
     if job is None:
         return Workers(exist=False)
     conditions = (job.get("status") or {}).get("conditions") or ()
@@ -240,7 +240,7 @@ def _harmless(job: Mapping[str, Any]) -> Collection[int]:
 
 
 def _last_words(pods: Sequence[Mapping[str, Any]], harmless: Collection[int]) -> tuple[Reason, str] | None:
-    """What the pod that failed last wrote into its termination log; ``harmless`` exit codes are no failures."""
+    """The termination message of the pod that failed last; ``harmless`` exit codes are no failures."""
     found: list[tuple[str, str]] = []
     for pod in pods:
         for container in (pod.get("status") or {}).get("containerStatuses") or ():

@@ -24,7 +24,7 @@ def written_by(spec: ReplayJobSpec, plan: ReplayPlan) -> dict[str, str]:
 def written_again(
     targets: Mapping[str, str], found: Mapping[str, TopicDescription], at: str, records: int
 ) -> str | None:
-    """Why a replay that was completed at this time isn't done, if a target was deleted and made again since."""
+    """The reason that a replay completed ``at`` isn't done, if a target was deleted and created again since."""
     if (name := _other(targets, found)) is None:
         return None
     return (

@@ -1,4 +1,4 @@
-"""What a refused ReplayJob says: why, and how it is looked at again once that is put right."""
+"""The message of a refused ReplayJob: the reason, and the way to retry once that is corrected."""
 
 from __future__ import annotations
 

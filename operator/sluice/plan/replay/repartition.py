@@ -1,8 +1,8 @@
-"""Who copies which partition when `spec.parallelism` is changed midway.
+"""Reassignment of partitions to workers when `spec.parallelism` is changed midway.
 
-Each position says whose it is since partitions were last shared out anew. Whoever takes one over first becomes the
-producer of the worker that has it, so that nothing that this one still sends counts. So nobody has to remember how far
-such a change has come: the positions say it.
+Each position names its owner since the last reassignment. Taking a position over begins with becoming the producer of
+its present worker, which fences all that this worker still sends. So the progress of a reassignment needs no record of
+its own: the positions show it.
 """
 
 from __future__ import annotations
@@ -70,7 +70,7 @@ def holders(plan: ReplayPlan, positions: Positions) -> dict[int, list[PartitionR
 
 
 def to_hand_over(plan: ReplayPlan, positions: Positions) -> dict[int, dict[Place, Owner]]:
-    """What isn't whose it is to be, by the worker that has it. What is copied is nobody's any more."""
+    """Partitions still to be reassigned, by their present worker. A fully copied partition needs no owner."""
     if plan.sharing is None:
         return {}
     epoch = plan.sharing.epoch
@@ -79,9 +79,9 @@ def to_hand_over(plan: ReplayPlan, positions: Positions) -> dict[int, dict[Place
 
 
 def withdrawn(plan: ReplayPlan, positions: Positions) -> dict[int, dict[Place, Owner]]:
-    """What isn't copied yet, by the worker that has it, with an owner that there will never be.
+    """Unfinished partitions, by their present worker, each with an owner that will never exist.
 
-    Should the same replay go on after all, its partitions are shared out anew.
+    If the same replay continues after all, its partitions are reassigned to workers.
     """
     epoch = 1 + max(plan.epoch, *(at.owner.epoch for at in positions.values() if at.owner), 0)
     held = holders(plan, positions).items()
@@ -89,7 +89,7 @@ def withdrawn(plan: ReplayPlan, positions: Positions) -> dict[int, dict[Place, O
 
 
 def _given(plan: ReplayPlan, positions: Positions, wanted: Mapping[Place, Owner]) -> dict[int, dict[Place, Owner]]:
-    """What isn't copied yet and whose it isn't yet, by the worker that has it."""
+    """Unfinished partitions that don't have their ``wanted`` owner yet, by their present worker."""
     found = {
         shard: {
             p.place: wanted[p.place]

@@ -31,7 +31,7 @@ class State(StrEnum):
 
 
 class Wish(StrEnum):
-    """What people want of a replay: by annotations (`Wanted`), by ``spec.dryRun``, or by deleting the object."""
+    """The desired state of a replay: set by annotations (`Wanted`), by ``spec.dryRun``, or by deleting the object."""
 
     RUN = "Run"
     SUSPEND = "Suspend"

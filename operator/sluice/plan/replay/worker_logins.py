@@ -25,7 +25,7 @@ _TAKEN_AT: Final = 1 / 4
 
 @dataclass(frozen=True)
 class Login:
-    """What the workers' Secret has. ``since`` is when it was made, None if that isn't known."""
+    """The login in the workers' Secret. ``since`` is its creation time, None if that isn't known."""
 
     user: str
     password: str = field(repr=False)
@@ -34,9 +34,9 @@ class Login:
 
 @dataclass(frozen=True)
 class LoginPlan:
-    """Who is let in from now on: by a new password if ``fresh``. ``stale`` lose their rights, then their passwords.
+    """The login from now on, with a new password if ``fresh``. ``stale`` logins lose their rights, then passwords.
 
-    ``due`` is when something is to be done next.
+    ``due`` is the time of the next step.
     """
 
     user: str
@@ -51,7 +51,7 @@ def user_of(run: str, generation: int) -> str:
 
 
 def generation_of(run: str, user: str) -> int | None:
-    """Which of the user names of the replay ``run`` it is; None if it is another's."""
+    """The generation of a user name of the replay ``run``; None if the name isn't that replay's."""
     if user == run:
         return 1
     number = user.removeprefix(f"{run}-")
@@ -78,14 +78,14 @@ def around(run: str, present: Login) -> tuple[str, ...]:
 
 
 def decide(run: str, present: Login | None, known: Collection[str], lifetime: timedelta, now: datetime) -> LoginPlan:
-    """What to do.
+    """Plan the rotation of the workers' login.
 
     Args:
         run: the replay's run name.
-        present: what the workers' Secret has.
+        present: the login in the workers' Secret.
         known: user names of this replay for which Kafka has a password: all of them if one is due, else those
             `around` the present one.
-        lifetime: of a credential, from when it is made to when Kafka knows it no more.
+        lifetime: of a credential, from its creation to its deletion in Kafka.
         now: the time.
     """
     numbers = {number: user for user in known if (number := generation_of(run, user)) is not None}

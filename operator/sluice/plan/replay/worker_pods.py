@@ -1,4 +1,4 @@
-"""What the pods of a replay's workers say that their Kubernetes Job doesn't: who is lost, and who gave up waiting."""
+"""Worker state that only pods show, not their Kubernetes Job: lost workers, and those that timed out on Kafka."""
 
 from __future__ import annotations
 
@@ -17,18 +17,18 @@ Pod = Mapping[str, Any]
 
 _ENDED: Final = frozenset({"Succeeded", "Failed"})
 _CONFIRMATION: Final = timedelta(seconds=30)
-"""How long a kubelet may take to say that a pod has ended, after its grace is over."""
+"""Time for a kubelet to report that a pod has ended, after its grace period."""
 _PATIENCE: Final = timedelta(seconds=20)
-"""How long Kubernetes may take to start a worker again before all are started anew: it waits longer each time."""
+"""Time for Kubernetes, whose back-off grows, to restart a worker before all workers are restarted."""
 _STEADY: Final = timedelta(minutes=15)
-"""Who runs for so long commits what it has every ten minutes, also if it is where it was."""
+"""Uptime after which a worker commits its positions every ten minutes, even if they haven't moved."""
 _UNREACHABLE: Final = "UNREACHABLE"
 _INDEX: Final = "batch.kubernetes.io/job-completion-index"
 
 
 @dataclass(frozen=True)
 class LastWords:
-    """What a worker that ended said, when, and with which exit code."""
+    """A worker's termination message, with the time and the exit code."""
 
     at: datetime | None
     exit_code: int
@@ -37,7 +37,7 @@ class LastWords:
 
 
 def last_words(pods: Iterable[Pod]) -> list[LastWords]:
-    """What ended workers wrote into their termination logs, the newest first."""
+    """Termination messages of workers, the newest first."""
     found = []
     for pod in pods:
         for container in (pod.get("status") or {}).get("containerStatuses") or ():

@@ -44,7 +44,7 @@ class Avro:
         self._type = _Parser().type_of(said, _Place())
 
     def misfit(self, value: bytes) -> str | None:
-        """Why a value isn't what the schema says; None if it is."""
+        """The reason that a value doesn't match the schema, or None."""
         try:
             end = self._type.skip(value, 0, _DEEPEST_VALUE)
         except MisfitError as error:
@@ -56,7 +56,7 @@ class Avro:
         return None if end == len(value) else "data follows after the last field of the schema"
 
     def read(self, value: bytes, at: int = 0) -> Any:
-        """What stands there, as dicts, lists and the like; it has no `misfit`.
+        """The value decoded into dicts, lists and the like; the value must have no `misfit`.
 
         Raises:
             MisfitError: it would take too much memory, or is nested too deep.
@@ -66,7 +66,7 @@ class Avro:
 
 @dataclass(frozen=True, slots=True)
 class _Place:
-    """Where a type stands: in words, in which namespace, and how deep."""
+    """The location of a type in a schema: in words, with its namespace and depth."""
 
     where: str = ""
     namespace: str = ""
@@ -183,7 +183,7 @@ class _Parser:
 
 
 def _shown(place: _Place) -> str:
-    """How what is wrong with values begins."""
+    """The prefix of messages about values that don't match at this place."""
     return f"it doesn't match the schema at {place.where or 'its top'}"
 
 

@@ -1,4 +1,4 @@
-"""What logical types of Avro mean: which values of their underlying types have the meaning, and what they are read as.
+"""Avro's logical types: the values of their underlying types that are valid, and the types they are read as.
 
 (https://avro.apache.org/docs/1.12.0/specification/#logical-types)
 

@@ -36,7 +36,7 @@ class TooDeepError(MisfitError):
 
 
 class Parts:
-    """How many parts a value may have that is read, and how many levels.
+    """Limits on the number of parts and levels of a value that is read.
 
     Those without bytes count, too: a few bytes may have billions.
     """
@@ -128,7 +128,7 @@ def boolean(name: str, where: str) -> AvroType:
 
 
 def sized(name: str, size: int, value: Callable[[bytes], Any] = bytes) -> AvroType:
-    """What always has as many bytes, and can't be wrong."""
+    """A type of fixed size, for which any bytes are valid."""
     return AvroType(
         name, lambda data, at, room: at + size, lambda data, at, parts: (value(data[at : at + size]), at + size), size
     )
@@ -313,7 +313,7 @@ def record(name: str, fields: Sequence[tuple[str, AvroType]]) -> AvroType:
 
 
 def _steps(types: Sequence[AvroType]) -> list[AvroType]:
-    """What is stepped over at once: fields of known size that follow each other are one, those without bytes none."""
+    """Steps for skipping fields: consecutive fields of known size are one step, and fields without bytes need none."""
     found: list[AvroType] = []
     for one in types:
         before = found[-1].size if found else None

@@ -24,11 +24,11 @@ PREFIX: Final = 5
 _REMEMBERED: Final = 1024
 
 _SAID: Final = ("schema", "sourceSchema", "targetSchema")
-"""How `Schemas` are called in JSON."""
+"""Names of the fields of `Schemas` in JSON."""
 _EACH: Final = "schemaByTarget"
 
 Finding = tuple[str, str]
-"""Why a value is invalid: without anything of the value, and with what is wrong in words."""
+"""The reason that a value is invalid, twice: without any of its content, and in detail."""
 Judge = Callable[[bytes], Finding | None]
 
 
@@ -64,11 +64,11 @@ def as_said(pairs: Iterable[tuple[str, Any]]) -> dict[str, Any]:
 
 @dataclass(frozen=True, slots=True)
 class Schemas:
-    """What the values of one topic go by in a replay, as it was at planning, whatever becomes of the Topics.
+    """The schemas of one topic's values in a replay, frozen at planning regardless of later changes to the Topics.
 
-    ``held_to`` is the target's, if the replay judges values; ``read_by`` the source's, if it looks into Avro values;
-    ``read_there`` the target's, if it looks into Avro values there. In a redrive ``by_target`` has, in the place of
-    ``held_to``, those of all its targets that have one.
+    ``held_to`` is the target's, if the replay validates values; ``read_by`` the source's, if it decodes Avro values;
+    ``read_there`` the target's, if it decodes Avro values there. In a redrive, ``by_target`` replaces ``held_to`` with
+    the schemas of all targets that have one.
     """
 
     held_to: Schema | None = None
@@ -84,7 +84,7 @@ class Schemas:
         return self.held_to.hash if self.held_to else None
 
     def judging(self, topic: str) -> Schema | None:
-        """What the values that go to ``topic`` are held to."""
+        """The schema that values for ``topic`` are validated against."""
         return dict(self.by_target).get(topic, self.held_to)
 
     def as_json(self) -> dict[str, Any]:
@@ -107,7 +107,7 @@ NO_SCHEMAS: Final = Schemas()
 
 @lru_cache(_REMEMBERED)
 def problem(spec: TopicSchema) -> str | None:
-    """What is wrong with a schema, and where; None if it can be judged by."""
+    """The error in a schema, with its location; None if the schema is valid."""
     try:
         judge(Schema.of(spec))
     except ValueError as error:
@@ -193,10 +193,10 @@ def _avro(definition: str) -> Judge:
 
 
 def avro_reader(schema: Schema) -> Callable[[bytes], Any]:
-    """What reads values of an Avro schema; it raises MisfitError where one isn't what the schema says.
+    """A reader for values of an Avro schema; it raises MisfitError for a value that doesn't match.
 
     Raises:
-        ValueError: it isn't a schema; says where it is wrong.
+        ValueError: the schema is invalid; the message says where.
     """
     judged, read = judge(schema), Avro(schema.definition).read
     begin = PREFIX if schema.framing == Framing.CONFLUENT else 0

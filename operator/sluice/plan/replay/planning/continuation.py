@@ -172,7 +172,7 @@ def _told(own: Likeness, done: int, offsets: int, met: Sequence[Earlier]) -> str
 
 
 def _left_out(own: Likeness, met: Sequence[Earlier]) -> str:
-    """What was left out of what is done, and might be judged otherwise now."""
+    """A note on records that earlier replays left out, and that the present spec might treat differently."""
     excluded = [one for one in met if one.likeness and one.likeness.on_error is OnError.EXCLUDE]
     found = {
         "invalid": sum(one.counts.invalid for one in met),
@@ -232,7 +232,7 @@ def _unlike(wanted: Sequence[Stretch], last: Earlier) -> str:
 
 
 def _stands(earlier: Earlier) -> str:
-    """Where a replay stopped; its object, whose status said it, may be gone."""
+    """The positions at which a replay stopped, in words; the object whose status showed them may be gone."""
     found = [
         f"{p.topic or 'partition'}{'-' if p.topic else ' '}{p.partition} up to {earlier.copied[p.place]}"
         for p in earlier.plan.partitions

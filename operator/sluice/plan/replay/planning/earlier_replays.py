@@ -25,10 +25,10 @@ _RUN_AT: Final = 4
 
 @dataclass(frozen=True)
 class Likeness:
-    """What two replays are compared by: hashes of what is copied and how, and of that with its range.
+    """Hashes for comparing two replays: one of the records copied and the way of copying, one of that with the range.
 
-    What becomes of single records that are invalid, say, or of which an expression says nothing, is in neither. The
-    latter, ``on_error``, is known beside it.
+    Neither hash covers the handling of single records that are invalid, for example, or for which an expression has no
+    result. The latter, ``on_error``, is kept beside the hashes.
     """
 
     records: str
@@ -125,7 +125,7 @@ class Earlier:
 
     @property
     def when(self) -> str:
-        """When it copied what it did, in words."""
+        """The time at which the replay copied, in words."""
         return f"{'by' if self.ended else 'since'} {self.at}"
 
     @property
@@ -140,12 +140,12 @@ class Earlier:
 
     @property
     def done(self) -> Sequence[Stretch]:
-        """What it may have copied."""
+        """The stretches that the replay may have copied."""
         return list(overlap.until(overlap.stretches(self.plan), self._positions))
 
     @property
     def left(self) -> Sequence[Stretch]:
-        """What it may still copy."""
+        """The stretches that the replay may still copy."""
         return list(overlap.since(overlap.stretches(self.plan), self._positions)) if self.open else []
 
     @property

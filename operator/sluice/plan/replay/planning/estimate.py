@@ -1,4 +1,4 @@
-"""What a replay will come to, concluded from a few batches out of its range."""
+"""Estimate of a replay's size and duration, from a few batches of its range."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from sluice.plan.replay.planning.selection import looks_into_target
 
 MOST_SAMPLES: Final = 10
 _BYTES_A_SECOND: Final = 50_000_000
-"""What a worker copies, beside brokers that have other work as well."""
+"""Throughput of a worker, with brokers that have other work as well."""
 _OPENED_SECONDS: Final = 4e-6
 """For a record that is looked at, or whose headers change."""
 _VALUE_SECONDS: Final = 4e-6
@@ -25,9 +25,9 @@ _EXPRESSION_SECONDS: Final = 7e-5
 
 @dataclass(frozen=True)
 class Look:
-    """What one batch has: how many offsets it spans and records it has, and what would become of those.
+    """A sampled batch: the offsets that it spans, its records, and how many of these would be copied or are invalid.
 
-    ``bytes`` are the batch's own; ``time_ms`` is its latest timestamp; ``met``: how many places lay in it.
+    ``bytes`` is the batch's size; ``time_ms`` its latest timestamp; ``met`` the number of sampled offsets in it.
     """
 
     offsets: int
@@ -61,10 +61,10 @@ def estimate(
     samples: Sequence[SampleRecord] = (),
     problem: str | None = None,
 ) -> ReplayEstimate:
-    """What ``offsets`` will come to if all are as those that were looked at.
+    """The estimate for ``offsets``, assuming that all are like the sampled ones.
 
-    A place is met by chance in proportion to what its batch spans, so that the mean of what batches have for each
-    offset is that of the range.
+    A batch is sampled with a chance in proportion to the offsets that it spans, so the batches' mean per offset is that
+    of the range.
     """
 
     met = sum(look.met for look in looks)

@@ -1,4 +1,4 @@
-"""What a replay will do, decided once: the frozen range, who copies what, what to know before, and what is refused."""
+"""A replay's plan, decided once: the frozen range, the assignment to workers, warnings and refusals."""
 
 from __future__ import annotations
 
@@ -75,7 +75,7 @@ class _Frozen:
     several: bool = False
 
     def planned(self) -> TopicPlan:
-        """What the plan says of it."""
+        """The topic's entry in the plan."""
         spec, seen = self.spec, self.observed
         schemas = seen.schemas
         redrives = spec.mode is Mode.REDRIVE
@@ -100,7 +100,7 @@ class _Frozen:
         return end if tail is not None and not tail.certain and end < partition.stable else None
 
     def warnings(self, now: datetime) -> list[str]:
-        """What to know of it before it runs."""
+        """Warnings about the topic's replay."""
         return [said for look in self.observed.looks() for said in self._warnings(look, now)]
 
     def _warnings(self, look: Observed, now: datetime) -> list[str]:
@@ -165,7 +165,7 @@ def make(spec: ReplayJobSpec, observed: Sequence[Observed], now: datetime) -> Pl
 
 
 def topics_of(spec: ReplayJobSpec, plan: ReplayPlan) -> list[TopicPlan]:
-    """What is planned of each topic that is read, also where there is only one."""
+    """The plan of each source topic, also if there is only one."""
     if plan.topics is not None:
         return plan.topics
     (part,) = spec.parts
@@ -255,7 +255,7 @@ def _to_remember(frozen: Sequence[_Frozen], partitions: Sequence[PartitionRange]
 
 
 def _content(spec: ReplayJobSpec, plan: ReplayPlan) -> dict[str, Any]:
-    """What a plan's hash stands for."""
+    """The content that a plan's hash covers."""
     # Plans that have no use for these don't speak of them.
     later = {*_SCHEMAS, "dead_letter_topic_id", "target_partitions", "destinations", "residency", "topics"}
     left_out = {"hash", "planned_at", "warnings", "partitions", "sharing"} | {n for n in later if not getattr(plan, n)}

@@ -1,7 +1,7 @@
-"""How many keys and ids workers can remember, and what to do where there may be more.
+"""The limit on keys and ids that workers can track, and advice for replays that may exceed it.
 
-People share out more keys than that. Workers could read everything once for each share instead, but what others write
-to the target meanwhile would count in some shares and not in others.
+Users split a larger number of keys among replays. Workers could instead read everything once for each share, but
+records that other producers write to the target meanwhile would count in only some of the shares.
 
 Workers load this module: it does without the models of the API.
 """
@@ -20,7 +20,7 @@ ADVICE: Final = (
 
 
 def warnings(to_remember: Iterable[tuple[int, int]]) -> list[str]:
-    """What to know before; ``to_remember``: a worker, and at most how many entries a partition of it takes."""
+    """Warnings about the limit; ``to_remember``: a worker, and the most entries that one of its partitions takes."""
     shares: dict[int, int] = {}
     for shard, entries in to_remember:
         shares[shard] = shares.get(shard, 0) + entries

@@ -36,7 +36,7 @@ class Look:
 
 
 def written_between(before: Look, after: Look) -> tuple[str, ...]:
-    """Who wrote between two looks, other than replays; in words."""
+    """Producers other than replays that wrote between two looks, in words."""
     when = f"between {_clock(before.at)} and {_clock(after.at)} UTC"
     found: list[str] = []
     for place in moved(before, after.ends):
@@ -70,7 +70,7 @@ def dated_now(look: Look) -> dict[TopicPartition, list[ProducerState]]:
 
 
 def written_lately(look: Look, newest: Mapping[TopicPartition, int]) -> tuple[str, ...]:
-    """Who wrote lately or has a transaction open, other than replays; in words.
+    """Producers other than replays that wrote recently or have an open transaction, in words.
 
     Args:
         look: a look at the topic.
@@ -105,7 +105,7 @@ def undated(look: Look) -> dict[TopicPartition, ProducerState]:
 
 
 def undated_warning(topic: str, found: Mapping[TopicPartition, ProducerState], seconds: float) -> str | None:
-    """What a plan says of producers that may write without having been noticed."""
+    """A plan's warning about producers that may be writing unnoticed."""
     if not found:
         return None
     place, producer = min(found.items(), key=lambda item: item[0])

@@ -1,4 +1,4 @@
-"""What a replay's plan is made from: its topics as they are found."""
+"""Input of a replay's plan: the observed state of its topics."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ class OpenTransaction:
 
 @dataclass(frozen=True)
 class SourcePartition:
-    """What is known of a source partition. ``from_time`` is an offset, and None where no record is that late.
+    """Observed state of a source partition. ``from_time`` is an offset, and None where no record is that late.
 
     ``stable`` is the last stable offset, ``latest`` the high watermark; ``tail`` the end of a range by time, None where
     the partition is read to its end; ``oldest_ms`` the timestamp of the record that the range starts with;
@@ -66,7 +66,7 @@ class SourcePartition:
 
 @dataclass(frozen=True)
 class Observed:
-    """What a plan is made from."""
+    """Input of a plan."""
 
     source: TopicDescription
     target: TopicDescription

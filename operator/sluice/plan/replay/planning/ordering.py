@@ -9,7 +9,7 @@ from sluice.plan.replay.planning.observed import LIVE_WITHIN
 
 
 def refusal(spec: ReplayJobSpec, target: str, config: Mapping[str, str], writers: Sequence[str]) -> str | None:
-    """Why a replay into ``target`` is refused, if it is; ``writers``: its live ones, in words."""
+    """The reason to refuse a replay into ``target``, or None; ``writers``: its live writers, in words."""
     if spec.ordering is Ordering.ACCEPT_REORDERING:
         return None
     if spec.ordering is Ordering.SKIP_SUPERSEDED:

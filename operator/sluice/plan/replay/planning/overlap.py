@@ -68,7 +68,7 @@ def target_ids(plan: ReplayPlan) -> frozenset[str]:
 
 
 def common(wanted: Sequence[Stretch], others: Sequence[Stretch]) -> int:
-    """How many offsets of the ``wanted`` ones the others have, too."""
+    """The number of offsets in the ``wanted`` stretches that the ``others`` have too."""
     return sum(_covered(one, [other for other in others if one.meets(other)]) for one in wanted)
 
 
@@ -82,7 +82,7 @@ def _covered(one: Stretch, others: Iterable[Stretch]) -> int:
 
 
 def without(one: Stretch, done: Iterable[Stretch]) -> Stretch | None:
-    """What is left of a stretch; None if that isn't a single one with the same bounds of time."""
+    """The remainder of a stretch; None unless that is a single stretch with the same time bounds."""
     left = one
     for other in sorted(done, key=lambda stretch: (stretch.start, stretch.end)):
         if not left.meets(other):
@@ -99,7 +99,7 @@ def without(one: Stretch, done: Iterable[Stretch]) -> Stretch | None:
 
 
 def until(plan: Sequence[Stretch], positions: Mapping[Place, int]) -> Iterator[Stretch]:
-    """What of stretches lies before positions; a stretch without a position counts as a whole."""
+    """The parts of stretches before the positions; a stretch without a position counts as a whole."""
     for one in plan:
         end = min(one.end, positions.get(one.place, one.end))
         if end > one.start:
@@ -107,7 +107,7 @@ def until(plan: Sequence[Stretch], positions: Mapping[Place, int]) -> Iterator[S
 
 
 def since(plan: Sequence[Stretch], positions: Mapping[Place, int]) -> Iterator[Stretch]:
-    """What of stretches lies behind positions; a stretch without a position counts as a whole."""
+    """The parts of stretches from the positions on; a stretch without a position counts as a whole."""
     for one in plan:
         start = max(one.start, positions.get(one.place, one.start))
         if start < one.end:

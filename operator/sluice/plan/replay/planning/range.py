@@ -41,7 +41,7 @@ def snapshots(chosen: Range) -> set[str]:
 
 
 def asked(chosen: Range, place: TopicPartition, now: datetime, known: Snapshots) -> Asked:
-    """What is asked for in one partition; what is said as ``ago`` becomes a time here, by the time of the plan."""
+    """The requested range of one partition; ``ago`` becomes a time here, relative to the time of the plan."""
     start, end = _said(chosen, place.partition)
     return Asked(
         from_offset=_offset(start, place, known),
@@ -72,7 +72,7 @@ def disorder(chosen: Range) -> str | None:
 
 
 def refusal(chosen: Range, source: TopicDescription, known: Snapshots) -> str | None:
-    """Why the range can't be, if it can't."""
+    """The reason to refuse the range, or None."""
     wanted = numbers(chosen, source)
     field = "spec.source.range"
     if (problem := disorder(chosen)) is not None:

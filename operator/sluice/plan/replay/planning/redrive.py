@@ -1,4 +1,4 @@
-"""Where the records of a Copy or a Redrive go, as its plan sees it: what stands for it, and each target on its own."""
+"""Targets of a Copy or a Redrive in its plan: their part of the hash, and the checks of each target."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _OF_SLUICE: Final = RESERVED_TOPICS[1]
 
 @dataclass(frozen=True)
 class TargetTopic:
-    """What is known of a topic that records go to; ``writers`` are its live writers, in words."""
+    """Observed state of a target topic; ``writers`` are its live writers, in words."""
 
     topic: TopicDescription
     config: Mapping[str, str]
@@ -41,7 +41,7 @@ def identity(spec: ReplayJobSpec, namespace: str) -> dict[str, Any]:
 
 
 def differing(spec: ReplayJobSpec) -> dict[str, Any]:
-    """What of it a plan's hash has to say; nothing of a Copy whose partitions stay the same."""
+    """The routing settings that a plan's hash covers; no partitioning for a Copy that preserves partitions."""
     return replay_target.differing(spec.target) if spec.mode is not Mode.REDRIVE else {"redrive": _said(spec)}
 
 
@@ -62,12 +62,12 @@ def origins(spec: ReplayJobSpec) -> list[str]:
 
 
 def goal(spec: ReplayJobSpec) -> str:
-    """Where records go, in words."""
+    """The targets of a replay, in words."""
     return some(spec.targets) + replay_target.elsewhere(spec)
 
 
 def destinations(spec: ReplayJobSpec, topics: Mapping[str, TopicDescription]) -> list[Destination] | None:
-    """Where the dead letters of each topic go; ``topics``: those that exist."""
+    """The destination of each topic's dead letters; ``topics``: the topics that exist."""
     if spec.mode is not Mode.REDRIVE:
         return None
     pointed = set(origins(spec))
@@ -84,9 +84,9 @@ def destinations(spec: ReplayJobSpec, topics: Mapping[str, TopicDescription]) ->
 
 
 def internal_source(spec: ReplayJobSpec) -> str | None:
-    """Why a replay can't read its source, if that is a topic in which Kafka or Sluice keeps records of its own.
+    """The reason to refuse a source that is an internal topic of Kafka or Sluice, or None.
 
-    Others whose names begin with ``__`` are applications' (Kafka Connect's, Debezium's), and can be read.
+    Other topics that begin with ``__`` belong to applications (Kafka Connect, Debezium), and can be read.
     """
     internal = [name for name in spec.sources if name in _OF_KAFKA or name.startswith(_OF_SLUICE)]
     if not internal:
@@ -100,7 +100,7 @@ def internal_source(spec: ReplayJobSpec) -> str | None:
 def refusal(
     spec: ReplayJobSpec, wanted: Sequence[int], source: TopicDescription, target: TopicDescription
 ) -> str | None:
-    """Why records of the ``wanted`` partitions of ``source`` can't go there, if they can't."""
+    """The reason that records of the ``wanted`` partitions of ``source`` can't go to ``target``, or None."""
     # The API server says so too (CEL), to those who asked when its rule was there already.
     if reserved := [name for name in spec.targets if name.startswith(RESERVED_TOPICS)]:
         return f"topic names like {reserved[0]} are reserved for Kafka and Sluice: choose another target"
@@ -110,7 +110,7 @@ def refusal(
 
 
 def warnings(spec: ReplayJobSpec, wanted: Sequence[int], target: TopicDescription) -> list[str]:
-    """What to know of it before it runs."""
+    """Warnings about the routing of records to the target."""
     if spec.mode is not Mode.REDRIVE:
         return replay_target.warnings(spec.target, wanted, target)
     found = [

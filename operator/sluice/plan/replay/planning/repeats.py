@@ -1,4 +1,4 @@
-"""What a plan says of records that other replays have copied to the same topic, or are copying now."""
+"""A plan's warnings about records that other replays have copied to the same topic, or are copying now."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _BUT_PRESENT: Final = ", except those that spec.skipPresent finds there"
 def warnings(
     spec: ReplayJobSpec, plan: ReplayPlan, others: Sequence[Earlier], unreadable: Sequence[str] = ()
 ) -> list[str]:
-    """What comes twice if the plan is carried out, the latest first; ``unreadable`` are ledger keys."""
+    """Warnings about records that the plan would copy twice, the latest first; ``unreadable`` are ledger keys."""
     wanted = stretches(plan)
     latest_first = sorted(others, key=lambda other: (other.at, other.key), reverse=True)
     found = [text for one in latest_first if (text := _told(spec, plan, wanted, one)) is not None]
@@ -38,7 +38,7 @@ def warnings(
 
 
 def _told(spec: ReplayJobSpec, plan: ReplayPlan, wanted: Sequence[Stretch], one: Earlier) -> str | None:
-    """What another replay has copied of the ``wanted`` ranges, or will copy; None: nothing."""
+    """The part of the ``wanted`` ranges that another replay has copied or will copy, in words, or None."""
     done, left = common(wanted, one.done), common(wanted, one.left)
     to = _shared_targets(plan, wanted, [*one.done, *one.left]) or goal(spec)
     most = min(done, one.counts.records) if one.counts.left_out else done

@@ -1,4 +1,4 @@
-"""Where data may be: whether the records of a replay stay within the regions that their topics are held to."""
+"""Data residency: whether the records of a replay stay within the regions that their topics are restricted to."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def held_by_all(topic: str, held: Sequence[Held]) -> Held:
 
 
 def boundary(sources: Sequence[Held], targets: Sequence[Held], to: Whereabouts) -> Boundary:
-    """What holds for a replay that reads ``sources`` and writes ``targets``, which are in the cluster ``to``."""
+    """The residency boundary of a replay from ``sources`` to ``targets``, which are in the cluster ``to``."""
     held = [source for source in sources if source.regions]
     if not held:
         return ANYWHERE

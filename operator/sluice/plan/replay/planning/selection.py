@@ -1,4 +1,4 @@
-"""What a replay's selection and changes mean for its plan: what stands for them, what is refused, what to know."""
+"""A replay's selection and changes in its plan: their part of the hash, refusals and warnings."""
 
 from __future__ import annotations
 
@@ -27,9 +27,9 @@ _OFFSET_DIGITS: Final = 12
 
 
 def differing(spec: ReplayJobSpec) -> dict[str, Any]:
-    """What of a spec decides which records are written and how, without what is left at its default; empty if all is.
+    """The settings that decide which records are written and how, without defaults; empty if all are defaults.
 
-    Two that mean the same are the same.
+    Specs that mean the same give the same result.
     """
     said = spec.model_dump(mode="json", by_alias=True, exclude_defaults=True, include=_FIELDS)
     if spec.ordering is Ordering.SKIP_SUPERSEDED:  # to accept another order is a consent, by which no record differs
@@ -83,7 +83,7 @@ def mark(namespace: str, name: str, run_id: str | None) -> str:
 
 
 def refusal(spec: ReplayJobSpec) -> str | None:
-    """Why the selection can't be judged by, if it can't."""
+    """The reason that an expression of the selection is invalid, or None."""
     for field, expression in _expressions(spec):
         try:
             finder(expression)
@@ -98,7 +98,7 @@ def refusal(spec: ReplayJobSpec) -> str | None:
 
 
 def unjudged(spec: ReplayJobSpec, target: str, schemas: Schemas) -> list[str]:
-    """What to know of a dry run that shows the values of a topic for which there is no schema; nothing of any other."""
+    """The warning for a dry run that shows the values of a topic without a schema; empty for any other replay."""
     shows = spec.dry_run and spec.validation is not None and spec.validation.samples is Samples.FULL
     if not shows or schemas.held_to_hash is not None:
         return []
@@ -111,7 +111,7 @@ def unjudged(spec: ReplayJobSpec, target: str, schemas: Schemas) -> list[str]:
 
 
 def no_schema(spec: ReplayJobSpec, target: str, schemas: Schemas) -> str | None:
-    """Why the values that go to a ``target`` can't be judged, if they are to be."""
+    """The reason that values for ``target`` can't be validated although the spec asks for it, or None."""
     if spec.validation is None or unjudged(spec, target, schemas):
         return None
     schema = schemas.judging(target)
@@ -128,7 +128,7 @@ def no_schema(spec: ReplayJobSpec, target: str, schemas: Schemas) -> str | None:
 
 
 def unreadable(spec: ReplayJobSpec, schemas: Schemas) -> str | None:
-    """Why values can't be looked into, if they are to be, and Topics say that they are Avro."""
+    """The reason that values can't be decoded, if the replay needs that and Topics declare them as Avro; else None."""
     source, read_by = spec.source.topic, schemas.read_by
     asked = spec.select.value if spec.select else None
     if asked and asked.framing is Framing.CONFLUENT and read_by and read_by.framing != Framing.CONFLUENT:
@@ -157,7 +157,7 @@ def _looked_into(spec: ReplayJobSpec, schemas: Schemas) -> Iterator[tuple[str, S
 
 
 def too_long(planned: Sequence[tuple[ReplayJobSpec, Schemas]]) -> str | None:
-    """Why the schemas of all topics can't go with a replay together, if they can't; one alone always can."""
+    """The reason that the topics' schemas together are too large for a replay, or None; one schema always fits."""
     found = [one for part, schemas in planned for one in _looked_into(part, schemas)]
     found += [(part.target.topic, schemas.held_to) for part, schemas in planned if schemas.held_to]
     found += [each for _, schemas in planned for each in schemas.by_target]
@@ -181,7 +181,7 @@ def _expressions(spec: ReplayJobSpec) -> Iterator[tuple[str, str]]:
 
 
 def warnings(spec: ReplayJobSpec) -> list[str]:
-    """What to know of the selection before it runs."""
+    """Warnings about the selection."""
     found = []
     if spec.select is not None and spec.select.key is not None:
         found.append("records without a key are left out (spec.select.key)")

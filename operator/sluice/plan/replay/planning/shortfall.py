@@ -20,7 +20,7 @@ _NO_OFFSET: Final = "there is no offset"
 _UNREAD: Final = "nothing is read from"
 _DISORDER: Final = "records aren't in order of time"
 _OF_THE_RANGE: Final = (*CURTAILED, NOTHING, _NONE, _NO_OFFSET, _UNREAD, _DISORDER)
-"""What the warnings about a range have in them."""
+"""Phrases that identify the warnings about a range."""
 _A_DAY: Final = timedelta(days=1)
 _JANUARY_1970_MS: Final = 31 * 86_400_000
 _MANY: Final = 1_000_000
@@ -77,7 +77,7 @@ def unread(plan: ReplayPlan) -> str | None:
 
 
 def _why(asked: Asked, partition: SourcePartition) -> str:
-    """Why the range of a partition that has records is empty."""
+    """The reason that the range is empty in a partition that has records."""
     if asked.from_offset is not None and asked.from_offset >= partition.stable:
         return f"it starts at offset {asked.from_offset}, and the partition ends at {partition.stable}"
     if asked.from_time is not None and partition.from_time is None:

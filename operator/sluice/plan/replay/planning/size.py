@@ -15,7 +15,7 @@ _POSITION: Final = 12
 
 
 def too_large(plan: ReplayPlan) -> str | None:
-    """Why a plan can't be stored, in a sentence; None if it can be."""
+    """The reason that a plan is too large to store, in a sentence; None if it fits."""
     size = len(plan.model_dump_json(by_alias=True, exclude_none=True)) + _POSITION * len(plan.partitions)
     if size + _REST <= _OBJECT:
         return None

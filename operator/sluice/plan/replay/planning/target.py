@@ -1,4 +1,4 @@
-"""Which partitions of its target a Copy's records go to: what stands for it, what is refused, what to know."""
+"""Partitioning of a Copy's target: its part of the hash, refusals and warnings."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def destination(spec: ReplayJobSpec) -> ClusterReference:
 
 
 def elsewhere(spec: ReplayJobSpec) -> str:
-    """Which other cluster records go to, in words; nothing where there is no other."""
+    """The target cluster, in words; empty unless the replay copies between clusters."""
     if not across(spec):
         return ""
     named = destination(spec)
@@ -47,7 +47,7 @@ def position_topics(spec: ReplayJobSpec) -> dict[str, str]:
 
 
 def origin(spec: ReplayJobSpec, namespace: str) -> str:
-    """How marks of records name the cluster that they come from, where it is another one: before the topic's name."""
+    """The source cluster as a prefix of the topic's name in record marks; empty within one cluster."""
     return f"{spec.cluster_ref.namespace or namespace}/{spec.cluster_ref.name}/" if across(spec) else ""
 
 
@@ -65,7 +65,7 @@ def identity(target: Target, namespace: str = "") -> dict[str, Any]:
 
 
 def differing(target: Target) -> dict[str, Any]:
-    """What of it a plan's hash has to say; nothing where partitions stay the same."""
+    """The target settings that a plan's hash covers; no partitioning if partitions are preserved."""
     said = identity(target)
     cluster = {"cluster": said["clusterRef"]} if "clusterRef" in said else {}
     if target.partitioning is TargetPartitioning.PRESERVE:
@@ -87,7 +87,7 @@ def chosen(target: Target, partitions: Sequence[int]) -> Mapping[int, int]:
 
 
 def not_another(kafka_id: str | None) -> str | None:
-    """Why nothing is copied between two MessagingClusters that are one Kafka cluster, of that id, if they are."""
+    """The reason to refuse a copy between two MessagingClusters that share ``kafka_id``; None without that id."""
     if kafka_id is None:
         return None
     return (
@@ -97,7 +97,7 @@ def not_another(kafka_id: str | None) -> str | None:
 
 
 def refusal(target: Target, wanted: Sequence[int], source: TopicDescription, found: TopicDescription) -> str | None:
-    """Why the records of the ``wanted`` partitions of ``source`` can't go there, if they can't."""
+    """The reason that records of the ``wanted`` partitions of ``source`` can't go to the target, or None."""
     count, where = len(found.partitions), chosen(target, wanted)
     shared_out = target.partitioning is not TargetPartitioning.PRESERVE
     if target.cluster_ref is not None and shared_out and wanted and wanted[-1] >= count:
@@ -134,7 +134,7 @@ def refusal(target: Target, wanted: Sequence[int], source: TopicDescription, fou
 
 
 def warnings(target: Target, wanted: Sequence[int], found: TopicDescription) -> list[str]:
-    """What to know of it before it runs."""
+    """Warnings about the target's partitioning."""
     if target.partitioning is TargetPartitioning.BY_KEY:
         return [
             (

@@ -24,17 +24,17 @@ def parts_of(job: ReplayJob) -> list[ReplayJob]:
 
 
 def dead_letter_topic(spec: ReplayJobSpec) -> str | None:
-    """Where invalid records go; None: nowhere."""
+    """The topic for invalid records, or None."""
     return spec.validation.dead_letter_topic if spec.validation else None
 
 
 def read_beside(spec: ReplayJobSpec) -> list[str]:
-    """What it reads beside its sources: what dead letters point to, and targets whose records decide what is copied."""
+    """Topics read beside the sources: origins that dead letters point to, and targets that decide what is copied."""
     return [*origins(spec), *(spec.targets if reads_target(spec) else [])]
 
 
 def written_topics(spec: ReplayJobSpec) -> list[str]:
-    """What a Copy or a Redrive writes to."""
+    """The topics that a Copy or a Redrive writes to."""
     dead = dead_letter_topic(spec)
     return [*spec.targets, *([dead] if dead is not None else [])]
 

@@ -1,4 +1,4 @@
-"""What to know of a topic's replay before it runs, by its range and by what its target is like."""
+"""Warnings about a topic's replay, from its range and the properties of its target."""
 
 from __future__ import annotations
 
@@ -27,11 +27,11 @@ CURTAILED: Final = {
     _ENDS: "the range has a later end than its partitions had when the plan was made",
     _DELETED: "the beginning of the range was already deleted",
 }
-"""What warnings have in them that tell of less than was asked for, and what is said of it in the end."""
+"""Phrases that identify warnings about a shortened range, each with its text for the replay's outcome."""
 
 
 def range_warnings(asked: Mapping[int, Asked], observed: Observed, now: datetime) -> list[str]:
-    """Where the range isn't all that was asked for."""
+    """Warnings that the range is shorter than requested."""
     found = []
     starts = {n: start for n, one in asked.items() if (start := one.from_offset)}
     gone = [n for n, start in starts.items() if start < observed.partitions[n].earliest]
@@ -77,7 +77,7 @@ def short_lived(plan: ReplayPlan) -> str | None:
 
 
 def transaction_warnings(asked: Mapping[int, Asked], observed: Observed, ranges: Ranges, now: datetime) -> list[str]:
-    """What is left out since it isn't decided; whose it is, and what ends it."""
+    """Warnings about records left out behind open transactions, with each one's producer and the way to end it."""
     pinned = [
         n
         for n, p in observed.partitions.items()
@@ -110,7 +110,7 @@ def _holder(topic: str, held: OpenTransaction, now: datetime) -> str:
 
 
 def age_warnings(observed: Observed, ranges: Ranges, now: datetime) -> list[str]:
-    """What the target does with records that are so old."""
+    """Warnings about records that are too old for the target."""
     filled = [observed.partitions[number] for number, (start, end) in ranges.items() if start < end]
     oldest = min((p.oldest_ms for p in filled if p.oldest_ms is not None and p.oldest_ms >= 0), default=None)
     if oldest is None:
@@ -142,7 +142,7 @@ def age_warnings(observed: Observed, ranges: Ranges, now: datetime) -> list[str]
 
 
 def future_warnings(observed: Observed, ranges: Ranges) -> list[str]:
-    """What the target does with records that are so new."""
+    """Warnings about timestamps that are too far in the future for the target."""
     ahead = [
         number
         for number, (start, end) in ranges.items()
@@ -171,7 +171,7 @@ def key_warnings(spec: ReplayJobSpec, observed: Observed) -> list[str]:
 
 
 def config_warnings(observed: Observed) -> list[str]:
-    """What the target's configuration does to whatever is copied."""
+    """Warnings about target configuration that affects every copied record."""
     name, config = observed.target.name, observed.target_config
     found = []
     if (codec := config.get("compression.type", "producer")) != "producer":

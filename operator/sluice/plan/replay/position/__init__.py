@@ -1,1 +1,1 @@
-"""How far a replay is, and what holds it up."""
+"""Positions of a replay, and the holds that delay it."""

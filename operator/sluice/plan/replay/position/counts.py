@@ -1,4 +1,4 @@
-"""What a replay commits with each position: the counts so far, and by whom, in the offset's metadata."""
+"""Offset metadata that a replay commits with each position: the counts so far, and the committer."""
 
 from __future__ import annotations
 
@@ -20,9 +20,9 @@ _LEFT_OUT: Final = {
     "unresolvable": "l",
     "expired": "e",
 }
-"""What is counted that isn't written, and the letters for it in metadata."""
+"""Counters of records that are left out, with their letters in metadata."""
 NUMBERS: Final = ("records", "bytes", *_LEFT_OUT, "checksum")
-"""What is counted."""
+"""Names of all counters."""
 _COUNTS: Final = re.compile(
     r"r=(?P<records>\d+);b=(?P<bytes>\d+)"
     + "".join(rf"(?:;{letter}=(?P<{name}>\d+))?" for name, letter in _LEFT_OUT.items())
@@ -33,7 +33,7 @@ _COUNTS: Final = re.compile(
 )
 """Samples come last: their text may have anything in it."""
 _BEGINS: Final = re.compile(r"r=\d+;b=\d+")
-"""What all releases begin metadata with."""
+"""The beginning of metadata in all releases."""
 _MOST_BYTES: Final = 4096
 """Of metadata that Kafka takes (offset.metadata.max.bytes)."""
 
@@ -132,24 +132,24 @@ def producers_of(metadata: str | None) -> frozenset[int]:
 
 
 def owner_of(metadata: str | None) -> Owner | None:
-    """Whose a position is, if its partition changed hands."""
+    """The owner of a position, if its partition was reassigned."""
     match = _COUNTS.fullmatch(metadata or "")
     return Owner.read(match["owner"]) if match else None
 
 
 def transaction_of(metadata: str | None) -> str:
-    """Which transaction a position was committed in (an `Identity`'s text), or nothing."""
+    """The transaction in which a position was committed (an `Identity`'s text), or an empty string."""
     match = _COUNTS.fullmatch(metadata or "")
     return (match["transaction"] or "") if match else ""
 
 
 def hold_of(metadata: str | None) -> str:
-    """What a worker waited for when it committed a position (a `Hold`'s note), or nothing."""
+    """The hold of a worker when it committed a position (a `Hold`'s note), or an empty string."""
     match = _COUNTS.fullmatch(metadata or "")
     return (match["hold"] or "") if match else ""
 
 
 def event_of(metadata: str | None) -> int | None:
-    """What an `EventClock` showed when a position was committed, if there was one."""
+    """The time of the `EventClock` when a position was committed; None without such a clock."""
     match = _COUNTS.fullmatch(metadata or "")
     return int(match["event"]) if match and match["event"] else None

@@ -1,4 +1,4 @@
-"""Why a worker holds back, as it is committed with its position, and in words."""
+"""The reason that a worker holds back: as committed with its position, and in words."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _LONGEST: Final = 300
 
 
 class Why(StrEnum):
-    """What is waited for, the most serious first."""
+    """Reasons for a hold, the most serious first."""
 
     UNREAD = "unread"
     UNCOMMITTED = "uncommitted"
@@ -52,9 +52,9 @@ class Hold:
 
 
 def holding(pace: Pace | None, holds: Iterable[Hold | None]) -> str | None:
-    """What workers wait for, by their ``holds``, of which the most serious one counts; None: nothing.
+    """The most serious of the workers' ``holds``, in words, or None.
 
-    What a worker hasn't taken back yet since ``pace`` was changed isn't waited for any more.
+    A hold that ``pace`` no longer asks for is ignored, even if its worker hasn't cleared it yet.
     """
     asked = pace.hold_while if pace else None
     if asked is None:

@@ -1,4 +1,4 @@
-"""Whose a committed position is, as it stands in its metadata."""
+"""The owner of a committed position, as recorded in its metadata."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a Rewind is planned from, and what its plan is and says."""
+"""The input of a Rewind's plan, the plan itself, and its summary."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ Topics = Mapping[str, TopicDescription]
 
 @dataclass(frozen=True)
 class Bounds:
-    """What a partition has: its first offset, last stable offset, high watermark, and where the asked time begins."""
+    """Offsets of a partition: the first, the last stable, the high watermark, and the start of the requested time."""
 
     start: int
     stable: int
@@ -28,7 +28,7 @@ class Bounds:
 
 @dataclass(frozen=True)
 class Observed:
-    """What a plan is made from. ``bounds`` are those of the partitions that are wanted, as `wanted` says."""
+    """Input of a plan. ``bounds`` are those of the partitions that `wanted` returns."""
 
     group: GroupDescription
     members: tuple[GroupMember, ...]
@@ -96,7 +96,7 @@ class Planned:
 
 
 def busy(group: GroupDescription, members: Sequence[GroupMember]) -> str | None:
-    """Who keeps a group from being empty, in words; None if it has no members."""
+    """The members of a group, in words; None if it is empty."""
     if group.empty:
         return None
     if not members:
@@ -126,7 +126,7 @@ def shown(plan: RewindPlan, *, snapshot: bool) -> RewindStatus:
 
 
 def sentence(plan: RewindPlan, *, done: bool) -> str:
-    """What a plan does, or did, in a sentence."""
+    """Summary of a plan in a sentence; in the past tense if it is ``done``."""
     if not plan.moved:
         return f"every position of group {plan.group} {'was' if done else 'is'} where it should be: nothing is moved"
     back = f"{count(plan.backward, 'offset')} back" if plan.backward else ""

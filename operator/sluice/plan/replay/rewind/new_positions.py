@@ -52,7 +52,7 @@ def snapshot_name(job: str, plan: RewindPlan) -> str:
 
 
 def identity(rewind: Rewind) -> dict[str, Any]:
-    """What makes two Rewinds the same; how long one would wait doesn't matter."""
+    """The settings that make two Rewinds the same; the time to wait for an inactive group isn't among them."""
     to = rewind.to
     said = rewind.model_copy(
         update={
@@ -80,7 +80,7 @@ def wanted(rewind: Rewind, positions: Positions, snapshot: Snapshot | None, topi
 
 
 def refusal(rewind: Rewind, observed: Observed) -> str | None:
-    """Why it can't be, whoever waits; None if it can."""
+    """The reason to refuse a Rewind that no waiting would resolve, or None."""
     group, topics = rewind.group, observed.topics
     # The API server says so too (CEL), to those who asked when its rule was there already.
     if group.startswith(RESERVED_GROUPS):
