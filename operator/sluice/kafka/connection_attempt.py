@@ -11,7 +11,7 @@ from sluice.kafka.errors import KafkaError, KafkaUnreachableError
 T = TypeVar("T")
 
 SHARED_SECONDS: Final = 3.0
-"""How long a failure is the answer to those, too, who ask later."""
+"""Period in which later callers get the same failure."""
 
 
 class ConnectionAttempt(Generic[T]):
@@ -26,10 +26,10 @@ class ConnectionAttempt(Generic[T]):
         self._failed = float("-inf")
 
     async def result(self) -> T:
-        """What was made.
+        """The result of ``make``.
 
         Raises:
-            KafkaError: it can't be, now or a moment ago.
+            KafkaError: the attempt failed, now or a moment ago.
         """
         now = asyncio.get_running_loop().time()
         if self._task is None or (self._task.done() and now - self._failed >= SHARED_SECONDS):

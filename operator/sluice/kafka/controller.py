@@ -25,7 +25,7 @@ _UNKNOWN_EPOCH: Final = -1
 
 
 class Fencing(Enum):
-    """What became of the wish to fence a registration."""
+    """Outcome of a request to fence a registration."""
 
     FENCED = "fenced"
     NOT_ACTIVE = "another controller decides, or none yet"

@@ -24,7 +24,7 @@ class KafkaError(Exception):
         self.message = message
         self.code = code
         self.cluster: str | None = None
-        """Which one it is about, if its message says so."""
+        """The cluster that the error is about, if the message names it."""
 
 
 class KafkaUnreachableError(KafkaError):
@@ -63,7 +63,7 @@ class Answers(Generic[K, V]):
     errors: dict[K, KafkaError] = field(default_factory=dict)
 
     def all(self) -> dict[K, V]:
-        """What was found, for those who need every answer; the first error is raised."""
+        """All results, for callers that need every answer. Raises the first error, if any."""
         for error in self.errors.values():
             raise error
         return self.found

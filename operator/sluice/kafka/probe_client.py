@@ -19,7 +19,7 @@ from sluice.plan.probe_topic import ProbePlan, commit_groups
 from sluice.plan.replicas.placement import Placement
 
 PROBE_GROUPS: Final = "sluice-probe-"
-"""What the names of the probe's groups begin with: one for each broker, which coordinates it."""
+"""Name prefix of the probe's groups. Each broker coordinates one of these groups."""
 PROBE_CONFIG: Final = {"cleanup.policy": "delete", "retention.ms": "3600000", "segment.ms": "3600000"}
 # Consecutive names are coordinated by consecutive partitions of __consumer_offsets (but for a step at each power of
 # ten), whose leaders go round: so many names find all brokers that coordinate any.

@@ -23,7 +23,7 @@ _NO_AUTHORIZER: Final = "SECURITY_DISABLED"
 
 
 async def take_inventory(admin: KafkaAdmin) -> Inventory:
-    """What the cluster has; what we may not read is named instead.
+    """Inventory of the cluster. Parts that we may not read are listed as unread.
 
     Raises:
         KafkaUnreachableError: the cluster doesn't answer.

@@ -68,7 +68,7 @@ def permit(settings: ConnectionSettings, api_key: int, what: str) -> None:
 async def without_coordinators(
     settings: ConnectionSettings, read: Callable[[MetadataRequest, str], Awaitable[Any]], kind: CoordinatorType
 ) -> KafkaUnreachableError | None:
-    """Why a read-only cluster isn't asked for coordinators: Kafka would create their topic, if it has none yet."""
+    """The reason not to ask a read-only cluster for coordinators, or None: Kafka would create their missing topic."""
     if not settings.read_only:
         return None
     name = _COORDINATED_BY[kind]

@@ -1,4 +1,4 @@
-"""How a Kafka cluster is reached: addresses, trust and credentials, for each client library."""
+"""Connection settings of a Kafka cluster: addresses, trust and credentials, for each client library."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 CLIENT_ID: Final = "sluice"
 ADDRESS: Final = re.compile(r"(\[[^\[\]]+\]|[^:\[\]\s]+)(:(?P<port>[0-9]{1,5}))?")
 DEFAULT_PORT: Final = 9092
-"""What client libraries take where an address has no port."""
+"""Port that client libraries use for an address without one."""
 
 
 @dataclass(frozen=True)
@@ -141,7 +141,7 @@ DIAGNOSIS_SECONDS: Final = 3.0
 
 
 def _silence(settings: ConnectionSettings) -> str:
-    """What it may mean that a server connects and then doesn't go on (brokers hang up on whom they don't know)."""
+    """Likely reason that a server accepts a connection and then stops (brokers hang up on unknown clients)."""
     if settings.sasl_mechanism:
         return (
             "accepts the connection, but then closes it: perhaps it refuses the credentials (username, password or"
@@ -153,7 +153,7 @@ def _silence(settings: ConnectionSettings) -> str:
 
 
 async def diagnose(settings: ConnectionSettings) -> str:
-    """Why a cluster can't be reached, address by address, in a sentence; client libraries only say "timed out"."""
+    """A sentence with the reason that each address is unreachable; client libraries only say "timed out"."""
     context = settings.ssl_context() if settings.tls else None
 
     async def attempt(server: str) -> str:

@@ -1,4 +1,4 @@
-"""What a client needs to connect: the Secret of a User, with configurations for Java and for librdkafka."""
+"""Client configuration: the Secret of a User, with settings for Java and for librdkafka."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ _LIBRDKAFKA_PRODUCER: Final[dict[str, str]] = {
 
 @dataclass(frozen=True)
 class ClientAccess:
-    """How a user connects: where, whom it trusts, and what it proves itself with (a certificate, or a password).
+    """A user's connection settings: addresses, trusted CA, and credentials (a certificate or a password).
 
     ``listener`` is the name of the listener that has these addresses, in a cluster that Sluice runs.
     """

@@ -19,8 +19,9 @@ CONTROLLER: Final = f"{GROUP}/controller"
 LISTENER: Final = f"{GROUP}/listener"
 REPLAY_JOB: Final = f"{GROUP}/replayjob"
 PART: Final = f"{GROUP}/part"
-"""What a ConfigMap or Secret of a node holds: ``config`` or ``tls`` (those that nothing refers to are deleted), or
-``placements``."""
+"""Label for the content of a node's ConfigMap or Secret: ``config`` or ``tls`` (deleted when nothing refers to them),
+or ``placements``.
+"""
 
 REVISION_ANNOTATION: Final = f"{GROUP}/revision"
 """On StatefulSets and their pods: hash of everything that a node is made of. A pod with another one isn't current."""

@@ -23,7 +23,7 @@ class Need:
 
 
 def needs_of(body: Mapping[str, Any]) -> frozenset[Need]:
-    """What the pod of a StatefulSet needs, but for what Sluice makes itself and what is marked as optional."""
+    """Objects that the pod of a StatefulSet needs, except optional ones and those that Sluice creates itself."""
     spec = pod_spec(body)
     found = set[Need]()
     if name := spec.get("serviceAccountName"):

@@ -44,7 +44,7 @@ def recorded_broker(body: Mapping[str, Any]) -> int | None:
 
 
 def recorded_placements(body: Mapping[str, Any]) -> dict[str, dict[int, tuple[int, ...]]]:
-    """What a record holds; nothing if somebody has damaged it: what can't be read can't be given back."""
+    """Placements in a record. A damaged record yields none, since unreadable placements can't be restored."""
     broker = recorded_broker(body)
     try:
         found = json.loads((body.get("data") or {}).get(_KEY, "{}"))

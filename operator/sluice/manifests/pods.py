@@ -1,4 +1,4 @@
-"""What users ask for of pods, whatever runs in them."""
+"""Pod settings that users set, independent of what runs in the pod."""
 
 from __future__ import annotations
 

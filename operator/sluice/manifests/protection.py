@@ -1,4 +1,4 @@
-"""What protects a cluster's nodes: a budget for evictions, and rules for who may connect."""
+"""Protection of a cluster's nodes: a disruption budget for evictions, and network policies for connections."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a running replay consists of in Kubernetes: plan, credentials, and the Job whose pods move the records."""
+"""Kubernetes objects of a running replay: plan, credentials, and the Job whose pods move the records."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ _LONGEST_NAME: Final = 52
 _LONGEST_JOB_NAME: Final = 51
 """With the UID's part, and the number of one of a hundred pods, it comes to the 63 characters of a DNS label."""
 _LEFT_SECONDS: Final = 30
-"""How long workers stay on a machine that says nothing: another one takes over at once, and fences the first."""
+"""Time that workers stay on an unresponsive machine. Then another worker takes over at once and fences the first."""
 _SILENT: Final = ("node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable")
 
 
@@ -112,7 +112,7 @@ def plan_config_map(objects: ReplayObjects, epoch: int, plan: str) -> Body:
 
 
 def pace_config_map(objects: ReplayObjects, pace: str) -> Body:
-    """How fast it may copy; changed in place, and read by running workers."""
+    """ConfigMap with the replay's rate limits; changed in place, and read by running workers."""
     return {
         "apiVersion": "v1",
         "kind": "ConfigMap",

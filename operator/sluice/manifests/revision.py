@@ -1,6 +1,6 @@
-"""What a node's StatefulSet is, and what it was before: kept with it by the same write that changes it.
+"""Current and previous revision of a node's StatefulSet, stored on it by the same write that changes it.
 
-So a node can be put back whenever the operator dies, and a crashed one comes back as what it is.
+So a node can be rolled back no matter when the operator dies, and a crashed node returns with its current revision.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ _TLS_VOLUME: Final = "tls"
 
 @dataclass(frozen=True)
 class Previous:
-    """What a node was before it was upgraded at ``since``, and whether it worked then."""
+    """A node's revision before its upgrade at ``since``, and whether the node worked then."""
 
     since: datetime
     design: str | None
@@ -44,7 +44,7 @@ def alike(one: Mapping[str, Any], other: Mapping[str, Any]) -> bool:
 
 
 def previous_of(stateful_set: Mapping[str, Any]) -> Previous | None:
-    """What the node was before, as long as it can be put back."""
+    """The node's previous revision, as long as a rollback is possible."""
     text = (stateful_set["metadata"].get("annotations") or {}).get(labels.PREVIOUS_ANNOTATION)
     if not text:
         return None
@@ -75,14 +75,14 @@ def carrying(target: Body, present: Mapping[str, Any]) -> Body:
 
 
 def put_back(target: Body, previous: Previous, lasting: Collection[str] = ()) -> Body:
-    """What the node was before, with today's certificate, or with its own if that is in a Secret of ``lasting``."""
+    """The node's previous revision, with the current certificate, or its own if that is in a ``lasting`` Secret."""
     return _with_template(target, previous.template, previous.design, previous.origin, lasting)
 
 
 def kept(target: Body, present: Body, lasting: Collection[str] = ()) -> Body:
-    """What the node is, and running: also if somebody, or its removal, had stopped it. For ``lasting``, see above.
+    """The node's current revision, running even if somebody, or the node's removal, had stopped it.
 
-    What it was before that is forgotten.
+    The previous revision is forgotten. For ``lasting``, see `put_back`.
     """
     own = tls_secret_of(present["spec"]["template"])
     same_keys = own == tls_secret_of(target["spec"]["template"]) or own in lasting

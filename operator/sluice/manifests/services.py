@@ -11,7 +11,7 @@ from sluice.manifests.metadata import Body, metadata
 from sluice.manifests.node import Node
 
 _NODE_ID: Final = "{nodeId}"
-"""What stands for a broker's id in hosts and annotations of listeners."""
+"""Placeholder for a broker's id in hosts and annotations of listeners."""
 
 
 def nodes_service(cluster: str, namespace: str, owner: Mapping[str, Any]) -> Body:

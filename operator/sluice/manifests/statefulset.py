@@ -21,10 +21,12 @@ GRACE_SECONDS: Final = 45
 start, and nothing is lost). Not more: a namespace that goes while pods still end is looked at again by Kubernetes only
 after half of the longest grace, and is to be gone within a minute."""
 CONTROLLER_STAYS_SECONDS: Final = 10
-"""How long a controller goes on when it is told to stop. If all nodes are, as when their namespace is deleted, brokers
-leave first: one that finds no controller to hand its leaderships over to waits for five minutes (Kafka has no setting
-for that), is killed at the end of its grace, and reads its logs again when it is back. A combined node's controller
-outlives its broker anyway."""
+"""Time that a controller keeps running after it is told to stop.
+
+If all nodes are stopped, as when their namespace is deleted, brokers leave first. A broker that finds no controller to
+hand its leaderships over to waits for five minutes (Kafka has no setting for that), is killed at the end of its grace
+period, and reads its logs again when it is back. A combined node's controller outlives its broker anyway.
+"""
 STARTUP_SECONDS: Final = 7200
 """After a crash a broker reads its logs again before it opens its listeners; large disks take long."""
 PROBE_SECONDS: Final = 2

@@ -1,4 +1,4 @@
-"""What a worker is told to do: the frozen plan as the JSON file that the Kubernetes Job mounts."""
+"""A worker's assignment: the frozen plan as the JSON file that the Kubernetes Job mounts."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def transactional_id(prefix: str, shard: int) -> str:
 
 @dataclass(frozen=True, slots=True)
 class Access:
-    """How a cluster is reached. ``credentials`` is a folder inside the mounted credentials (``""``: that one)."""
+    """Access to a cluster. ``credentials`` is a folder inside the mounted credentials (``""``: their root)."""
 
     bootstrap_servers: tuple[str, ...]
     tls: bool = False
@@ -68,9 +68,9 @@ class TopicRoute:
 
 @dataclass(frozen=True, slots=True)
 class Partitioning:
-    """Where records go, other than to the partition of the same number: exactly one of these.
+    """Target partitions other than the one with the source partition's number. Exactly one field is set.
 
-    ``by_key``: of how many partitions of the target the key's hash chooses one; ``fixed``: source and target partition.
+    ``by_key``: number of target partitions that keys are hashed over; ``fixed``: pairs of source and target partition.
     """
 
     by_key: int | None = None
@@ -130,16 +130,16 @@ class Assignment:
     partitioning: Partitioning | None = None
     redrive: RedriveRules | None = None
     sharing: int = 0
-    """How often partitions were shared out anew among workers before this plan."""
+    """Number of times that partitions were reassigned to workers before this plan."""
     left: tuple[int, ...] = ()
-    """What each worker had to copy when that was done last."""
+    """Amount that each worker had left to copy at the last reassignment."""
     skip_expired: bool = False
     """Whether to go on behind records that the source has deleted before they were copied."""
     leader_epochs: tuple[int, ...] = ()
     """Of each slice: its leader's when the range was frozen, than which no record of it has a later one."""
 
     def owner(self, shard: int) -> Owner | None:
-        """Whose positions are that ``shard`` may go on from."""
+        """Owner of the positions that ``shard`` may resume from; None before the first reassignment."""
         return Owner(self.sharing, shard) if self.sharing else None
 
     def transactional_id(self, shard: int) -> str:
@@ -147,17 +147,17 @@ class Assignment:
         return transactional_id(self.transactional_id_prefix, shard)
 
     def partitioning_of(self, s: Slice) -> Partitioning | None:
-        """Where a slice's records go, if not to the partition of the same number."""
+        """Partitioning of a slice's records; None if they go to the partition of the same number."""
         by_key = self.routes[s.topic].by_key
         return self.partitioning if by_key is None else Partitioning(by_key=by_key)
 
     def rules_of(self, s: Slice) -> RecordRules:
-        """What is asked of a slice's records."""
+        """Rules for a slice's records."""
         schemas = self.routes[s.topic].schemas
         return self.rules if schemas is None else self.rules.by(schemas)
 
     def part(self, shard: int) -> float:
-        """What ``shard`` had of all that was left when it was shared out, from 0 to 1."""
+        """Share of ``shard`` in the work that was left when partitions were last assigned, from 0 to 1."""
         if self.left:
             own, whole = self.left[shard], sum(self.left)
         else:

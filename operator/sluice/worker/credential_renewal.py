@@ -15,9 +15,9 @@ _LOOK_SECONDS: Final = 1.0
 
 
 def read_files(folder: Path) -> dict[str, str]:
-    """What stands in the files of ``folder`` that are there.
+    """Contents of the files that exist in ``folder``.
 
-    Files change all at once, but not between one look and the next: what was read twice alike belongs together.
+    The files change all at once, possibly during a read. Two reads with the same result are consistent.
 
     Raises:
         BadPlanError: a file can't be read.

@@ -74,7 +74,7 @@ class _Pointers:
                     yield int(columns.offsets[index]), origin
 
     async def _read(self, origins: Sequence[Origin]) -> None:
-        """What is at these places, as far as it is there."""
+        """Read the records at these origins, if they still exist."""
         offsets: dict[TopicPartition, set[int]] = defaultdict(set)
         for topic, partition, offset in origins:
             if offset is not None and partition < self._cluster.sizes[topic]:
@@ -98,7 +98,7 @@ class _Pointers:
 
 
 def follower(selection: Selection, cluster: ReplayCluster, limits: Limits, watch: Watch) -> Follow | None:
-    """How the pointers of a partition are followed, where its dead letters may be some."""
+    """Function that follows a partition's pointers; None unless its dead letters may be pointers."""
     by = selection.routing
     if not isinstance(by, Redriving) or not by.origin_ids:
         return None

@@ -52,9 +52,9 @@ class Specimen:
 
 @dataclass(frozen=True)
 class Trial:
-    """What is judged, and by what, topic by topic; ``full``: samples say how key and value begin.
+    """Input of a dry run: specimens, and rules by topic. ``full``: samples show the start of key and value.
 
-    ``redrive``: where dead letters go, if they are such.
+    ``redrive``: destinations of the records, if they are dead letters.
     """
 
     rules: Mapping[str, RecordRules]
@@ -81,7 +81,7 @@ class Trial:
 
 @dataclass(frozen=True)
 class Verdict:
-    """What was found; ``samples`` are `SampleRecord`s as JSON has them, ``problem`` is what would end the replay."""
+    """Result of a dry run. ``samples`` are `SampleRecord`s as JSON; ``problem`` is what would end the replay."""
 
     looks: tuple[Look, ...]
     samples: tuple[dict[str, Any], ...]
@@ -136,7 +136,7 @@ def _look(trial: Trial, one: Specimen, batch: Batch, where: str) -> tuple[Look, 
 
 
 def _judged(trial: Trial, rules: RecordRules, columns: Columns, taken: Mask, where: str) -> tuple[list[int], int]:
-    """Which of the records that are ``taken`` would be written, and how many are invalid."""
+    """Indexes of the ``taken`` records that would be written, and the number of invalid records."""
     if trial.redrive is not None:
         from sluice.worker.selection.redriving import Redriving
 

@@ -1,4 +1,4 @@
-"""How a replay can end, and what in it is tried again."""
+"""Outcomes of a replay, and the errors that are retried."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from enum import IntEnum
 
 
 class ExitCode(IntEnum):
-    """What the worker's process ends with. The Kubernetes Job decides by it whether to start another one."""
+    """Exit code of a worker. The Kubernetes Job uses it to decide whether to start another worker."""
 
     DONE = 0
     """Every position of the shard is at its end."""
@@ -95,9 +95,9 @@ class InvalidRecordError(ReplayError):
 
 
 class DoubtError(Exception):
-    """What became of the open transaction isn't known, or it can't be completed.
+    """The outcome of the open transaction is unknown, or the transaction can't be completed.
 
-    The session is given up: the transaction is aborted by a new InitProducerId, the committed position is read again,
+    The session is cancelled: a new InitProducerId aborts the transaction, the committed position is read again,
     and copying goes on from there.
     """
 

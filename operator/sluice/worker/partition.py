@@ -48,19 +48,19 @@ class PartitionCopy:
     open: bool = False
     """Whether some pieces were sent of records that were shared out, and others weren't: then nothing is committed."""
     sieves: Deduplicator | None = None
-    """What else is known of it, where that matters."""
+    """Deduplication state of the partition, if the rules need it."""
     refresh: Callable[[], Awaitable[None]] | None = None
     """Awaited before fetched batches are judged, where the target matters."""
     follow: Follow | None = None
     """Awaited as well, where records may point to others."""
     dead: PartitionCopy | None = None
-    """Where invalid records go, if anywhere."""
+    """Destination of invalid records, if any."""
     hold: str = ""
-    """What is waited for, to be told with the position."""
+    """The reason to wait, reported with the position."""
     clock: EventClock = field(default_factory=EventClock)
     """For the rhythm that it keeps, if it does."""
     owner: Owner | None = None
-    """Who we are, if partitions were shared out anew."""
+    """This worker as owner of the position, if partitions were reassigned to workers."""
     for_letters: bool = False
     """Whether this is such a place: it has neither source nor position of its own."""
 
@@ -145,17 +145,17 @@ class PartitionCopy:
         return self.clock.due_at > time.monotonic()
 
     def next_lane(self) -> Lane | None:
-        """Where the next piece goes; None if it is only letters. Only where one waits."""
+        """Target partition of the next piece; None if the piece has only dead letters. Requires a queued piece."""
         return self.lanes[self.queue[0].lane] if self.queue[0].view else None
 
     def lanes_ahead(self) -> Iterable[Lane]:
-        """Where waiting pieces go."""
+        """Target partitions of the queued pieces."""
         if len(self.lanes) == 1:
             return self.lanes if any(piece.view for piece in self.queue) else ()
         return [self.lanes[number] for number in {piece.lane for piece in self.queue if piece.view}]
 
     def as_position(self, committed_in: Identity) -> Position:
-        """What is committed, and in whose transaction."""
+        """The position to commit, with the producer whose transaction commits it."""
         own = self.sieves.own if self.sieves is not None and self.sieves.looks_at_target else ()
         reached = self.clock.reached(time.monotonic())
         epoch = self.selection.epochs.before(self.position)

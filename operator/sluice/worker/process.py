@@ -49,7 +49,7 @@ TERMINATION_LOG: Final = Path("/dev/termination-log")
 
 
 def connection_settings(access: Access, credentials: Path) -> ConnectionSettings:
-    """How to connect, with the credentials that stand in the folder now (they are renewed while a replay runs).
+    """Connection settings with the folder's current credentials (they are renewed while a replay runs).
 
     Files: ``ca.crt``; ``user.crt`` and ``user.key``; ``username`` and ``password``; each only where it is needed.
 

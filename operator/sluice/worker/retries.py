@@ -10,7 +10,7 @@ from typing import Final
 from sluice.worker.errors import DeniedError, DoubtError, UnreachableError
 
 _DENIED_SECONDS: Final = 20.0
-"""How long a missing right or topic may be a broker that hasn't heard of it yet."""
+"""Period in which a missing permission or topic may only mean that it hasn't propagated to a broker yet."""
 _FIRST_PAUSE: Final = 0.05
 _LONGEST_PAUSE: Final = 5.0
 

@@ -36,7 +36,7 @@ _PURPOSE: Final = "scan"
 
 @dataclass(frozen=True, slots=True)
 class Watch:
-    """Who waits for a reading: whether it is still wanted, and whom to tell that it moves."""
+    """Callbacks of a scan's caller: one tells whether the scan is still wanted, the other is notified of progress."""
 
     goes_on: Callable[[], bool]
     moved: Callable[[], None]
@@ -121,7 +121,7 @@ async def _read_from(
 
 
 async def _step_over(cluster: ReplayCluster, reading: Reading) -> None:
-    """What isn't there any more can't be learnt; where it had to be copied, the copy itself says so."""
+    """Skip records that no longer exist. If they had to be copied, the copy itself reports the loss."""
     first = await offset_at(cluster, reading.place, EARLIEST)
     end = reading.selection.end
     reading.position = min(first, end) if first is not None and first > reading.position else end

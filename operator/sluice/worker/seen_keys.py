@@ -1,4 +1,4 @@
-"""What a worker knows of its partitions' keys and of the target, learnt once and kept over its sessions."""
+"""A worker's knowledge of its partitions' keys and of the target, read once and kept across sessions."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ class Knowledge:
         self._sieves: dict[TopicPartition, Deduplicator] = {}
 
     def of(self, source: TopicPartition, rules: RecordRules) -> Deduplicator:
-        """What is known of a partition, whose records go by ``rules``."""
+        """Deduplication state of a partition whose records follow ``rules``."""
         if source not in self._sieves:
             mark = f"{source.topic}/{source.partition}"
             self._sieves[source] = Deduplicator(rules, mark, self._room.take)

@@ -101,12 +101,12 @@ class Session:
 
     @property
     def identity(self) -> Identity:
-        """Who we are, for the session after this one."""
+        """This session's producer id and epoch, for the next session."""
         return self._transactions.identity
 
     @property
     def counts(self) -> Counts:
-        """What has been written for this shard's partitions, in all sessions of all workers."""
+        """Counts of everything written for this shard's partitions, in all sessions of all workers."""
         return sum((p.counts for p in self.partitions), Counts())
 
     def stop(self) -> None:

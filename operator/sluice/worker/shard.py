@@ -135,7 +135,7 @@ class Shard:
 
 
 def routing(assignment: Assignment, s: Slice) -> Routing | None:
-    """How a slice's records are shared out; None: all of them take its one lane."""
+    """Routing of a slice's records; None if they all go to the slice's single target partition."""
     if assignment.redrive is not None:
         from sluice.worker.selection.redriving import Redriving
 

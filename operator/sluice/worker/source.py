@@ -46,7 +46,7 @@ _LONGEST_TURN: Final = 0.02
 """Seconds after which sending and answers get their turn."""
 _SMALLEST_SHARE: Final = 1024 * 1024
 _LITTLE: Final = 64 * 1024
-"""What is asked of a partition that has nothing where the room is taken. Brokers send a whole batch at least."""
+"""Fetch size for a partition with an empty queue when the buffer is full. Brokers send at least a whole batch."""
 _LOOK_SECONDS: Final = 1.0
 """After which those who wait for room look again: another pace may be said meanwhile, and nothing be acknowledged."""
 

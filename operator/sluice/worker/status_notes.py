@@ -1,4 +1,4 @@
-"""What a worker tells with positions, since it has no other way: what it waits for, and how far its clocks are."""
+"""Status that a worker commits with positions, its only channel: the reason it waits, and its clocks' readings."""
 
 from __future__ import annotations
 
@@ -13,13 +13,13 @@ from sluice.worker.partition import PartitionCopy
 _EVERY_SECONDS: Final = 2.0
 """Between two commits that do nothing but tell what is waited for."""
 _CLOCKS_SECONDS: Final = 10.0
-"""What a clock has shown since is waited for again by another worker."""
+"""Interval between commits of clock readings. A succeeding worker waits again for the time since the last one."""
 
 
 class Telling:
-    """When to commit positions again, although they haven't moved, for what is to be told with them.
+    """Schedule for committing unchanged positions again, to report the status that goes with them.
 
-    What is waited for is told with the position of the first partition.
+    The reason to wait is reported with the position of the first partition.
     """
 
     def __init__(self, rate: RateLimit) -> None:

@@ -36,11 +36,11 @@ METADATA_TOPIC = "__cluster_metadata"
 _CONTROLLER_ID_NOT_REGISTERED: Final = 136
 """Newer than the client library."""
 _VOTE_TIMEOUT_MS: Final = 5_000
-"""How long a controller that gets a vote may take to catch up."""
+"""Time that a controller may take to catch up when it is added as a voter."""
 
 
 class ClusterAdmin(Channel):
-    """What a cluster consists of."""
+    """Requests about a cluster's brokers and controllers."""
 
     async def describe_cluster(self) -> ClusterDescription:
         """Cluster id and brokers, fenced ones included where Kafka tells (KIP-1073, 4.0)."""

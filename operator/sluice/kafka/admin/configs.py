@@ -166,9 +166,9 @@ def describe_configs_request(resources: Sequence[tuple[int, str, Sequence[str] |
 
 
 def _topics_of(answer: bytes, version: int) -> bytes:
-    """What an answer to a Metadata request, from `Channel.read_raw`, says of topics.
+    """The topics part of a Metadata response from `Channel.read_raw`.
 
-    Before that it names brokers and a controller, for which KRaft's brokers choose any of them each time.
+    The part before it names the brokers and a controller, for which KRaft brokers pick a random broker each time.
     """
     flexible = MetadataResponse.flexible_version_q(version)
     data = io.BytesIO(answer)

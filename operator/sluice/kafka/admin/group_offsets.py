@@ -13,7 +13,7 @@ from sluice.plan.kafka_types import TopicPartition
 _BY_NAME: Final = 9
 """Highest version of both requests that says topics by name rather than by id."""
 _PART_BYTES: Final = 500_000
-"""What a request commits, Kafka writes as one batch of its topic of offsets, which may have 1 MiB unless said."""
+"""Size limit of a commit request. Kafka writes it as one batch to the offsets topic, which allows 1 MiB by default."""
 _ENTRY_BYTES: Final = 120
 """One position in it, with the group's name, and without the topic's."""
 

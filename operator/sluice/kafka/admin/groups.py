@@ -85,7 +85,7 @@ class GroupAdmin(Channel):
         }
 
     async def group_members(self, group: GroupDescription) -> tuple[GroupMember, ...]:
-        """Who is in a group, by its description; of share and streams groups nobody can be named."""
+        """Members of the described group. Members of share and streams groups can't be listed."""
         name = group.group_id
         if group.empty or (not group.members and group.protocol_type != CONSUMER):
             return ()

@@ -171,7 +171,7 @@ class OffsetAdmin(TopicAdmin):
         size: int = 1,
         topics: Topics | None = None,
     ) -> list[Read]:
-        """What ``read`` makes of the batches from each offset on: of ``size`` bytes, or of one batch if that is larger.
+        """Results of ``read`` on the batches from each offset on: ``size`` bytes, or one batch if that is larger.
 
         ``read`` gets None where there is no batch. Its result is kept, and the batches aren't, so that many places can
         be read.

@@ -31,9 +31,9 @@ logging.getLogger("kafka").setLevel(logging.CRITICAL)
 
 BOOTSTRAP_SECONDS: Final = 10.0
 REQUEST_SECONDS: Final = 30.0
-"""How long one request may take, from asking for it to its answer."""
+"""Timeout of one request, from the call to the response."""
 THROTTLED_SECONDS: Final = 20.0
-"""How long a request waits for brokers that take none from us, since a quota is used up."""
+"""Longest time that a request waits for brokers that throttle us because a quota is used up."""
 _LOOK_SECONDS: Final = 0.05
 """Between two looks at whether they take one again."""
 ATTEMPTS: Final = 3
@@ -361,9 +361,9 @@ def _is_not_from_controller(answer: Any) -> bool:
 
 
 async def _why_not(manager: KafkaConnectionManager) -> BaseException | None:
-    """What a broker said when it refused us, if the library caught it before the broker hung up.
+    """The error with which a broker refused us, if the library caught it before the broker hung up.
 
-    The library tries again until time is up, and then only says so. Runs in the manager's thread.
+    The library retries until its timeout, and then reports only the timeout. Runs in the manager's thread.
     """
     for broker in manager.cluster.bootstrap_brokers():
         manager.reset_backoff(broker.node_id)

@@ -52,7 +52,7 @@ MATCH_ANY_NAMED: Final = 2
 
 
 class SecurityAdmin(Channel):
-    """What principals may do, how they authenticate by password, and how much they may use."""
+    """ACLs, password credentials and quotas of principals."""
 
     async def describe_acls(self, principal: str | None = None, *, node: int | None = None) -> set[AclBinding]:
         """ACLs of a principal (``User:alice``), or all; kinds that have no word here yet go by Kafka's numbers.

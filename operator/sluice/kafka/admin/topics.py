@@ -203,7 +203,7 @@ class TopicAdmin(Channel):
             check(response.error_code, what)
 
     async def describe_candidates(self, place: TopicPartition) -> Candidates | None:
-        """Who leads a partition and who could; None if there is no such partition.
+        """Leader of a partition and candidates for leader; None if there is no such partition.
 
         Raises:
             KafkaRefusedError: we may not ask, or Kafka is older than 3.8 (KIP-966).

@@ -78,7 +78,7 @@ class TransactionAdmin(OffsetAdmin):
         ]
 
     async def open_transactions(self, producers: Collection[int]) -> list[TransactionDescription]:
-        """What is under way of these producers, as its coordinators tell it, as far as we may see it (KIP-664)."""
+        """Open transactions of these producers that we may see, as their coordinators report them (KIP-664)."""
         ids: dict[int, list[str]] = defaultdict(list)
         for listed in await self.list_transactions(producers=producers):
             ids[listed.coordinator].append(listed.transactional_id)

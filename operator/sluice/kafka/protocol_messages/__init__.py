@@ -19,7 +19,7 @@ class ConsumerGroupDescribeResponse(ApiMessage, load_json=_HERE):  # type: ignor
 
 
 class BrokerHeartbeatRequest(ApiMessage, load_json=_HERE):  # type: ignore[misc,call-arg] # the library ships no types
-    """What a broker tells the active controller all the time: here, that it wants to be fenced (KIP-631)."""
+    """A broker's periodic message to the active controller; used here to ask for fencing (KIP-631)."""
 
 
 class BrokerHeartbeatResponse(ApiMessage, load_json=_HERE):  # type: ignore[misc,call-arg] # the library ships no types
@@ -27,7 +27,7 @@ class BrokerHeartbeatResponse(ApiMessage, load_json=_HERE):  # type: ignore[misc
 
 
 class EndQuorumEpochRequest(ApiMessage, load_json=_HERE):  # type: ignore[misc,call-arg] # the library ships no types
-    """What a controller that no longer leads the quorum tells the others, so that they elect one at once (KIP-595)."""
+    """A resigning quorum leader's message to the other controllers, so that they elect a leader at once (KIP-595)."""
 
 
 class EndQuorumEpochResponse(ApiMessage, load_json=_HERE):  # type: ignore[misc,call-arg] # the library ships no types

@@ -1,1 +1,1 @@
-"""How fast records are sent."""
+"""Pacing of the records that a worker sends."""

@@ -1,4 +1,4 @@
-"""How far a consumer group of the target's cluster is behind, measured by the worker that waits for it."""
+"""Lag of a consumer group in the target cluster, measured by the worker that waits for the group."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""When a worker holds: while a consumer group is behind, or while brokers throttle it; by what was measured."""
+"""Holds of a worker, based on measurements: while a consumer group lags, or while brokers throttle the worker."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ STALE_SECONDS: Final = 15.0
 _AGAIN_SECONDS: Final = 0.2
 """Between two times that one who holds asks whether it is over."""
 _LEAST_THROTTLE_SECONDS: Final = 2.0
-"""How long a throttle is heeded at least: what follows at once is throttled again."""
+"""Minimum duration of a hold after a throttle: a request that follows at once is throttled again."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,7 +58,7 @@ class Gate:
         self.taken = 0
         """Records written in all."""
         self.in_flight: Callable[[], int] = lambda: 0
-        """How many of them the target hasn't acknowledged yet: none can say whether they are in a lag."""
+        """Number of written records that the target hasn't acknowledged yet: a lag may or may not include them."""
         self._heeds_throttle = False
         self._throttled_until = 0.0
         self._throttle_ms = 0
@@ -131,7 +131,7 @@ class Gate:
         return _AGAIN_SECONDS if self.hold(now) is not None else 0.0
 
     def hold(self, now: float) -> Hold | None:
-        """What is waited for, as far as it is known; nothing is said of the moment that a measurement takes."""
+        """The known reason to wait, or None. The brief wait for a measurement isn't reported."""
         if self.rule is not None:
             if self._unread is not None:
                 return Hold(Why.UNREAD, self._unread)

@@ -7,13 +7,13 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 _GRAIN_SECONDS: Final = 0.1
-"""What is due within it may go together, with the last of it."""
+"""Interval within which due records may be sent together, when the last of them is due."""
 _CATCH_UP_SECONDS: Final = 1.0
 """By so much a partition that is late hurries; what it is later than that, all that follows is, too."""
 
 
 Grain = Callable[[], int | None]
-"""How many milliseconds apart the timestamps of records may be that are written together; None: as many as they are."""
+"""Maximum span of timestamps, in milliseconds, among records that are written together; None: unlimited."""
 
 
 def no_grain() -> None:
@@ -45,15 +45,15 @@ class Rhythm:
 
     @property
     def grain_ms(self) -> int:
-        """How far apart the timestamps of records may be that go together."""
+        """Maximum span of timestamps among records that are sent together."""
         return int(_GRAIN_SECONDS * 1000 * self.factor)
 
 
 class EventClock:
-    """What time it is for the records of one partition, by their timestamps (Unix milliseconds).
+    """Event time of one partition, according to its records' timestamps (Unix milliseconds).
 
-    It stands at the timestamp of the first record, which is due at once, and goes on from there. What it shows is
-    committed with positions, so that another worker goes on in the middle of a gap.
+    The clock starts at the timestamp of the first record, which is due at once. The clock's reading is
+    committed with positions, so that another worker can resume in the middle of a gap.
     """
 
     __slots__ = ("_at", "_factor", "_shown", "_top", "due_at")
@@ -61,11 +61,11 @@ class EventClock:
     def __init__(self, reached: int | None = None) -> None:
         """``reached`` is what it showed before."""
         self._shown = self._top = None if reached is None else float(reached)
-        """What it showed at ``_at``, and the latest timestamp that has been due."""
+        """The clock's reading at ``_at``, and the latest timestamp that has been due."""
         self._at: float | None = None
         self._factor = 1.0
         self.due_at = 0.0
-        """When the next records are due, on the clock that ``now`` is of."""
+        """Due time of the next records, on the same clock as ``now``."""
 
     def early(self, timestamp: int, rhythm: Rhythm, now: float) -> bool:
         """Whether it is too early for records, the latest of which has ``timestamp``."""
@@ -87,7 +87,7 @@ class EventClock:
         self.due_at = 0.0
 
     def reached(self, now: float) -> int | None:
-        """What to commit: what it shows, but no more than a moment after what was due last, unless a gap follows."""
+        """Event time to commit: the clock's reading, at most a moment after the last due record unless in a gap."""
         if self._shown is None or self._top is None:
             return None
         if self._at is None:

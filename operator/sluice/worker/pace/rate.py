@@ -1,7 +1,7 @@
-"""How fast a worker may write, by people's word: token buckets for records and bytes, a rhythm, and what makes it hold.
+"""Limits that users set on a worker's writes: token buckets for records and bytes, a rhythm, and conditions for holds.
 
-They stand in a file that may change while the worker runs. (`sluice.worker.pace.send_window` is about what brokers
-bear.)
+The limits are in a file that may change while the worker runs. (`sluice.worker.pace.send_window` adapts to the
+brokers' capacity.)
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ log = logging.getLogger(__name__)
 _LOOK_SECONDS: Final = 1.0
 """Between two looks at the file."""
 BURST_SECONDS: Final = 1.0
-"""What wasn't used in a time without work may be made up for, up to this."""
+"""Maximum idle time whose unused allowance may be spent later."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,7 +59,7 @@ class Rates:
         return rates
 
     def share(self, part: float) -> Rates:
-        """What ``part`` (0 to 1) of the work may use."""
+        """Rates for ``part`` (0 to 1) of the work."""
         records, size = (None if limit is None else limit * part for limit in (self.records, self.bytes))
         return replace(self, records=records, bytes=size)
 
@@ -135,7 +135,7 @@ class RateLimit:
         return self._rates.original
 
     def grain_ms(self) -> int | None:
-        """How far apart the timestamps of records may be that go together; None: as far as they are."""
+        """Maximum span of timestamps among records that are sent together; None: unlimited."""
         return self._rates.original.grain_ms if self._rates.original is not None else None
 
     @property
@@ -148,7 +148,7 @@ class RateLimit:
         self.gate.throttled(milliseconds, self._clock())
 
     def hold(self) -> Hold | None:
-        """What is waited for, other than the limits' time."""
+        """The reason to wait, apart from rate limits, or None."""
         return self.gate.hold(self._clock())
 
     def _look(self, now: float) -> None:

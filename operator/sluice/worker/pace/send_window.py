@@ -1,4 +1,4 @@
-"""How much is sent to a broker at once, so that a quota slows a replay down instead of breaking it."""
+"""Limit on the data sent to a broker at once, so that a quota slows a replay down instead of breaking it."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ class Pace:
 
     @property
     def in_flight(self) -> int:
-        """How many requests may wait for their answer."""
+        """Maximum number of requests that await a response."""
         return _IN_FLIGHT if self.request_bytes >= self.limit_bytes else 1
 
     def answered(self, throttle_ms: int) -> None:

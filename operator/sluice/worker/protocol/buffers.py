@@ -8,7 +8,7 @@ _LARGE: Final = 1024 * 1024
 
 
 class Memory:
-    """What one connection reads into."""
+    """Receive buffers of one connection."""
 
     def __init__(self) -> None:
         self._blocks: list[bytearray] = []

@@ -92,10 +92,10 @@ class ReplayCluster:
                     self.leaders[TopicPartition(topic.name, partition.partition_index)] = partition.leader_id
 
     def leader(self, partition: TopicPartition) -> int:
-        """Who leads ``partition``.
+        """Leader of ``partition``.
 
         Raises:
-            DoubtError: nobody does now.
+            DoubtError: the partition has no leader now.
         """
         try:
             return self.leaders[partition]
@@ -157,7 +157,7 @@ def raise_for(code: int, what: str) -> None:
 
 
 def as_doubt(error: KafkaUnreachableError | KafkaRefusedError) -> Exception:
-    """What an error of the connection means for the session."""
+    """The session error that corresponds to a connection error."""
     return DeniedError(error.message) if isinstance(error, KafkaRefusedError) else DoubtError(error.message)
 
 

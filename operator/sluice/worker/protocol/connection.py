@@ -37,7 +37,7 @@ CONNECT_SECONDS: Final = 10.0
 REQUEST_SECONDS: Final = 30.0
 _REAUTHENTICATE_AT: Final = 0.8
 _PATIENCE_SECONDS: Final = 0.5
-"""How long the rest of a response may keep us waiting without a look."""
+"""Longest wait for the rest of a response before the socket is read anyway."""
 
 _WOULD_BLOCK: Final = (BlockingIOError, InterruptedError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
 

@@ -1,4 +1,4 @@
-"""Which parts of a Fetch response can stay in pipes: the records of large batches, of which only headers are read."""
+"""Parts of a Fetch response that can stay in pipes: the records of large batches, of which only headers are read."""
 
 from __future__ import annotations
 

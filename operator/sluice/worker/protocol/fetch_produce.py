@@ -60,7 +60,7 @@ class ProducedPartition(NamedTuple):
 
 
 class WantedPartition(NamedTuple):
-    """What is asked of a partition in a Fetch request. ``last_epoch``: leader epoch of the record before ``offset``."""
+    """A partition in a Fetch request. ``last_epoch``: leader epoch of the record before ``offset``."""
 
     partition: int
     offset: int

@@ -62,7 +62,7 @@ async def end_everywhere(
 async def _left_open(
     cluster: ReplayCluster, producer_id: int, places: Iterable[TopicPartition]
 ) -> Mapping[TopicPartition, int]:
-    """Where the producer has a transaction open, by the word of the partitions' leaders, and the epoch of that."""
+    """Partitions in which the producer has an open transaction, according to their leaders, each with its epoch."""
     by_leader: dict[int, list[TopicPartition]] = defaultdict(list)
     for place in places:
         by_leader[cluster.leader(place)].append(place)

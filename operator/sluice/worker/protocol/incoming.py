@@ -24,7 +24,10 @@ brokers encrypt and send some 16 kB at a time."""
 _LARGEST_TLS_RECORD: Final = 17 * 1024
 """Of one that has come in part, that part isn't in the socket any more."""
 Steps = Iterator[tuple[int, Pipe | None]]
-"""How to read a response: up to which place next, and into which pipe, if not into memory. All before is there then."""
+"""Steps to read a response: the next position to read up to, and the pipe to read into (None: memory).
+
+All earlier bytes have arrived when a step is requested.
+"""
 Layout = Callable[[memoryview], Steps]
 """The steps of a response, of which nothing is in the memory yet."""
 
@@ -34,7 +37,7 @@ class ConnectionLostError(KafkaUnreachableError):
 
 
 class Incoming:
-    """What comes, one response after the other."""
+    """Reader of incoming responses, one after the other."""
 
     def __init__(self, sock: socket.socket, address: str, next_layout: Callable[[], Layout | None]) -> None:
         """``next_layout`` is asked when a response begins."""
@@ -123,7 +126,7 @@ class Incoming:
         return count
 
     def _go_on(self) -> tuple[int, memoryview] | None:
-        """What was to be read is there; the response, if that was all of it."""
+        """Advance after a completed read; return the response if it is complete."""
         self._filled = 0
         if self._body is None:
             size, self._correlation = _HEAD.unpack(self._head)

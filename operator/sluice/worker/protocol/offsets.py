@@ -1,4 +1,4 @@
-"""Where records of a time are in a partition, and where it begins and ends."""
+"""Offsets of a partition: by timestamp, earliest and latest."""
 
 from __future__ import annotations
 

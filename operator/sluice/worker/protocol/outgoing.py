@@ -1,4 +1,4 @@
-"""What a socket is given to send: small parts together, large ones as they are, pipes without a copy."""
+"""Writes to a socket: small parts together, large ones as they are, pipes without a copy."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ Part = bytes | bytearray | memoryview | Pipe
 
 
 class Outgoing:
-    """What waits to be sent, in order. Parts must not change until they are."""
+    """Queue of parts to send, in order. Parts must not change until they are sent."""
 
     def __init__(self, sock: socket.socket) -> None:
         self._socket = sock
@@ -69,7 +69,7 @@ def _in_memory(part: memoryview | Pipe) -> bool:
 
 
 def first_bytes(parts: deque[memoryview]) -> memoryview:
-    """What to encrypt next: small parts join the next ones, since each write makes a TLS record.
+    """The next bytes to encrypt. Small parts are joined with the following ones, since each write makes a TLS record.
 
     They stay joined in ``parts``: a write that would block has to be tried again with the same bytes.
     """

@@ -46,7 +46,7 @@ PRODUCER_FENCED: Final = 90
 _INVALID_TXN_STATE: Final = 48
 _INVALID_PRODUCER_ID_MAPPING: Final = 49
 _NOTHING_OPEN: Final = frozenset({_INVALID_TXN_STATE, _INVALID_PRODUCER_ID_MAPPING})
-"""What is answered to the end of a transaction that isn't open, or of an id that Kafka has forgotten."""
+"""Error codes for ending a transaction that isn't open, or whose id Kafka has forgotten."""
 _LOADING: Final = 14
 _MOVED: Final = frozenset({15, 16})
 _RETRIABLE: Final = frozenset({_LOADING, CONCURRENT_TRANSACTIONS, 7, 88}) | _MOVED
@@ -58,7 +58,7 @@ _LONGEST_PAUSE: Final = 0.5
 
 @dataclass(frozen=True, slots=True)
 class Identity:
-    """Who produces: Kafka's producer id and the epoch that fences its predecessors."""
+    """A producer's identity: Kafka's producer id and the epoch that fences its predecessors."""
 
     producer_id: int
     epoch: int
@@ -96,7 +96,7 @@ class Position:
 
     @property
     def metadata(self) -> str:
-        """What is committed with the offset."""
+        """Metadata that is committed with the offset."""
         by = "" if self.committed_in is None else str(self.committed_in)
         return self.counts.metadata(self.producers, self.hold, self.event, self.owner, by)
 

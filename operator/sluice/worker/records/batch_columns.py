@@ -40,7 +40,7 @@ class TooMuchError(Exception):
 
 @dataclass(slots=True)
 class Expansion:
-    """How many times as large records became when they were last unpacked: what is unpacked together is in memory."""
+    """Factor by which records grew when last decompressed. Records decompressed together must fit in memory."""
 
     factor: float = 16.0
 
@@ -140,8 +140,10 @@ class BatchColumns:
 
 @dataclass(frozen=True, slots=True)
 class Limits:
-    """How many records and bytes are opened together, and how many either a small batch has fewer of (records: on
-    average)."""
+    """Limits on the ``records`` and bytes (``size``) that are opened together.
+
+    Small batches have fewer than ``small`` bytes each, and fewer than ``few`` records on average.
+    """
 
     records: int
     size: int
@@ -200,7 +202,7 @@ def small_batches(
 
 
 def _groups(records: Ints, sizes: Ints, limits: Limits) -> Iterator[int]:
-    """Where groups begin, none of which has more than is opened together, unless it is a single batch."""
+    """Start indexes of groups of batches. Each group is within ``limits``, unless it is a single batch."""
     all_records, all_sizes = np.cumsum(records), np.cumsum(sizes)
     start, passed, size = 0, 0, 0
     while start < len(records):

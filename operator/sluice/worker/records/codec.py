@@ -26,7 +26,7 @@ BATCH_COLUMNS: Final = (
     "max_timestamps",
     "records",
 )
-"""What `batches` tells of each batch."""
+"""Columns that `batches` returns for each batch."""
 COLUMNS: Final = (
     "attributes",
     "offsets",
@@ -41,7 +41,7 @@ COLUMNS: Final = (
     "headers_at",
     "ends",
 )
-"""What `scan` tells of each record."""
+"""Columns that `scan` returns for each record."""
 _MOST_HEAD_BYTES: Final = 21
 """Of a record: its length, attributes, time and offset."""
 _MOST_NUMBER_BYTES: Final = 20 + 5
@@ -81,7 +81,7 @@ class Part:
 
     @property
     def addresses(self) -> Ints:
-        """Where each begins in memory, as long as there is ``data``."""
+        """Start address of each part in memory, valid as long as ``data`` exists."""
         return self.begins + np.frombuffer(self.data, np.uint8).ctypes.data
 
     def joined(self) -> bytes:
@@ -137,7 +137,7 @@ def numbered(text: bytes, numbers: Ints) -> Part:
 
 
 def _load() -> ctypes.CDLL:
-    """What goes wrong with types or layouts of arrays is told by numpy, before anything is read."""
+    """Load the C library. numpy reports wrong types or layouts of arrays before anything is read."""
     codec = ctypes.CDLL(str(Path(__file__).with_name("libcodec.so")))
     number, text = ctypes.c_int64, ctypes.c_char_p
     numbers = np.ctypeslib.ndpointer(np.int64, flags="C_CONTIGUOUS")

@@ -15,7 +15,7 @@ LIBRARY.time_span.restype = ctypes.c_int64
 
 
 def shifted(difference: int, count: int) -> int:
-    """What a difference of two CRC-32C becomes by ``count`` bytes that follow and are the same for both."""
+    """The difference of two CRC-32C values after the same ``count`` bytes are appended to both inputs."""
     found: int = LIBRARY.shifted(difference, count)
     return found
 

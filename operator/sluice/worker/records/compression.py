@@ -44,7 +44,7 @@ _MUCH: Final = 8 * 1024 * 1024
 """Bytes that a worker can't leave unused, and that few batches need."""
 _OVERSIZE: Final = f"a batch is larger than {MOST_UNPACKED // 1024**2} MiB without its compression"
 _NO_ROOM: Final = "failed to write whole buffer"
-"""How Rust's library says that the output is full."""
+"""Error message of the Rust library for a full output buffer."""
 
 
 def decompress(codec: int, data: memoryview, most: int = MOST_UNPACKED) -> bytes | memoryview:
@@ -73,7 +73,7 @@ def decompress(codec: int, data: memoryview, most: int = MOST_UNPACKED) -> bytes
 
 
 def look_into(codec: int, data: memoryview, look: Callable[[bytes | memoryview], Found]) -> Found:
-    """What ``look`` finds in the records of a batch, which it must not keep. Raises as `decompress`."""
+    """Result of ``look`` on the records of a batch. ``look`` must not keep the records. Raises as `decompress`."""
     if codec not in _INTO_ROOM:
         return look(decompress(codec, data))
     try:

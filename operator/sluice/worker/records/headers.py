@@ -31,7 +31,7 @@ class Header(NamedTuple):
 
 
 def needle(name: str) -> bytes:
-    """How a header of this name begins in a record; where this isn't found, the header isn't either."""
+    """The bytes that begin a header of this name. A record without these bytes has no such header."""
     return with_length(name.encode())
 
 

@@ -78,7 +78,7 @@ class LeaderEpochs:
             position += FRAME_BYTES + length
 
     def skip(self, position: int) -> None:
-        """What follows ``position`` is left out unread."""
+        """Note that the records from ``position`` on are skipped unread."""
         self._begins.append((position, UNKNOWN))
 
     def forgotten(self, position: int, there: EpochEnd) -> None:
@@ -86,7 +86,7 @@ class LeaderEpochs:
         self._begins.append((position - 1, there.epoch))
 
     def lost(self, position: int, there: EpochEnd) -> Lost:
-        """Which of the records before ``position`` are gone, if the leader's log has ``there`` in their place."""
+        """The lost records before ``position``, given that the leader's log has ``there`` in their place."""
         later = [begin for begin, epoch in self._begins if epoch > there.epoch]
         exact = any(epoch == there.epoch for _, epoch in self._begins)
         return Lost(max(0, min(there.offset, position - 1, *later)), exact)

@@ -108,7 +108,7 @@ def varint(value: int) -> bytes:
 
 
 def control_type(batch: Batch) -> int:
-    """What a control batch says: 0 the transaction was aborted, 1 it was committed, others are for other uses.
+    """Type of a control batch: 0 aborts the transaction, 1 commits it, and other types have other uses.
 
     Raises:
         CorruptBatchError: it isn't a marker.

@@ -65,7 +65,7 @@ class Pipe:
             self._pool.take_back((self._out, self._in))
 
     def __del__(self) -> None:
-        """What nobody wants any more goes with its pipe."""
+        """Close the pipe, which discards the data that is no longer needed."""
         if self._mine:
             self._pool.close((self._out, self._in))
 

@@ -1,1 +1,1 @@
-"""Which records are copied, and how they are changed."""
+"""Selection and transformation of the records to copy."""

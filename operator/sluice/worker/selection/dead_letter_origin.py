@@ -1,7 +1,7 @@
-"""What dead letters say of where they come from, by whoever wrote them.
+"""Origins of dead letters, read from the headers of the client that wrote them.
 
-A record that is given up again on its way gets further headers of the same names. The oldest ones tell the origin: the
-first, since most clients append headers, but the last of SmallRye's, which come before those that the record had.
+A record that fails again gets further headers of the same names. The oldest headers name the origin. They come first,
+since most clients append headers, but last with SmallRye, which puts new headers before the record's existing ones.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ _LARGEST_PARTITION: Final = 2**31 - 1
 
 
 class Origin(NamedTuple):
-    """Where a record was when it couldn't be processed; ``offset`` only where that matters."""
+    """Location of a record when its processing failed. ``offset`` is set only where it is needed."""
 
     topic: str
     partition: int
@@ -29,7 +29,7 @@ class Origin(NamedTuple):
 
 
 def origin_of(format_: DeadLetterFormat, data: bytes, headers: Sequence[Header]) -> Origin | None:
-    """Where a record with these headers comes from; None: they don't say, or not so that it can be understood."""
+    """Origin of a record with these headers; None if the origin is missing or unreadable."""
     oldest_first = headers[::-1] if format_ is DeadLetterFormat.SMALL_RYE else headers
     origin = _ORIGINS[format_](lambda *names: _first(data, oldest_first, names))
     if origin is None or not origin.topic or not 0 <= origin.partition <= _LARGEST_PARTITION:
@@ -38,12 +38,12 @@ def origin_of(format_: DeadLetterFormat, data: bytes, headers: Sequence[Header])
 
 
 def format_of(data: bytes, headers: Sequence[Header]) -> DeadLetterFormat | None:
-    """Whose headers a record has, if it has some that say where it comes from."""
+    """Dead letter format of a record's headers; None unless they name an origin."""
     return next((one for one in DeadLetterFormat if origin_of(one, data, headers) is not None), None)
 
 
 def dropped(format_: DeadLetterFormat) -> tuple[str, ...]:
-    """How the names of headers begin that tell of the failure, and not of the record."""
+    """Name prefixes of the headers that describe the failure rather than the record."""
     return _PREFIXES[format_]
 
 

@@ -1,4 +1,4 @@
-"""What of a partition is left out for what else there is: later records of its key in the range, or in the target.
+"""Deduplication of a partition's records: against later records of the same key in the range, or against the target.
 
 Each worker knows only its own partitions, and of the target only the partition that they are copied to.
 """
@@ -33,16 +33,16 @@ class Sifted:
 
 
 def all_of(wanted: Mask) -> Sifted:
-    """What is wanted where nothing else is known."""
+    """Result without deduplication: all ``wanted`` records are kept."""
     nothing = np.zeros(len(wanted), np.bool_)
     return Sifted(wanted, nothing, nothing)
 
 
 class Deduplicator:
-    """What is known of one partition. ``source``: topic/partition, as records' marks say it.
+    """Deduplication state of one partition. ``source``: topic/partition, as written in records' marks.
 
-    ``own``: producer ids of this very replay, whose records in the target say nothing: they are behind the position.
-    ``indexed``: the range has been read through; ``scanned``: how far the target was (None: not yet).
+    ``own``: producer ids of this replay, whose records in the target are ignored: they are behind the position.
+    ``indexed``: the range has been read through; ``scanned``: how far the target has been read (None: not yet).
     """
 
     def __init__(self, rules: RecordRules, source: str, take: Callable[[int], None]) -> None:

@@ -1,4 +1,4 @@
-"""Which records an expression takes, one by one: it sees what it names of each, and nothing else is read."""
+"""Selection of records by an expression, one by one. Only the parts that the expression names are read."""
 
 from __future__ import annotations
 

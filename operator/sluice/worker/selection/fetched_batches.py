@@ -84,11 +84,11 @@ class _Group:
 
 @dataclass(frozen=True)
 class Selection:
-    """What of a partition is wanted: offsets before ``end``, timestamps in ``[from_ms, to_ms)``, by ``rules``.
+    """Wanted records of a partition: offsets before ``end``, timestamps in ``[from_ms, to_ms)``, matching ``rules``.
 
-    ``source``: topic/partition, as records' marks say it; ``where`` names the partition in errors; ``sieves``: what
-    leaves out records by others; ``routing``: how they are shared out to lanes, if they are; ``grain_ms`` is asked
-    how far apart the timestamps of records may be that are written together. ``epochs`` takes note of what is read.
+    ``source``: topic/partition, as written in records' marks; ``where`` names the partition in errors; ``sieves``:
+    deduplication state; ``routing``: distribution of records to target partitions, if any; ``grain_ms`` returns the
+    maximum span of timestamps among records that are written together. ``epochs`` notes the leader epochs read.
     """
 
     end: int
@@ -110,7 +110,7 @@ class Selection:
         aborted: Sequence[AbortedTransaction],
         held: Mapping[int, Pipe] = NONE_HELD,
     ) -> Iterator[Piece]:
-        """What to write of a Fetch response's ``data``, in order, starting at ``position``.
+        """Pieces to write from a Fetch response's ``data``, in order, starting at ``position``.
 
         ``aborted`` are the transactions that the response names; their records are left out. ``held``: as in `split`.
 
@@ -285,7 +285,7 @@ class Selection:
 
     @property
     def _together(self) -> tuple[int, int]:
-        """How many records, and how many bytes as they came, are opened together."""
+        """Number of records, and of bytes as fetched, that are opened together."""
         shares = min(self.routing.lanes, _MOST_SHARES) if self.routing is not None else 1
         fit = int(_UNPACKED_TOGETHER / self._opener.expansion.factor)
         return _OPENED_TOGETHER * shares, min(_BYTES_TOGETHER * max(1, shares // 2), fit)

@@ -22,12 +22,12 @@ _MOST_DIGITS: Final = 9
 
 
 def replays_of(data: bytes, headers: Sequence[Header]) -> int:
-    """How often a record was replayed, as its marks say."""
+    """Number of times that a record was replayed, according to its marks."""
     return max((_number(data[h.begin : h.end]) for h in headers if h.name == _COUNT), default=0)
 
 
 class HeaderEdit:
-    """What a replay's rules change in headers. ``source``: topic and partition, for the mark."""
+    """Header changes that a replay's rules make. ``source``: topic and partition, for the mark."""
 
     def __init__(self, rules: RecordRules, source: str) -> None:
         self._drop = frozenset(name.encode() for name in rules.drop)
@@ -98,7 +98,7 @@ class HeaderEdit:
 
 
 def _each(made: Callable[[int], bytes], numbers: Ints) -> Part:
-    """What is made of each number; there are few different ones."""
+    """Result of ``made`` for each number; there are few distinct numbers."""
     lowest = int(numbers.min())
     if lowest == int(numbers.max()):  # as is usual
         return Part.table([made(lowest)], np.zeros_like(numbers))
@@ -107,5 +107,5 @@ def _each(made: Callable[[int], bytes], numbers: Ints) -> Part:
 
 
 def _number(value: bytes) -> int:
-    """What a count says; one that can't be read says nothing."""
+    """Value of a count; 0 if it is unreadable."""
     return int(value) if value.isdigit() and len(value) <= _MOST_DIGITS else 0

@@ -1,4 +1,4 @@
-"""Which records a replay's rules take, judged for many records at once."""
+"""Selection of records by a replay's rules, evaluated for many records at once."""
 
 from __future__ import annotations
 
@@ -104,7 +104,7 @@ def _test_all(match: Match) -> TestAll:
 
 
 def _begin_with(prefixes: tuple[bytes, ...], data: bytes, begins: Ints, ends: Ints) -> Mask:
-    """Which values begin with one of these: their first bytes tell it of nearly all, compared as numbers."""
+    """Mask of values that begin with one of ``prefixes``. The first bytes, compared as numbers, decide most cases."""
     found = np.zeros(len(begins), np.bool_)
     inside = np.flatnonzero(begins <= len(data) - _WORD)
     maybe = np.ones(len(begins), np.bool_)

@@ -18,7 +18,7 @@ _SHARE: Final = 8
 
 
 class Room:
-    """How much a worker may still remember."""
+    """Budget of entries that a worker may still store."""
 
     def __init__(self, most: int = MOST_ENTRIES) -> None:
         self._most = most
@@ -119,7 +119,7 @@ class Offsets:
             self._settle()
 
     def has(self, asked: Ints) -> Mask:
-        """Which of them are in it. Raises as `Room.take`."""
+        """Mask of the ``asked`` offsets that are in the set. Raises as `Room.take`."""
         self._settle()
         if not len(self._starts):
             return np.zeros(len(asked), np.bool_)

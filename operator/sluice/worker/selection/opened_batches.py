@@ -50,9 +50,9 @@ class Opener:
     expansion: Expansion = field(default_factory=Expansion)
 
     def pieces(self, batches: BatchColumns, position: int, following: int) -> Iterator[Piece]:
-        """What to write of ``batches``, after which the position is ``following``.
+        """Pieces to write from ``batches``, after which the position is ``following``.
 
-        Of those that it has ``whole``, what stays as it is goes so; all others are packed into as few as possible.
+        Unchanged batches that are available ``whole`` are sent as they are; the rest is packed into as few as possible.
 
         Raises:
             CorruptBatchError: the bytes are damaged.
@@ -130,7 +130,7 @@ class Opener:
         return CorruptBatchError(f"{self.where}, offset {batches.base_offsets[0]} or after: {error}")
 
     def _tell(self, piece: Piece, columns: Columns, wrong: Wrong, codec: int) -> None:
-        """What becomes of invalid records goes with the piece after which the position is behind them."""
+        """Attach count, samples and dead letters of invalid records to the piece that moves the position past them."""
         if wrong and self.rules.values is not None:
             judged = values(self.rules.values)
             piece.invalid = len(wrong)
@@ -202,7 +202,7 @@ def _together(timestamps: Ints, grain_ms: int | None) -> Iterator[tuple[int, int
 
 
 def _passed(mask: Mask, chosen: Ints) -> Ints:
-    """How many of ``mask`` come before each chosen record, and in all."""
+    """Number of records in ``mask`` before each chosen record, followed by the total."""
     sums = np.cumsum(mask)
     return np.append(sums[chosen], sums[-1:] if len(sums) else 0)
 

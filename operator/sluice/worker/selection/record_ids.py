@@ -1,4 +1,4 @@
-"""What a record is known by in the target, if not by where it was copied from: a header, or a field of its value."""
+"""Ids that identify a record in the target instead of its provenance: a header, or a field of its value."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _EXACT: Final = 2**53
 
 
 def identity(rules: RecordRules) -> Identity | None:
-    """What records are known by; None: nothing that is in them."""
+    """Function that reads the ids of records; None if the rules name no header or field as id."""
     if rules.id_header is not None:
         return partial(_by_header, rules.id_header)
     return _by_field(rules) if rules.id_field else None
@@ -73,7 +73,7 @@ def _json(value: bytes) -> Any:
 
 
 def _told(found: Any, way: tuple[str, ...]) -> str | None:
-    """What is at the end of ``way``, in text that is another for everything else; None if it can't be told by that."""
+    """The value at the path ``way``, as text that is unique to it; None if the value can't serve as an id."""
     for name in way:
         if not isinstance(found, dict):
             return None

@@ -1,4 +1,4 @@
-"""What is asked of single records, as it stands in a worker's plan. None of it: whole batches are copied."""
+"""Rules for single records, as written in a worker's plan. Without any rules, whole batches are copied."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ _LATER: Final = frozenset(
 
 @dataclass(frozen=True, slots=True)
 class Match:
-    """What a key or a header's value must be: exactly one of these, unless it may be anything."""
+    """Condition on a key or a header's value. Exactly one field is set, unless any value matches."""
 
     exact: tuple[str, ...] = ()
     prefix: tuple[str, ...] = ()
@@ -62,9 +62,9 @@ class DeadLetters:
 
 @dataclass(frozen=True, slots=True)
 class ValueRule:
-    """What values must be. ``full``: what is told of invalid records has words, and parts of key and value.
+    """Validation of values. ``full``: reports of invalid records include the full message, and parts of key and value.
 
-    In a redrive they must be what ``by_target`` says for the topic that they go to, and there is no one ``schema``.
+    In a redrive values must match their target topic's schema in ``by_target``, and there is no single ``schema``.
     """
 
     schema: Schema | None
@@ -102,13 +102,13 @@ class ExpressionRule:
 
 @dataclass(frozen=True, slots=True)
 class RecordRules:
-    """Which records are taken, and what is changed in them.
+    """Rules that select records and change them.
 
     ``hash_range`` is in per cent of murmur2's range, from (inclusive) and to (exclusive). ``mark`` is the value of the
     header ``sluice-replay-job``; None: records get no marks. ``origin`` stands before the source's topic in the header
     ``sluice-replay-source``, where the source is another cluster's: topics of two clusters may have the same name.
 
-    ``drop_prefixes``: how the names of headers begin that are left out as well, unless they are renamed.
+    ``drop_prefixes``: name prefixes of headers that are left out as well, unless they are renamed.
 
     ``latest_per_key``, ``skip_superseded`` and ``skip_present`` leave out what is superseded, by the range itself or by
     the target, and what is in the target: known by its provenance, by the value of ``id_header``, or by what the value

@@ -1,4 +1,4 @@
-"""Where dead letters go, as it stands in a worker's plan."""
+"""Destinations of dead letters, as written in a worker's plan."""
 
 from __future__ import annotations
 
@@ -11,8 +11,11 @@ from sluice.api.choices import DeadLetterFormat
 
 @dataclass(frozen=True, slots=True)
 class Way:
-    """Where the dead letters of one topic go. ``partitions`` are those at planning, ``max_batch_bytes`` the limit when
-    the workers began. ``origin_id`` is there only where pointers to records of the origin are followed."""
+    """Destination of one topic's dead letters.
+
+    ``partitions`` is the count at planning, ``max_batch_bytes`` the limit when the workers began. ``origin_id`` is set
+    only where pointers to records of the origin are followed.
+    """
 
     origin: str
     target: str
@@ -24,10 +27,10 @@ class Way:
 
 @dataclass(frozen=True, slots=True)
 class RedriveRules:
-    """How dead letters are sent back. ``format``: whose headers they have, as the API names it.
+    """Rules for sending dead letters back. ``format``: the format of their headers, as the API names it.
 
-    Those that were replayed ``max_replays`` times already stay where they are. ``skip``: so do those that can't be sent
-    back; else they end the replay.
+    Dead letters that were already replayed ``max_replays`` times stay where they are. With ``skip``, so do dead letters
+    that can't be sent back; otherwise these end the replay.
     """
 
     format: str

@@ -32,11 +32,11 @@ _LONGEST_NAME: Final = 249
 
 
 _CLOCKS_APART_MS: Final = 60_000
-"""How much later than the pointer to it a record may be dated: its time is its producer's, the pointer's a broker's."""
+"""Maximum by which a record's timestamp (producer's clock) may be later than its pointer's (broker's clock)."""
 
 
 class Stays(IntEnum):
-    """Why a record takes no lane."""
+    """The reason that a record gets no target partition."""
 
     EXHAUSTED = -1
     UNROUTABLE = -2
@@ -76,7 +76,7 @@ class Redriving:
         self.origin_ids = {way.origin: way.origin_id for way in rules.ways if way.origin_id is not None}
         """Kafka's ids of the topics that pointers point to."""
         self.found: dict[Origin, Row] = {}
-        """What pointers point to, as far as it is there; to be filled before records with pointers are shared out."""
+        """Existing records that pointers refer to. Must be filled before records with pointers are routed."""
         self.begins_ms: dict[TopicPartition, int] = {}
         """Time of the first record of each partition that pointers point to."""
         self._limits = [way.max_batch_bytes for way in rules.ways for _ in range(way.partitions)]
@@ -86,11 +86,11 @@ class Redriving:
         return self._limits[lane]
 
     def share_out(self, columns: Columns, chosen: Ints) -> Ways:
-        """Which of ``chosen`` go where.
+        """Target partitions of the ``chosen`` records.
 
         Raises:
             CorruptBatchError: headers are damaged.
-            InvalidRecordError: one can't be sent back, or isn't valid there, and the replay is to fail then.
+            InvalidRecordError: a record is unroutable or invalid for its target, and the replay is set to fail then.
         """
         letters = self._letters(columns, chosen)
         lanes = np.array([self._lane(letter) for letter in letters], np.int64)
@@ -163,7 +163,7 @@ class Redriving:
         return there.timestamp > latest and begins is not None and begins > latest
 
     def _lane(self, letter: _Letter) -> int:
-        """Where a record goes by its partition; the first lane of its way where that isn't there any more."""
+        """Index of a record's target partition: the original one, or the topic's first if the original is gone."""
         origin = letter.origin
         if letter.replays >= self._rules.max_replays:
             return Stays.EXHAUSTED
@@ -190,7 +190,7 @@ class Redriving:
             lanes[index] = first + ((hashed & POSITIVE) if keyed else partition) % count
 
     def _wrong(self, columns: Columns, chosen: Ints, lanes: Ints) -> Wrong:
-        """Which of ``chosen`` aren't what the schema of the topic says that they go to."""
+        """The ``chosen`` records that violate the schema of their target topic."""
         if self._values is None:
             return ()
         found: list[tuple[int, Finding]] = []

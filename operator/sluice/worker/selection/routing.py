@@ -1,4 +1,4 @@
-"""Which of its source's lanes each record takes, where there are several."""
+"""Choice of each record's target partition, where its source partition has several."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 POSITIVE: Final = 0x7FFFFFFF
-"""What Kafka's partitioner takes of a hash."""
+"""Mask that Kafka's partitioner applies to a hash."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,13 +41,13 @@ class Routing(Protocol):
 
     @property
     def lanes(self) -> int:
-        """How many lanes there are."""
+        """Number of target partitions."""
 
     def limit(self, lane: int) -> int | None:
         """The largest batch that a lane takes, in bytes; None: as the plan says of the target."""
 
     def share_out(self, columns: Columns, chosen: Ints) -> Ways:
-        """Which of ``chosen`` go where."""
+        """Target partitions of the ``chosen`` records."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,7 +61,7 @@ class ByKey:
         """All lanes are the target's."""
 
     def share_out(self, columns: Columns, chosen: Ints) -> Ways:
-        """Which of ``chosen`` go where: all of them somewhere."""
+        """Target partitions of the ``chosen`` records; every record gets one."""
         import numpy as np  # which a replay of whole batches does without
 
         from sluice.worker.selection.key_and_header_match import hash_keys

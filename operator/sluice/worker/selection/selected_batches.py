@@ -63,7 +63,7 @@ class Piece:
         return len(self.view) + sum(len(letter.view) for letter in self.letters)
 
     def counts(self) -> Counts:
-        """What is to be counted once it is written."""
+        """Counts to add once the piece is written."""
         return Counts(
             self.records,
             len(self.view),
