@@ -1,1 +1,1 @@
-"""How a cluster's nodes should be, and which of them may restart now."""
+"""The desired state of a cluster's nodes, and the choice of the node that may restart now."""

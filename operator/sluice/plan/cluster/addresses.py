@@ -39,7 +39,7 @@ def in_the_way(desired: Sequence[Body], present: Iterable[Body]) -> list[Body]:
 
 @dataclass(frozen=True)
 class ServiceAddress:
-    """What Kubernetes has assigned to an outside Service; empty until it has."""
+    """The address that Kubernetes has assigned to an outside Service; empty until it is assigned."""
 
     node_port: int | None = None
     host: str | None = None
@@ -47,14 +47,14 @@ class ServiceAddress:
 
 @dataclass(frozen=True)
 class Addresses:
-    """Where clients reach the brokers.
+    """Addresses at which clients reach the brokers.
 
     Attributes:
         advertised: ``host:port`` by node id and name of the listener.
         bootstrap: value for ``bootstrap.servers`` by name of the listener.
         hosts: hosts and addresses that certificates of all brokers are valid for, by node id (outside listeners).
         missing: Services that have no address yet, and listeners that no Gateway leads clients to.
-        incomplete: brokers that lack one of those: what they advertise, or the hosts of their certificates.
+        incomplete: brokers that lack an advertised address, or the hosts of their certificates.
     """
 
     advertised: Mapping[int, Mapping[str, str]]

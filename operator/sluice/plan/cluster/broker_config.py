@@ -138,7 +138,7 @@ class Endpoint:
 
 @dataclass(frozen=True)
 class Layout:
-    """Where a node finds its files and serves its metrics; another one than the image's only in tests."""
+    """A node's folders and metrics port. Only tests use another layout than the image's."""
 
     tls_folder: str = TLS_FOLDER
     data_folder: str = DATA_FOLDER
@@ -147,12 +147,12 @@ class Layout:
 
 @dataclass(frozen=True)
 class ClusterConfig:
-    """What the configurations of all nodes have in common.
+    """Configuration that all nodes have in common.
 
     Attributes:
         controllers: ``host:port`` of every controller.
         brokers: number of brokers.
-        config: the user's, static keys only are used here.
+        config: the user's configuration; only its static keys are used here.
         logins: whether nodes have `LOGIN_CLASSES`.
     """
 
@@ -230,9 +230,9 @@ def min_insync(brokers: int) -> int:
 
 
 def copies_refused(config: Mapping[str, str], brokers: int) -> Iterator[str]:
-    """What a cluster's configuration asks for in copies of records that so many brokers can't have.
+    """Reasons to refuse a cluster's replication settings with this number of brokers.
 
-    Kafka would start all the same, and only later find that it can't make an internal topic, or a write a quorum.
+    Kafka would start with them, and fail only later: to create an internal topic, or to reach a quorum for a write.
     """
     for copies_key, in_sync_key in COPIES.items():
         said = {key: config[key].strip() for key in (copies_key, in_sync_key) if key in config}
@@ -267,7 +267,7 @@ def unwritable(config: Mapping[str, str], brokers: int) -> Iterator[str]:
 
 
 def dynamic(config: Mapping[str, str], brokers: int) -> dict[str, str]:
-    """What the default of all brokers should be: the user's dynamic keys and Sluice's own.
+    """The desired default of all brokers: the user's dynamic keys and Sluice's own.
 
     ``min.insync.replicas`` must be one of them, since enabling ELR (KIP-966) deletes it from single brokers.
     """
@@ -276,10 +276,10 @@ def dynamic(config: Mapping[str, str], brokers: int) -> dict[str, str]:
 
 
 def dynamic_changes(wanted: Mapping[str, str], observed: Mapping[str, ConfigValue]) -> dict[str, str | None]:
-    """What has to be altered in the default of all brokers: key → value, or None to remove it.
+    """Changes needed in the default of all brokers: key → value, or None to remove the key.
 
-    Keys that nobody asks for any more are removed, whoever set them (the spec says what is so); throttles of running
-    reassignments stay.
+    Keys that are no longer wanted are removed, also if they were set by hand: the spec is the source of truth.
+    Throttles of running reassignments stay.
     """
     changes: dict[str, str | None] = {
         key: value for key, value in sorted(wanted.items()) if key not in observed or observed[key].value != value

@@ -1,7 +1,7 @@
-"""Which controllers vote in the metadata quorum (KIP-853): the next change of its voters, or what that waits for.
+"""Voters of the metadata quorum (KIP-853): their next change, or the reason to wait.
 
-Pure and without memory: it is asked again after each change, with what Kafka says then, so that the operator may be
-killed anywhere. One voter comes or goes at a time, and most of them are always caught up.
+Pure and without memory: it is called again after each change, with Kafka's new state, so that the operator may be
+killed anywhere. One voter is added or removed at a time, and a majority is always caught up.
 """
 
 from __future__ import annotations
@@ -69,12 +69,12 @@ def next_step(
 
 @dataclass(frozen=True)
 class Departure:
-    """What decides when controllers go that the spec no longer has.
+    """The state that decides when to remove controllers that the spec no longer has.
 
     Attributes:
-        told: by id, whether each of them was told to stop.
+        told: by id, whether each of these controllers was told to stop.
         wanted: names of the controllers that stay, by id.
-        quorum: what the quorum's leader says; None until the first voters are complete.
+        quorum: the quorum as its leader describes it; None until the first voters are complete.
         settled: every node that stays runs as the spec asks, and so knows where the other controllers are.
         forgets: Kafka forgets controllers (KIP-1312). Before that, one that is gone would hold up each later version of
             the metadata, since it was never seen to support it.
@@ -89,9 +89,9 @@ class Departure:
     draining: bool = False
 
     def why_kept(self, node: int) -> str | None:
-        """Why a node that goes can't stop yet or, if it has, can't be deleted; None if it can, or is no controller.
+        """The reason that a leaving node can't stop yet or, once stopped, can't be deleted.
 
-        Controllers are deleted together: other nodes are restarted for that, and had better be so once.
+        None if it can, or is no controller. Controllers are deleted together, so that other nodes restart only once.
         """
         if node not in self.told:
             return None
@@ -116,7 +116,7 @@ class Departure:
 
 
 def why_needed(controller: int, wanted: Mapping[int, str], quorum: QuorumDescription) -> str | None:
-    """Why a controller that the spec no longer has can't stop yet; None if it can."""
+    """The reason that a controller that the spec no longer has can't stop yet; None if it can."""
     voters = {voter.id for voter in quorum.voters}
     if controller not in voters:
         return None

@@ -1,9 +1,9 @@
-"""When a broker's disk will be full, and when that is worth a word.
+"""Forecast of the time at which a broker's disk is full, and the thresholds for a warning.
 
-Growth is the slope of a line through what was measured within the last hours (Kafka deletes whole segments, so that a
-disk in balance goes up and down). Nothing is foretold for longer than a multiple of the time that was watched. So a
-disk that is full within the hour is told after minutes, one that is full within days after hours; and an operator that
-has just started neither warns for nothing nor takes a warning back.
+Growth is the slope of a line through the measurements of the last hours (Kafka deletes whole segments, so that a
+disk in balance goes up and down). A forecast reaches at most a multiple of the observed time ahead. So a disk that is
+full within the hour is reported after minutes, and a disk that is full within days after hours. An operator that has
+just started neither raises a false warning nor withdraws a warning.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from sluice.api.storage_status import BrokerStorage, Room
 from sluice.plan.text import written
 
 WINDOW: Final = timedelta(hours=6)
-"""How far back growth is looked at."""
+"""The period over which growth is measured."""
 _AHEAD: Final = 24
 """Times the watched time for which something can be foretold."""
 _FEWEST: Final = 5
@@ -40,17 +40,17 @@ class Measured:
 
     @property
     def used(self) -> int:
-        """What Kafka, and whatever else is on the volume, takes."""
+        """Bytes used on the volume, by Kafka and by anything else."""
         return self.size - self.free
 
 
 @dataclass(frozen=True)
 class Forecast:
-    """How long there will be room.
+    """The time for which a disk will have room.
 
     Attributes:
-        lasts: time until the disk is full, as far as can be foretold; else the time for which that can.
-        full_at: when it is full; None if that can't be foretold.
+        lasts: time until the disk is full, or the forecast's horizon if the disk lasts longer.
+        full_at: the time at which the disk is full; None if that can't be forecast.
     """
 
     lasts: timedelta
@@ -58,7 +58,7 @@ class Forecast:
 
 
 def forecast(measured: Sequence[Measured]) -> Forecast:
-    """What follows from measurements, the oldest first."""
+    """The forecast from measurements, which are given oldest first."""
     if len(measured) < _FEWEST:
         return Forecast(timedelta(0))
     now, first = measured[-1], measured[0].at
@@ -72,12 +72,12 @@ def forecast(measured: Sequence[Measured]) -> Forecast:
 
 
 def judge(broker: int, measured: Sequence[Measured], before: BrokerStorage | None) -> BrokerStorage:
-    """What the status says of a disk: as before, unless it has crossed a threshold or its size has changed.
+    """A disk's entry in the status: as before, unless the disk has crossed a threshold or its size has changed.
 
     Args:
-        broker: whose it is.
+        broker: id of the disk's broker.
         measured: measurements, the oldest first; at least one.
-        before: what the status says.
+        before: the present entry in the status.
     """
     now, ahead = measured[-1], forecast(measured)
     room = _room(now, ahead, before.room if before is not None else Room.ENOUGH)
@@ -95,7 +95,7 @@ def judge(broker: int, measured: Sequence[Measured], before: BrokerStorage | Non
 
 
 def warning(disk: BrokerStorage) -> str:
-    """What is to come, and what to do about it, in a sentence."""
+    """The warning about a nearly full disk, with the remedy."""
     when = (
         f" at its present growth it will be full at {disk.full_at}, and the broker stops then;" if disk.full_at else ""
     )

@@ -44,7 +44,7 @@ _PROVISIONED_BY: Final = ("volume.kubernetes.io/storage-provisioner", "volume.be
 
 @dataclass(frozen=True)
 class Verdict:
-    """What is known of a pool that requires encryption.
+    """Findings about a pool that requires encryption.
 
     Attributes:
         storage_class: the class of its new volumes; None if that isn't known to encrypt, so that it gets none.
@@ -142,7 +142,7 @@ def _unvouched(said: str) -> str | None:
 
 
 def _class_doubt(body: Body) -> str | None:
-    """Why a StorageClass isn't known to encrypt the volumes that it creates; None if it is."""
+    """The reason to doubt that a StorageClass encrypts the volumes that it creates; None if it is known to."""
     if (said := _annotation(body, VOUCH_ANNOTATION)) is not None:
         return _unvouched(said)
     provisioner = body["provisioner"]
@@ -161,7 +161,7 @@ def _class_doubt(body: Body) -> str | None:
 
 
 def _volume_doubt(claim: Body, classes: Mapping[str, Body]) -> str | None:
-    """Why a claim's volume isn't known to be encrypted; None if it is, or will be."""
+    """The reason to doubt that a claim's volume is encrypted; None if it is known to be, now or once it is created."""
     if (said := _annotation(claim, VOUCH_ANNOTATION)) is not None:
         return _unvouched(said)
     name, bound = claim["spec"].get("storageClassName"), bool(claim["spec"].get("volumeName"))

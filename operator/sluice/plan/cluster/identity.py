@@ -30,7 +30,7 @@ class IdentityError(Exception):
 
 @dataclass(frozen=True)
 class Identity:
-    """What is recorded of a cluster.
+    """The recorded identity of a cluster.
 
     Attributes:
         cluster_id: Kafka's cluster id.
@@ -39,7 +39,7 @@ class Identity:
         initial_controllers: value of the storage tool's ``--initial-controllers``; empty for a recovered identity.
         format_version: Kafka version whose features the cluster was formatted with.
         version: Kafka version that was decided on last.
-        bootstrapped: the first quorum has been seen complete: from then on nobody makes a new one.
+        bootstrapped: the first quorum has been seen complete: from then on no new quorum is created.
         logins: all nodes understand logins, so Users may have some: from then on every node needs the classes.
     """
 
@@ -160,7 +160,7 @@ def read(data: Mapping[str, str]) -> Identity:
 
 @dataclass(frozen=True)
 class VolumeRecord:
-    """What a node's volume says about the cluster that it belongs to."""
+    """The cluster and pool that a node's volume belongs to, as recorded on the volume."""
 
     pool: str
     node_id: int

@@ -36,7 +36,7 @@ class Copies:
 
 
 def wanted_copies(config: Mapping[str, str], brokers: int, own: Iterable[str]) -> dict[str, Copies]:
-    """What each topic would be created with now.
+    """The replication settings that each topic would be created with now.
 
     Args:
         config: the cluster's ``spec.config``.

@@ -34,7 +34,10 @@ def lacks_sidecars(pod: Mapping[str, Any] | None) -> bool:
 
 
 def serving_since(pod: Mapping[str, Any] | None) -> datetime | None:
-    """When Kafka became ready, or was started if only its own container is ready; None if it isn't, or nobody knows."""
+    """The time at which Kafka became ready; None if it isn't ready, or the time is unknown.
+
+    If only Kafka's own container is ready, this is the time at which that container started.
+    """
     if not serves(pod):
         return None
     ready, running = _ready(pod), (kafka_status(pod).get("state") or {}).get("running") or {}

@@ -1,4 +1,4 @@
-"""Which listener of a cluster a client uses, and which listeners every broker serves."""
+"""Listeners of a cluster: the one that a client uses, and those that every broker serves."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def listener_at(cluster: Cluster, bootstrap_servers: str | None) -> str | None:
 
 
 def listener_problem(cluster: Cluster, name: str, authentication: AuthenticationType) -> str | None:
-    """Why a User with this authentication can't have this listener, and what to do; None if it can."""
+    """The reason to refuse this listener to a User with this authentication, with the remedy; or None."""
     listener = next((found for found in cluster.spec.listeners if found.name == name), None)
     if cluster.spec.external is not None:
         return f"{cluster.key} is external, so Sluice doesn't know its listeners: remove spec.listener"

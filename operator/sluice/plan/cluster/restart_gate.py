@@ -24,7 +24,7 @@ from sluice.plan.text import some
 
 
 class Health(Enum):
-    """How a node does, as Kubernetes sees its pod."""
+    """A node's health, as Kubernetes sees its pod."""
 
     READY = "ready"
     STARTING = "starting"
@@ -35,7 +35,7 @@ class Health(Enum):
 
 @dataclass(frozen=True)
 class NodeState:
-    """What is observed of one node. ``why_stale``: why it must be restarted; None if it is as the spec asks."""
+    """The observed state of one node. ``why_stale``: the reason to restart it; None if it matches the spec."""
 
     id: int
     name: str
@@ -44,7 +44,7 @@ class NodeState:
     health: Health
     why_stale: str | None = None
     trouble: str = ""
-    """Why it isn't ready, in words."""
+    """The reason that the node isn't ready, in words."""
     disk_fails: bool = False
     """Its disk is why."""
     leaving: bool = False
@@ -52,7 +52,7 @@ class NodeState:
     volume_ends: bool = False
     """Its PersistentVolumeClaim is being deleted, and is there only as long as its pod is."""
     lacks: str = ""
-    """Why a new pod couldn't start, if something that its template names isn't there."""
+    """The reason that a new pod couldn't start, if an object that its template names is missing."""
     cut_off: bool = False
     """It runs with a certificate that has ended: nobody can connect to it, nor it to others."""
 
@@ -100,7 +100,7 @@ class PartitionState:
 
 @dataclass(frozen=True)
 class KafkaState:
-    """What Kafka says. ``brokers``: ids of brokers that are registered and not fenced."""
+    """The state that Kafka reports. ``brokers``: ids of brokers that are registered and not fenced."""
 
     brokers: frozenset[int]
     quorum: QuorumDescription

@@ -25,14 +25,14 @@ NOT_INSTALLED: Final = Problem(
 
 
 class Gateway(NamedTuple):
-    """Where a Gateway is."""
+    """Namespace and name of a Gateway."""
 
     namespace: str
     name: str
 
 
 class Trouble(Enum):
-    """Why a Gateway doesn't lead clients by a route."""
+    """The reason that a Gateway doesn't serve a route."""
 
     ABSENT = auto()
     SILENT = auto()
@@ -42,7 +42,7 @@ class Trouble(Enum):
 
 @dataclass(frozen=True)
 class Answer:
-    """What is known of a route that a Gateway doesn't serve; ``words``: the Gateway's own, of the first such route."""
+    """The state of a route that a Gateway doesn't serve; ``words``: the Gateway's message for the first such route."""
 
     gateway: Gateway
     section: str
@@ -77,7 +77,7 @@ def unserved_listeners(routes: Iterable[Body], absent: Collection[Gateway]) -> f
 
 
 def route_problems(routes: Iterable[Body], absent: Collection[Gateway]) -> list[Problem]:
-    """What keeps Gateways from leading clients to the brokers; the same trouble of several routes is one problem."""
+    """Problems that keep Gateways from routing clients to brokers. Routes with the same trouble make one problem."""
     found: dict[Answer, list[str]] = {}
     for route in routes:
         for answer in _unserved(route, absent):
@@ -128,7 +128,7 @@ def _unserved(route: Body, absent: Collection[Gateway]) -> Iterator[Answer]:
 
 
 def _judged(conditions: Iterable[Body], generation: int) -> tuple[Trouble, str] | None:
-    """What is wrong by a controller's conditions, and its words; None if it serves the route."""
+    """The trouble that a controller's conditions report, and their message; None if the controller serves the route."""
     said = {one["type"]: one for one in conditions if one.get("observedGeneration", generation) >= generation}
     for name, trouble in _CONDITIONS.items():
         if (condition := said.get(name)) is not None and condition["status"] == "False":
@@ -138,6 +138,6 @@ def _judged(conditions: Iterable[Body], generation: int) -> tuple[Trouble, str] 
 
 
 def _parent(reference: Body, route: Body) -> tuple[Gateway, str]:
-    """Which Gateway is meant, and which listener of it."""
+    """The Gateway that a parent reference names, and the name of its listener."""
     namespace = reference.get("namespace") or route["metadata"]["namespace"]
     return Gateway(namespace, reference["name"]), reference.get("sectionName") or ""

@@ -51,10 +51,10 @@ def quantity(text: str) -> int:
 
 
 def amount(text: str) -> Decimal:
-    """What a Kubernetes quantity says, such as 0.5 for ``500m``.
+    """The value of a Kubernetes quantity, such as 0.5 for ``500m``.
 
     Raises:
-        ValueError: it isn't one.
+        ValueError: the text isn't a quantity.
     """
     match = re.fullmatch(r"([0-9]+(?:\.[0-9]+)?(?:[eE][0-9]+)?)([A-Za-z]*)", text)
     if match is None or match[2] not in _UNITS:
@@ -70,7 +70,7 @@ def size_of(claim: Mapping[str, Any]) -> str:
 
 
 def resize(claim: Mapping[str, Any], wanted: str) -> Keep | Grow | Refuse:
-    """What to do about the size of a PersistentVolumeClaim, if ``wanted`` is the one in the spec."""
+    """Decide whether to resize a PersistentVolumeClaim; ``wanted`` is the size in the spec."""
     asked, has = claim["spec"]["resources"]["requests"]["storage"], size_of(claim)
     if quantity(wanted) < quantity(has):
         return Refuse(
@@ -99,11 +99,11 @@ _GROWS: Final = {
     ),
     "Resizing": "the storage driver is resizing it",
 }
-"""What a condition of a claim says of its growth, the most telling first."""
+"""The meaning of a claim's conditions for its growth, the most informative first."""
 
 
 def growing(claim: Mapping[str, Any], wanted: str) -> str | None:
-    """What a volume waits for to have ``wanted``, the size in the spec; None if it has that, or isn't there yet."""
+    """The reason that a volume is still below ``wanted``, the spec's size; None if it has it, or doesn't exist yet."""
     asked, present = claim["spec"]["resources"]["requests"]["storage"], size_of(claim)
     if quantity(present) >= min(quantity(wanted), quantity(asked)):
         return None

@@ -104,7 +104,7 @@ def _ways(replay: Replay) -> Iterator[tuple[Where, Where, str]]:
 
 
 def _in_sluice(replay: Replay, key: bytes | None) -> Iterator[tuple[str, str]]:
-    """Where Sluice itself keeps the key, or may."""
+    """Places in which Sluice itself keeps the key, or may keep it."""
     job = f"ReplayJob {replay.job}"
     if replay.exists and (replay.said.get("validation") or {}).get("samples") == "Full":
         yield job, "its status, Events and workers' logs may quote records (validation.samples: Full)"

@@ -1,4 +1,4 @@
-"""What is read of a topic for an erasure, and what was found there."""
+"""Spans of a topic that an erasure reads, and the records found there."""
 
 from __future__ import annotations
 
@@ -26,10 +26,10 @@ class Span(NamedTuple):
 
 @dataclass
 class Reading:
-    """How far a span is read, and its records with the key so far. Its size doesn't grow with the topic's.
+    """Progress of reading a span, and its records with the key so far. Its size doesn't grow with the topic's.
 
     Attributes:
-        at: when its end was set: later records aren't read.
+        at: the time at which its end was set: later records aren't read.
         value: offset of the last record with the key that isn't a tombstone.
         latest_ms: the latest timestamp of all records.
     """
@@ -83,12 +83,12 @@ def unsearched(topic: TopicDescription, plan: ErasurePlan) -> list[Span]:
 
 
 def since_tombstones(tombstones: Iterable[RecordPlace]) -> list[Span]:
-    """What was written from the first tombstones on."""
+    """Spans from the first tombstones on."""
     return [Span(one.partition, one.offset) for one in tombstones]
 
 
 def before_tombstones(topic: TopicDescription, tombstones: Iterable[RecordPlace]) -> list[Span]:
-    """What is before the first tombstones, on each replica."""
+    """Spans before the first tombstones, on each replica."""
     return on_replicas(topic, (Span(one.partition, 0, one.offset) for one in tombstones))
 
 

@@ -1,4 +1,4 @@
-"""Why an erasure may not begin, or not go on. It is asked before each step."""
+"""Reasons to refuse an erasure, or to stop it. They are checked before each step."""
 
 from __future__ import annotations
 
@@ -68,13 +68,13 @@ class Seen:
 
     @property
     def method(self) -> ErasureMethod:
-        """How records of a key can leave the topic."""
+        """The method by which records of a key can leave the topic."""
         policies = {one.strip() for one in (self.values.get(CLEANUP_POLICY) or "").split(",")}
         return ErasureMethod.COMPACTION if "compact" in policies else ErasureMethod.RETENTION
 
 
 def refusal(erasure: Erasure, seen: Seen) -> str | None:
-    """Why the erasure ends here; None if it goes on. Of another namespace's topic it tells nothing."""
+    """The reason to end the erasure here; None if it goes on. It reveals nothing about another namespace's topic."""
     return _not_allowed(erasure, seen) or _kept(erasure, seen) or _changed(erasure, seen) or _too_early(erasure, seen)
 
 
@@ -109,7 +109,7 @@ def _kept(erasure: Erasure, seen: Seen) -> str | None:
 
 
 def promise(name: str, floor: Floor) -> str:
-    """Why records of a topic can't go early."""
+    """The reason that records of a topic can't be deleted early."""
     return (
         f"topic {name} {'had' if floor.left_at else 'has'} retention class {floor.class_}, which keeps each record"
         f" for at least {floor.at_least}"

@@ -49,7 +49,7 @@ def found(plan: ErasurePlan) -> str:
 
 
 def to_approve(name: str, plan: ErasurePlan, seen: Seen) -> str:
-    """What approvers agree to, in words."""
+    """The text that approvers agree to."""
     others = f". All other keys lose their superseded records of the last {seen.young} (spec.allowEarlyCompaction)"
     return f"topic {name} has the key ({found(plan)}){others if seen.young else ''}"
 
@@ -129,7 +129,7 @@ def proved(
 def all_gone(
     name: str, plan: ErasurePlan, before: ErasureResult, now: datetime, *, topic_deleted: bool
 ) -> ErasureResult:
-    """What an earlier result had left is gone, too."""
+    """The result once the records that an earlier result had left are gone, too."""
     how = "the topic was deleted" if topic_deleted else "no replica has them, nor a tombstone"
     message = (
         f"all records that had the key in topic {name} at {stamp(plan.searched_at)} are gone: {how}. Sluice hasn't"
@@ -141,7 +141,7 @@ def all_gone(
 
 
 def in_files(result: ErasureResult, seen: Seen, now: datetime) -> str | None:
-    """Why records that no client can read any more aren't gone yet; None if they are."""
+    """The reason that records that clients can no longer read are still in brokers' files; None if they are gone."""
     if not seen.trimmed or result.gone_by is None or now >= result.gone_by:
         return None
     return (
@@ -151,7 +151,7 @@ def in_files(result: ErasureResult, seen: Seen, now: datetime) -> str | None:
 
 
 def delayed(result: ErasureResult, seen: Seen, now: datetime) -> str | None:
-    """Why the records that a result has left stay for longer than it says; None if nothing speaks for that."""
+    """The reason that the records that a result has left stay for longer than it states; None without such a reason."""
     if seen.hold is not None:
         return f"{seen.hold} now keeps all records of the topic, so those with the key stay until its end"
     if result.gone_by is not None and now > result.gone_by:

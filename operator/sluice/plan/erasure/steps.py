@@ -23,7 +23,7 @@ PATIENCE: Final = timedelta(hours=24)
 
 
 class Step(Enum):
-    """What is done next."""
+    """The next step of an erasure."""
 
     SEARCH = "search"
     """Read the topic, and make the plan."""

@@ -1,4 +1,4 @@
-"""What may not be deleted in Kubernetes while topics are held."""
+"""Kubernetes objects that may not be deleted while topics are held."""
 
 from __future__ import annotations
 

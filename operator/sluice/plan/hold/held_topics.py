@@ -18,7 +18,7 @@ from sluice.plan.topic.changes import ObservedTopic, TopicPlan
 from sluice.plan.topic.config import config_changes
 
 _TIERED: Final = "remote."
-"""What the names of settings of tiered storage start with: by some of them Kafka removes records, too."""
+"""Prefix of the settings of tiered storage. Some of these settings make Kafka remove records, too."""
 _HOLDS_NOTHING: Final = frozenset(
     reason.value
     for reason in (
@@ -142,7 +142,7 @@ def waiting(name: str, plan: TopicPlan, keys: frozenset[str], held: Held) -> Top
 
 
 def not_deleted(name: str, held: Held) -> str:
-    """Why a topic isn't deleted with its object."""
+    """The message for a held topic that isn't deleted with its object."""
     return (
         f"topic {name} isn't deleted, because {held.by} keeps its records. Sluice deletes it when its last hold ends."
         " To keep it after that, set spec.deletionPolicy: Retain"

@@ -19,7 +19,7 @@ NOTHING_HELD: Final = "this RetentionHold holds nothing"
 
 
 def refused_spec(spec: RetentionHoldSpec, now: datetime) -> str | None:
-    """Why nobody can hold what a new object asks for; None if somebody can."""
+    """The reason to refuse the spec of a new hold, whichever user creates it; or None."""
     if spec.until is not None and end_of(spec.until) <= now:
         return f"spec.until {spec.until} is in the past: set a later day, or leave it out to hold until the release"
     if own := sorted(filter(is_reserved, spec.topics)):
@@ -31,9 +31,9 @@ def refused_spec(spec: RetentionHoldSpec, now: datetime) -> str | None:
 
 
 def refused_topics(spec: RetentionHoldSpec, cluster: Key, seen: Observed, kafka: Mapping[str, str]) -> Problem | None:
-    """Why the topics can't be held, all of them or none; None if they can.
+    """The reason that the topics can't be held, or None. A hold takes all of its topics or none.
 
-    ``kafka``: what Kafka says against an empty ``cleanup.policy``, by topic.
+    ``kafka``: Kafka's errors for an empty ``cleanup.policy``, by topic.
     """
     if missing := set(spec.topics) - seen.topics.keys():
         return Problem(

@@ -19,7 +19,7 @@ _MAX_REASON: Final = 1000
 
 
 class Released(Model):
-    """Who released a hold, why and when."""
+    """The user, reason and time of a hold's release."""
 
     user: str
     reason: str
@@ -27,14 +27,14 @@ class Released(Model):
 
 
 def refused_reason(text: str) -> str | None:
-    """Why a release can't have this reason; None if it can."""
+    """The error if this text can't be the reason for a release; else None."""
     if text.strip() and len(text) <= _MAX_REASON:
         return None
     return f"{RELEASE_ANNOTATION} needs a reason of at most {_MAX_REASON:,} characters, which the audit log keeps"
 
 
 class End(Model):
-    """Why a hold is over, in a word and in a sentence, and who ended it, if anybody did."""
+    """The end of a hold: its reason, its message, and the release if a user ended it."""
 
     reason: Reason
     message: str
@@ -50,7 +50,7 @@ def released(annotations: Mapping[str, str]) -> Released | None:
 
 
 def end(hold: RetentionHold, now: datetime) -> End | None:
-    """Why the hold is over; None if it isn't.
+    """The end of the hold; None if the hold is still in force.
 
     Deletion doesn't end a hold that keeps topics: Kubernetes asks no admission policy when it deletes a CRD's objects.
     """
@@ -65,5 +65,5 @@ def end(hold: RetentionHold, now: datetime) -> End | None:
 
 
 def left(hold: RetentionHold, now: datetime) -> timedelta | None:
-    """How long the hold lasts from now on; None if it has no set end."""
+    """The remaining time of the hold; None if it has no set end."""
     return None if hold.spec.until is None else end_of(hold.spec.until) - now

@@ -19,7 +19,7 @@ from sluice.plan.kafka_types import AclBinding, ConfigValue, TopicDescription
 
 @dataclass(frozen=True)
 class Memory:
-    """What a hold's status remembers: topics as they were, and operations that Sluice denies on the cluster."""
+    """State kept in a hold's status: topics as they were, and operations that Sluice denies on the cluster."""
 
     topics: Mapping[str, HeldTopic] = field(default_factory=dict)
     on_cluster: frozenset[str] = frozenset()
@@ -41,10 +41,10 @@ class Hold:
 
 @dataclass(frozen=True)
 class Observed:
-    """What Kafka has.
+    """The observed state of Kafka.
 
     Attributes:
-        topics: those that exist.
+        topics: the topics that exist.
         config: their retention.
         denied: Deny rules for everybody that all brokers know.
         known: Deny rules for everybody that any broker knows.
@@ -80,11 +80,11 @@ class Step:
 
 
 def next_step(holds: Sequence[Hold], seen: Observed, kept: Collection[str] = ()) -> Step | None:
-    """What to do next; None if everything is as the holds want it.
+    """The next step; None if Kafka is in the state that the holds require.
 
     Args:
-        holds: those that can be read.
-        seen: what Kafka has.
+        holds: the holds that this release can read.
+        seen: the observed state of Kafka.
         kept: topics of holds that only another release can read. They stay held, whatever ends.
     """
     wanted = frozenset(kept).union(*(hold.topics for hold in holds))
@@ -125,9 +125,9 @@ def is_emptied(config: Mapping[str, ConfigValue]) -> bool:
 
 
 def _remembered(hold: Hold, holds: Iterable[Hold], seen: Observed) -> Memory:
-    """What the hold has to remember before anything is changed for it.
+    """The state that the hold must record before anything is changed for it.
 
-    Whichever hold of a topic is the last has to know how the topic was, so each knows it. Rules that exist already, and
+    Any hold of a topic may be the last to end, so each records the topic's former state. Rules that exist already, and
     that no hold remembers, are somebody else's: they stay at the end. But if a topic has everything that a hold sets,
     its hold has lost its status, as in a restore from a backup.
     """
@@ -174,7 +174,7 @@ def _updated(
 
 
 def _left(hold: Hold, seen: Observed) -> Memory:
-    """What the hold still has to remember, now that nothing is left of what it no longer keeps."""
+    """The state that the hold must still record, once everything that it no longer keeps is cleaned up."""
     if not hold.topics:
         return Memory()
     topics = {name: topic for name, topic in hold.memory.topics.items() if name in hold.topics}

@@ -1,4 +1,4 @@
-"""What a hold does, and what its end does, in words."""
+"""Messages about the effects of a hold and of its end."""
 
 from __future__ import annotations
 
@@ -72,7 +72,7 @@ def damage(hold: RetentionHold, seen: Observed, first_offsets: Mapping[str, int]
 def effect(
     topics: Iterable[HeldTopic], seen: Observed, objects: Sequence[Topic] = (), windows: Mapping[str, str] | None = None
 ) -> str:
-    """What happens when the topics' last hold ends.
+    """The effect of the end of the topics' last hold, in words.
 
     ``objects``: their Topics, whose changes wait for that; ``windows``: ends of their deletion windows, by topic.
     """

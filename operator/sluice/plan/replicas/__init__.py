@@ -1,1 +1,1 @@
-"""Where replicas and leaders belong, and how they get there without filling a disk."""
+"""Placement of replicas and leaders, and moves that get them there without filling a disk."""

@@ -1,4 +1,4 @@
-"""What becomes of each broker's replicas, and the steps by which one goes that the spec no longer has."""
+"""Transfers of each broker's replicas, and the steps to remove a broker that the spec no longer has."""
 
 from __future__ import annotations
 
@@ -25,14 +25,14 @@ def transfers(
     *,
     balance: bool = False,
 ) -> dict[int, Transfer]:
-    """What is to be done for brokers, by id; nothing for the others.
+    """The transfer that each broker needs, by id. Brokers that need none are left out.
 
     Args:
         before: the nodes as they were last recorded; none if the cluster is new, or its object is.
         brokers: brokers that the spec asks for.
         leaving: brokers that it no longer asks for.
         replaced: brokers whose former placements are recorded.
-        policy: what new brokers get.
+        policy: the policy for filling new brokers.
         balance: replicas are evened out over all brokers.
     """
     known = {node.id: node.transfer for node in before}
@@ -90,7 +90,7 @@ def gone(
 
 
 def refusal(partitions: Iterable[Placed], staying: int, leaving: Sequence[str]) -> Problem | None:
-    """Why brokers can't go: some partitions have more replicas than brokers would be left."""
+    """The refusal to remove brokers if some partitions have more replicas than brokers would remain; else None."""
     copies: dict[str, int] = {}
     for partition in partitions:
         if len(partition.replicas) > staying:
@@ -120,7 +120,7 @@ class Removal(Enum):
 
 @dataclass(frozen=True)
 class Leaving:
-    """What is observed of a broker that goes.
+    """The observed state of a broker that is being removed.
 
     Attributes:
         holds: whether any partition has, or gets, a replica on it.

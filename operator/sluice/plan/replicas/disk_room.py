@@ -17,22 +17,22 @@ from sluice.plan.replicas.placement import Placement
 from sluice.plan.text import written
 
 LIMIT_PERCENT: Final = 85
-"""How full a disk may get by replicas that Sluice puts there, unless the spec sets another limit: what is left is for
+"""The limit to which Sluice fills a disk with replicas, unless the spec sets another limit. The remaining room is for
 records that producers write meanwhile."""
 EXTERNAL_LIMIT_PERCENT: Final = 95
 """The same for external clusters: what is kept free there is their owner's to decide, but for the very last."""
 MARGIN_PERCENT: Final = 5
-"""How far above the limit a disk may get, by what producers write, until moves to it are cancelled."""
+"""The margin by which producers' writes may take a disk above the limit before moves to it are cancelled."""
 _UNEVEN: Final = 0.1
 """Difference in fullness from which on a new replica goes to the emptier disk, whatever else speaks for the other."""
 
 
 @dataclass(frozen=True)
 class Disks:
-    """What is known of brokers' disks, in bytes. Without anything known, every replica has room everywhere.
+    """Known sizes and free room of brokers' disks, in bytes. If nothing is known, every replica has room everywhere.
 
     Attributes:
-        left: what may still be put on each disk; negative if it is above the limit.
+        left: room left on each disk; negative if the disk is above the limit.
         capacity: size of each disk.
         sizes: size of each partition.
         percent: the limit.
@@ -48,7 +48,7 @@ class Disks:
         return self.sizes.get(partition, 0)
 
     def told(self, short: Mapping[int, int]) -> str:
-        """Which disks lack how much room, in words, and what helps."""
+        """The message about the room that each disk lacks, with the remedy."""
         lacks = ", ".join(f"broker {broker} lacks {written(_rough(size))}" for broker, size in sorted(short.items()))
         return (
             f"copying the replicas would fill disks above {self.percent} %: {lacks}. Raise storage.size of "
@@ -57,13 +57,13 @@ class Disks:
 
 
 def limit_percent(spec: MessagingClusterSpec) -> int:
-    """How full a cluster's disks may get by replicas that Sluice puts there."""
+    """The percentage to which Sluice may fill a cluster's disks with replicas."""
     chosen = spec.rebalance.disk_limit_percent if spec.rebalance is not None else None
     return chosen or (EXTERNAL_LIMIT_PERCENT if spec.external is not None else LIMIT_PERCENT)
 
 
 def disks(found: Iterable[LogDir], moving: Mapping[TopicPartition, Reassignment], percent: int) -> Disks:
-    """What the brokers' answers mean, while ``moving`` is copied.
+    """The state of disks from the brokers' log directories, with room reserved for the replicas in ``moving``.
 
     Of a broker with several disks the fullest counts: Kafka chooses among them by number of replicas, not by room.
     """
@@ -202,5 +202,5 @@ def with_room(
 
 
 def rack_of(racks: Mapping[int, str | None], broker: int) -> str:
-    """What fails together with a broker."""
+    """A broker's failure domain: its rack, or else the broker alone."""
     return racks.get(broker) or f"broker-{broker}"

@@ -1,4 +1,4 @@
-"""Which partitions are led by another broker than the first of their replicas, and which of them can go back to it."""
+"""Partitions that aren't led by their preferred leader, and those among them that can return to it."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ from sluice.plan.kafka_types import TopicDescription, TopicPartition
 
 @dataclass(frozen=True)
 class Leadership:
-    """How leaderships are spread, compared with what the order of replicas asks for."""
+    """The distribution of leaders, compared with the preferred leaders."""
 
     astray: Mapping[int, int] = field(default_factory=dict)
-    """How many partitions a broker should lead and doesn't; brokers that lead all of theirs are 0."""
+    """The number of partitions that each broker should lead and doesn't; 0 if it leads all of them."""
     electable: tuple[TopicPartition, ...] = ()
     """Partitions whose preferred leader is in sync and doesn't lead: an election moves them at once."""
 

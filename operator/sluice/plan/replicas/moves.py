@@ -1,11 +1,11 @@
-"""Which replicas move where: off brokers that go or are gone, back to those that have returned, and to new ones.
+"""Moves of replicas: off brokers that are leaving or gone, back to brokers that have returned, and to new brokers.
 
-Pure and without memory: what is begun follows from where replicas are, so that it can be broken off anywhere and goes
-on from there. A replica's place in the order is its successor's, so that leaderships stay as spread as they are. As
+Pure and without memory: moves follow from the present placement, so that they can be interrupted anywhere and resume
+from there. A successor takes its replica's place in the order, so that leaderships stay as spread as they are. As
 many replicas are added as are removed, and Kafka removes one only when its successor is in sync: no partition ever has
 fewer in-sync replicas by it.
 
-How loaded a broker is goes by bytes, for its disk's size. Each replica counts a little in addition, so that those with
+A broker's load is its bytes, relative to its disk's size. Each replica counts a little in addition, so that those with
 few records are spread, too; where nothing is known of sizes, only the number counts.
 """
 
@@ -47,16 +47,16 @@ class Placed:
 
 @dataclass(frozen=True)
 class Brokers:
-    """Who is to have replicas.
+    """The brokers that should have replicas.
 
     Attributes:
         staying: every broker that the cluster should have; replicas on others have to go elsewhere.
         serving: those of them that can take replicas now.
         racks: rack by broker, as far as they have one: without, each broker counts as a rack.
-        gone: staying ones that have been away for too long: their replicas are made anew.
+        gone: staying ones that have been away for too long: their replicas are created again.
         new: staying ones that get their share.
-        returned: what brokers that had been gone had before, which they get back.
-        disks: what is known of the brokers' disks.
+        returned: former placements of brokers that were gone, which they get back.
+        disks: the known state of the brokers' disks.
     """
 
     staying: frozenset[int]
@@ -72,7 +72,7 @@ class Brokers:
         return len({self.rack(replica) for replica in replicas})
 
     def rack(self, broker: int) -> str:
-        """What fails together with a broker."""
+        """A broker's failure domain: its rack, or else the broker alone."""
         return rack_of(self.racks, broker)
 
     def loses(self, partition: Placed) -> list[int]:
@@ -83,11 +83,11 @@ class Brokers:
 
 @dataclass(frozen=True)
 class Moves:
-    """What comes next.
+    """The next moves.
 
     Attributes:
         begin: new replicas of partitions whose move can begin.
-        left: how many replicas are still to be moved, with these.
+        left: number of replicas that are still to be moved, including these.
         stuck: partitions that keep a replica where it should go away, since no broker can take it now.
         cramped: partitions that wait for room on a disk.
         short: bytes of room that brokers lack for these.
@@ -179,7 +179,7 @@ def _given_back(
 
 
 class _Board:
-    """How loaded brokers are, as moves are planned one after the other."""
+    """The load of brokers, as moves are planned one after the other."""
 
     def __init__(self, partitions: Sequence[Placed], brokers: Brokers) -> None:
         self.room = Room(brokers.disks)
@@ -263,20 +263,20 @@ class _Board:
                 takers.remove(taker)
 
     def missing(self, new: Iterable[int]) -> int:
-        """How many replicas brokers lack to have as much as others, if racks allow it."""
+        """The number of replicas that brokers lack to have their share, if racks allow it."""
         return int(sum(max(0, floor(self._share(one)) - self._load[one]) for one in new) / self._average)
 
     def _share(self, broker: int) -> float:
-        """What a broker is to have of everything, by the size of its disk."""
+        """A broker's share of the total load, in proportion to the size of its disk."""
         return self._load.total() * self._capacity[broker] / sum(self._capacity.values())
 
     def _level(self, broker: int) -> float:
-        """How loaded a broker is, for the size of its disk."""
+        """A broker's load, relative to the size of its disk."""
         return self._load[broker] / self._capacity[broker]
 
     @property
     def _average(self) -> float:
-        """What one replica adds to the load of a broker."""
+        """The load that an average replica adds to a broker."""
         return self._load.total() / (self._number.total() or 1) or 1.0
 
     def _best_for(self, taker: int) -> tuple[Placed, Placement] | None:

@@ -1,4 +1,4 @@
-"""Where replicas go: changing the number of replicas of a topic while it stays spread over racks and brokers."""
+"""Placement of replicas: changing a topic's number of replicas while it stays spread over racks and brokers."""
 
 from __future__ import annotations
 

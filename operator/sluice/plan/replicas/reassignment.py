@@ -29,16 +29,16 @@ Those that get more replicas, since their Topics ask for it, are counted apart: 
 
 @dataclass(frozen=True)
 class Seen:
-    """What is observed.
+    """The observed state of a cluster's replicas and brokers.
 
     Attributes:
         topics: all topics.
-        moving: running moves, whoever began them.
+        moving: running moves, also those that Sluice didn't begin.
         lists: throttles of those topics that have any.
         rates: the rates that are the default of all brokers, as far as they are set.
-        brokers: who is to have replicas.
+        brokers: the brokers that should have replicas.
         leaving: names of brokers that the spec no longer has, by id.
-        records: what brokers had before others took their places, by broker.
+        records: placements from before other brokers took over the replicas, by broker.
         calm: moves may begin; else nodes are about to be restarted.
         silent: brokers that serve and don't say how much room their disks have.
     """
@@ -56,7 +56,7 @@ class Seen:
 
 @dataclass(frozen=True)
 class Step:
-    """What to do, in the order of the attributes, and what is to be told.
+    """Actions to take, in the order of the attributes, and the progress to report.
 
     Attributes:
         records: records to be written, by broker.
@@ -67,10 +67,10 @@ class Step:
         unthrottle: topics whose throttles are to be removed, with the changes.
         unrate: the rates are to be removed after that.
         forget: brokers whose records nobody needs any more.
-        moves: what was planned.
-        running: how many partitions Sluice is moving.
-        waits: what it waits for.
-        problem: why brokers can't go.
+        moves: the planned moves.
+        running: number of partitions that Sluice is moving.
+        waits: reasons to wait.
+        problem: the reason that brokers can't be removed.
     """
 
     records: Mapping[int, Placements]
@@ -141,9 +141,9 @@ def placed(seen: Seen) -> list[Placed]:
 
 
 def _too_full(seen: Seen, partitions: Sequence[Placed]) -> Problem | None:
-    """Why brokers can't go: not all of what is left on them has room on the disks of those that stay.
+    """The refusal to remove brokers if their replicas don't all fit on the disks of the staying brokers; else None.
 
-    One of these that is being restarted is back in a moment, and counts.
+    A staying broker that is being restarted is back in a moment, and counts.
     """
     brokers = replace(seen.brokers, serving=seen.brokers.staying - seen.brokers.gone, new=frozenset(), returned={})
     whole = plan_moves(partitions, brokers, len(partitions))
@@ -159,7 +159,7 @@ def _too_full(seen: Seen, partitions: Sequence[Placed]) -> Problem | None:
 
 
 def _records(seen: Seen, brokers: Brokers, moves: Moves, before: Placements) -> dict[int, Placements]:
-    """What brokers that are gone have now, as long as anything of it is about to be taken over by others."""
+    """Present placements of brokers that are gone, if other brokers are about to take over any of their replicas."""
     records: dict[int, Placements] = {}
     for broker in brokers.gone:
         if any(broker in before[name] for name in moves.begin):

@@ -27,7 +27,7 @@ Lists = Mapping[str, str]
 
 
 def rates(bytes_per_second: int) -> dict[str, str]:
-    """What `RATES` have to be for each broker to send and receive so many bytes in a second."""
+    """Values of `RATES` that let each broker send and receive this many bytes in a second."""
     return dict.fromkeys(RATES, str(bytes_per_second))
 
 
@@ -59,7 +59,7 @@ def began(name: TopicPartition, move: Reassignment, lists: Lists) -> bool:
 def lists_for(
     moves: Mapping[TopicPartition, tuple[Placement, Placement]], present: Mapping[str, Lists]
 ) -> dict[str, dict[str, str]]:
-    """What lists have to be before moves begin, by topic; those that are so already are left out.
+    """Throttle lists to set before moves begin, by topic. Topics whose lists are right already are left out.
 
     Args:
         moves: replicas before and after each move.

@@ -62,7 +62,7 @@ class Limits:
         return [name for cluster, name in names_used(body) if cluster == self._cluster and not self.allows(name)]
 
     def why(self, name: Name) -> str:
-        """Why the namespace may not use a name, and what to do."""
+        """The reason that the namespace may not use a name, with the remedy."""
         if name.noun is Noun.CLUSTER:
             return (
                 f"{name} ({name.field}) reaches all tenants of {self._cluster}: remove it,"
@@ -115,7 +115,7 @@ class Tenancy:
         return self._limits[namespace]
 
     def refusal(self, body: Body) -> str | None:
-        """Why an object may not use its names in this cluster, and what to do; None if it may."""
+        """The reason to refuse an object's names in this cluster, with the remedy; or None."""
         limits = self.of(body["metadata"]["namespace"])
         outside = limits.outside(body) if limits else []
         return limits.refusal(outside) if limits and outside else None

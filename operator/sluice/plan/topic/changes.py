@@ -1,4 +1,4 @@
-"""What has to be done about a topic: its spec against what Kafka has."""
+"""Changes that a topic needs: its spec compared with its state in Kafka."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from sluice.plan.topic.origin import TopicSize, consent
 from sluice.plan.topic.retention import Cut, Shorter, choice, cuts, held_back, shorter, without_consent
 
 RESERVED: Final = ("__", "sluice-")
-"""What names of topics start with that are Kafka's own (and its tools'), or Sluice's."""
+"""Prefixes of the topics that belong to Kafka, its tools, or Sluice."""
 
 
 @dataclass(frozen=True)
@@ -54,9 +54,9 @@ class ObservedTopic:
 
 @dataclass(frozen=True)
 class TopicPlan:
-    """What to do; each part is independent of the others.
+    """Changes to apply to a topic; each part is independent of the others.
 
-    ``reasons`` are told in the log. ``placements`` are replicas of partitions that should have another number of them,
+    ``reasons`` are for the log. ``placements`` are replicas of partitions that should have another number of them,
     of which a few are changed at a time (`sluice.engine.topic.replication_factor`).
     ``refused`` are configuration keys that are left as they are, since the topic would lose records, and ``ignored``
     those that Kafka doesn't change; ``cuts`` are changes by which records go, and to which the spec consents.
@@ -241,7 +241,7 @@ def _create(name: str, spec: TopicSpec, brokers: Sequence[Broker], former: Topic
 
 
 def _spec_problem(spec: TopicSpec) -> Problem | None:
-    """What is left out of the spec, since it can't be or mustn't be: the topic itself is all right without."""
+    """The problem with a part of the spec that is invalid or forbidden. The topic itself works without that part."""
     if asked(spec) != spec.config:
         return Problem(
             Reason.UNCLEAN_ELECTION_REFUSED,
@@ -320,7 +320,7 @@ def _partition_increase(name: str, spec: TopicSpec, observed: ObservedTopic) -> 
 
 
 def _cuts_problem(name: str, refused: Sequence[Cut], observed: ObservedTopic) -> Problem | None:
-    """Why some configuration isn't changed, and how it could be."""
+    """The problem that reports refused cuts of retention, with the remedy; None if no cut is refused."""
     if not refused:
         return None
     changes = ", ".join(map(str, refused))

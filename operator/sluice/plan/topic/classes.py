@@ -72,7 +72,7 @@ def _spare(of: RetentionClass, brokers: Brokers, cap: str | None = None) -> int:
 
 
 def too_tight(of: RetentionClass, brokers: Brokers) -> str | None:
-    """Why no settings can hold the class's ``atMost``, if so."""
+    """The reason that no settings can meet the class's ``atMost``, or None."""
     keep = milliseconds(of.keep)
     needed = max(keep // _SEGMENTS, 4)
     if of.at_most is None or _spare(of, brokers) >= needed:
@@ -93,7 +93,7 @@ def class_of(spec: TopicSpec, cluster: MessagingClusterSpec) -> RetentionClass |
 
 
 def refusal(spec: TopicSpec, cluster: Cluster, brokers: Brokers | None) -> str | None:
-    """Why a Topic can't have the class that it names, if so; ``brokers`` is None where their times aren't known."""
+    """The reason to refuse the class that a Topic names, or None. ``brokers`` is None if their times are unknown."""
     if spec.retention is None:
         return None
     of = class_of(spec, cluster.spec)
@@ -110,7 +110,7 @@ def refusal(spec: TopicSpec, cluster: Cluster, brokers: Brokers | None) -> str |
 
 
 def _conflict(spec: TopicSpec, of: RetentionClass, brokers: Brokers | None) -> str | None:
-    """What a Topic sets that contradicts a class, if anything."""
+    """The conflict between a Topic's settings and a class, or None."""
     if (cap := _cap(spec)) is not None and (why := _wrong_cap(cap, of, brokers)) is not None:
         return why
     if of.at_most is not None and spec.config.get(REMOTE_STORAGE) == "true":
@@ -131,7 +131,7 @@ def _conflict(spec: TopicSpec, of: RetentionClass, brokers: Brokers | None) -> s
 
 
 def drops_remote(spec: TopicSpec, name: str, at_least: str) -> str | None:
-    """Why a Topic with the floor of a class can't have the setting by which Kafka deletes what is in tiered storage."""
+    """The refusal if a Topic with a class's floor has the setting that deletes records in tiered storage; else None."""
     if spec.config.get(_DROP_REMOTE, "").strip().lower() != "true":
         return None
     return (
@@ -173,7 +173,7 @@ def with_class(topic: Topic, of: RetentionClass, brokers: Brokers) -> Topic:
 
 
 def refused_in_topic(old: Body | None, body: Body, spec: TopicSpec, cluster: Cluster) -> str | None:
-    """Why a Topic may not be written with its class; None if what concerns the class is as before."""
+    """The reason to refuse a write of a Topic because of its class; None if its retention and config are unchanged."""
     if old is not None and all(old["spec"].get(key) == body["spec"].get(key) for key in ("retention", "config")):
         return None
     return refusal(spec, cluster, _known_times(cluster.spec))

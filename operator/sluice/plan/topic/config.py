@@ -63,7 +63,7 @@ def separately(changes: Mapping[str, str | None]) -> list[dict[str, str | None]]
 
 
 def ignored(name: str, values: Mapping[str, str | None]) -> str:
-    """What to know of keys that keep ``values`` though Kafka has accepted others."""
+    """The message about keys that keep ``values`` though Kafka has accepted other values."""
     kept = ", ".join(f"{key} is still {'not set' if value is None else value}" for key, value in sorted(values.items()))
     return (
         f"Kafka accepted the configuration of topic {name}, but ignored a part of it: {kept}. Some "

@@ -1,6 +1,6 @@
-"""What topics keep that don't say it themselves: the default of all brokers, shortened by consent only.
+"""The retention of topics that set none themselves: the default of all brokers, shortened by consent only.
 
-A change of it is judged topic by topic, as if each that goes by it were changed so itself (`sluice.plan.topic.config`).
+A change is judged topic by topic, as if it were made on each topic that uses the default (`sluice.plan.topic.config`).
 """
 
 from __future__ import annotations
@@ -23,20 +23,20 @@ from sluice.plan.topic.retention import Cut, choice, cuts, without_consent
 DEFAULTS: Final[Mapping[str, str]] = {key: f"log.{key}" for key in (CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS)}
 """Brokers' keys for what topics keep by default, by the topics' own."""
 _UNSAID: Final[Mapping[str, str]] = {CLEANUP_POLICY: "delete", RETENTION_BYTES: "-1", RETENTION_MS: "604800000"}
-"""What Kafka takes if nobody says anything."""
+"""Kafka's defaults for keys that aren't set."""
 _NUMBER: Final = re.compile(r"[+-]?[0-9]{1,18}")
 
 Losses = Mapping[str, Sequence[Cut]]
-"""What topics would keep less of, by their names."""
+"""Cuts of retention, by topic name."""
 
 
 @dataclass(frozen=True)
 class Verdict:
-    """What becomes of a changed default.
+    """The decision on a changed default.
 
     Attributes:
         held: values that stay as they are, by brokers' keys, since records would go without consent.
-        problem: why, and what to write.
+        problem: the reason, and the change that the spec needs.
         cuts: changes by which records go, and to which the spec consents.
     """
 
@@ -46,9 +46,9 @@ class Verdict:
 
 
 def topic_defaults(config: Mapping[str, str | None]) -> dict[str, str]:
-    """What a topic without values of its own has for `DEFAULTS`, as far as a configuration of brokers says it.
+    """Values of `DEFAULTS` for a topic without its own, as far as a configuration of brokers sets them.
 
-    Kafka takes the finest unit that is set, and tells of a topic's key no default that is in another one.
+    Kafka takes the finest unit that is set, and reports no default for a topic's key if it is in another unit.
     """
     found = {key: config.get(name) for key, name in DEFAULTS.items()}
     for name, unit in RETENTION_TIMES.items():
@@ -70,11 +70,11 @@ def in_milliseconds(config: Mapping[str, str]) -> dict[str, str]:
 
 
 def losses(changes: Mapping[str, str | None], topics: Mapping[str, Mapping[str, ConfigValue]]) -> Losses:
-    """What topics would keep less of by these changes of the default of all brokers.
+    """Cuts of topics' retention that these changes of the default of all brokers would cause.
 
     Args:
-        changes: new values by brokers' keys; None: nobody says anything any more.
-        topics: what each topic has for `DEFAULTS`. (What the probe has written is no loss.)
+        changes: new values by brokers' keys; None if the key is no longer set.
+        topics: each topic's values of `DEFAULTS`. (The probe's records don't count as a loss.)
     """
     after = {
         key: _UNSAID[key] if (value := changes[name]) is None else value

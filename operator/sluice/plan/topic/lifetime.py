@@ -1,4 +1,4 @@
-"""How long Kafka keeps a record that is written now, at least and at most, by the settings of its topic."""
+"""The shortest and longest lifetime in Kafka of a record that is written now, according to its topic's settings."""
 
 from __future__ import annotations
 

@@ -49,9 +49,9 @@ def former_size(status: TopicStatus) -> TopicSize | None:
 
 
 def origin_of(topic: Topic, found: TopicDescription) -> TopicOrigin | None:
-    """Where the topic in Kafka comes from; None if the release that last applied the object didn't record it.
+    """The origin of the topic in Kafka; None if the release that last applied the object didn't record it.
 
-    The annotation was written when no such topic existed, so one of that size is the result of the request.
+    The annotation was written when no such topic existed, so a topic of that size is the result of the request.
     """
     status = topic.status
     if status.topic_name is not None and (status.topic_id or "") == found.id:
@@ -62,7 +62,7 @@ def origin_of(topic: Topic, found: TopicDescription) -> TopicOrigin | None:
 
 
 def protection(topic: Topic, found: TopicDescription) -> str | None:
-    """Why nothing of the topic may be removed; None if it may be."""
+    """The reason that nothing of the topic may be removed; None if removal is allowed."""
     if found.id and topic.spec.allow_removal_of == found.id:
         return None
     match origin_of(topic, found):
@@ -75,7 +75,7 @@ def protection(topic: Topic, found: TopicDescription) -> str | None:
 
 
 def consent(found: TopicDescription) -> str:
-    """What to do if the topic or its replicas may be removed."""
+    """The instruction for a user who wants the topic or its replicas removed."""
     return f"set spec.allowRemovalOf: {found.id}" if found.id else "use Kafka's own tools (it has no id)"
 
 

@@ -95,7 +95,7 @@ def held_back(changes: Iterable[str], refused: Iterable[Cut], *, of_class: bool)
 
 
 def choice(refused: Sequence[Cut], *, of_class: bool = False) -> str:
-    """What to write into the spec, to keep the records or to let them go; ``of_class``: with a retention class."""
+    """The changes of the spec that keep the records or delete them; ``of_class``: the topic has a retention class."""
     consent = ", ".join(f'{cut.key}: "{cut.new}"' for cut in refused if cut.new is not None)
     keep = ", ".join(f'{cut.key}: "{cut.old}"' for cut in refused)
     let_go = f". To delete them, set {consent} in spec.allowShorterRetention" if consent else ", or set another value"
@@ -117,7 +117,7 @@ def _keeps_less(key: str, before: Mapping[str, str | None], after: Mapping[str, 
 
 
 def _policies(value: str | None) -> set[str]:
-    """What a ``cleanup.policy`` has Kafka do."""
+    """The policies in a value of ``cleanup.policy``."""
     return {"delete"} if value is None else {item.strip() for item in value.split(",")}
 
 

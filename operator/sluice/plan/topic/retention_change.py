@@ -141,7 +141,7 @@ class RetentionChange:
 
 
 def spent(keep: str) -> str:
-    """Why the consent of a class doesn't count, and how to give it again."""
+    """The message that the consent of a class doesn't count, with the steps to give it again."""
     return (
         f"{_OF_CLASS}: {keep} was set before this change, and doesn't count for it: remove it, apply the cluster, and"
         " set it again"
@@ -178,7 +178,7 @@ def applied(topic: Topic, wanted: AppliedRetention | None, refused: frozenset[st
 
 
 def floor_lowered(had: AppliedRetention | None, has: AppliedRetention | None) -> str | None:
-    """What to know of a topic whose ``atLeast`` is lower than before, or gone; None if it isn't."""
+    """The notice for a topic whose ``atLeast`` is lower than before, or gone; else None."""
     if had is None or had.at_least is None:
         return None
     now = has.at_least if has else None
@@ -189,7 +189,7 @@ def floor_lowered(had: AppliedRetention | None, has: AppliedRetention | None) ->
 
 
 def ceiling_raised(had: AppliedRetention | None, has: AppliedRetention | None) -> str | None:
-    """What to know of a topic whose ``atMost`` is higher than before, or gone; None if it isn't."""
+    """The notice for a topic whose ``atMost`` is higher than before, or gone; else None."""
     if had is None or had.at_most is None:
         return None
     now = has.at_most if has else None

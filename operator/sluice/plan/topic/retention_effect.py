@@ -22,12 +22,12 @@ from sluice.plan.topic.retention_readers import Positions, Readers, needing
 
 @dataclass(frozen=True)
 class Contents:
-    """What the partitions of a topic have.
+    """Offsets and sizes of a topic's partitions.
 
     Attributes:
         ends: first and end offsets.
         older: offsets before which records are older than the new limit in time.
-        sizes: bytes of a replica, of those partitions whose brokers tell them.
+        sizes: bytes of a replica, of those partitions whose brokers report them.
         trimmable: offsets before which records are older than `Shorter.trim_ms`.
     """
 
@@ -38,7 +38,7 @@ class Contents:
 
 
 def effect(shorter: Shorter, contents: Contents, groups: Readers, replays: Readers) -> Shortening:
-    """What goes if the topic gets the limits of ``shorter`` now. Records of a partition are taken to be of one size."""
+    """The loss if the topic gets the limits of ``shorter`` now. Assumes that a partition's records have equal size."""
     before = {place: _first_left(shorter, contents, place) for place in contents.ends}
     for place, offset in contents.trimmable.items():
         consumed = [groups.get(group, {}).get(place, 0) for group in shorter.kept_for]

@@ -1,4 +1,4 @@
-"""Who has yet to read records of a topic: consumer groups and replays."""
+"""Consumer groups and replays that have yet to read records of a topic."""
 
 from __future__ import annotations
 

@@ -26,7 +26,7 @@ class _Part(BaseModel):
 
 
 class KeptTopic(_Part):
-    """What Kafka does with the records of a topic. Times are milliseconds; None is no limit."""
+    """Kafka's retention of the records of a topic. Times are milliseconds; None is no limit."""
 
     keeps: str
     """Its settings in words, such as ``7d`` or ``compacted``."""
@@ -67,9 +67,9 @@ class Row(Model):
     keeps: str
     oldest_record: str = ""
     promised_until: str = ""
-    """Until when a record stays that is written now; empty if nothing is promised."""
+    """The time until which a record written now stays; empty if nothing is promised."""
     gone_by: str = ""
-    """When it is gone at the latest; empty if there is no limit."""
+    """The time by which a record written now is gone at the latest; empty if there is no limit."""
     holds: list[str] = Field(default_factory=list)
     window_until: str = ""
     """End of the deletion window, if the topic's object was deleted."""

@@ -1,4 +1,4 @@
-"""What a look at a watched topic finds: the part that `until_consumed` and `late_records` share."""
+"""Findings of a check of a watched topic: the part that `until_consumed` and `late_records` share."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from sluice.api.retention_status import Finding, RetentionWatch
 from sluice.plan.kafka_types import TopicPartition
 
 TOLD_FOR: Final = timedelta(days=1)
-"""How long a condition has a finding."""
+"""The time for which a condition reports a finding."""
 _WRITTEN_EVERY: Final = timedelta(hours=1)
 _OVER_OR_REFUSED: Final = frozenset(
     {Reason.RELEASED, Reason.EXPIRED, Reason.INVALID_SPEC, Reason.CLUSTER_REFUSES_NAMESPACE, Reason.OUTSIDE_TENANT}

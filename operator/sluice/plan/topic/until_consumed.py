@@ -188,7 +188,7 @@ def _lost(backlog: Backlog, deleted: Positions, last: RetentionWatch | None, now
 
 
 def _state(backlog: Backlog, kept: Positions, due_at: datetime | None, now: datetime) -> tuple[Reason, str]:
-    """How it stands with the records that are kept for groups, which are those before ``kept``."""
+    """Reason and message for the records that are kept for groups: those before ``kept``."""
     rule = backlog.rule
     state = f"no record older than {backlog.keep} waits for {named('group', sorted(rule.groups))}"
     if kept:

@@ -18,7 +18,7 @@ _NAMED_BY_USERS: Final = {ResourceType.TOPIC.value, ResourceType.GROUP.value, Re
 
 
 def name_problem(resource: str, name: str | None, pattern: str) -> str | None:
-    """Why an ACL with this name applies to no resource, and what to write instead; None if it may apply to one."""
+    """The reason that an ACL with this name matches no resource, with the remedy; None if it may match one."""
     prefixed = pattern == PatternType.PREFIXED.value
     if name is None or resource not in _NAMED_BY_USERS or (name == ANY and not prefixed):
         return None

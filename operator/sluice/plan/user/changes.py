@@ -1,4 +1,4 @@
-"""What has to be done about a user: rights, quotas and credentials against what there is."""
+"""Changes that a user needs: its rights, quotas and credentials compared with the present state."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ PASSWORD_ITERATIONS: Final = 8192
 MAX_CERTIFIED_NAME: Final = 64
 """Limit of a certificate's common name (RFC 5280, ub-common-name)."""
 OWN_PRINCIPALS: Final = "sluice-"
-"""What the names of the operator's own principals start with."""
+"""Prefix of the names of the operator's own principals."""
 
 _HARMLESS: Final = frozenset({Operation.DESCRIBE, Operation.DESCRIBE_CONFIGS, Operation.IDEMPOTENT_WRITE})
 """Operations on the cluster by which nobody gets more rights than he has."""
@@ -28,7 +28,7 @@ _HARMLESS: Final = frozenset({Operation.DESCRIBE, Operation.DESCRIBE_CONFIGS, Op
 
 @dataclass(frozen=True)
 class ObservedUser:
-    """What Kafka has for a principal.
+    """The state of a principal in Kafka.
 
     Attributes:
         acls: None where the cluster has no authorizer.
@@ -46,7 +46,7 @@ class ObservedUser:
 
     @property
     def traces(self) -> list[str]:
-        """What shows that there is such a principal, in words."""
+        """Evidence that the principal exists, in words."""
         found = (
             ("passwords (SCRAM)", self.scram),
             ("ACLs", self.acls),
@@ -77,7 +77,7 @@ def is_plain(name: str) -> bool:
 
 
 def name_refused(spec: UserSpec, name: str) -> str | None:
-    """Why a user can't have this name, and what to do; None if it can."""
+    """The reason to refuse this name for a user, with the remedy; or None."""
     if name.startswith(OWN_PRINCIPALS):
         return (
             f"the principal {name} can't start with {OWN_PRINCIPALS}, which is reserved for Sluice: set "
@@ -94,9 +94,9 @@ def name_refused(spec: UserSpec, name: str) -> str | None:
 
 
 def refused_from_elsewhere(spec: UserSpec) -> str | None:
-    """Why a User outside of its cluster's namespace can't be as it is, and what to do; None if it can.
+    """The reason to refuse the spec of a User outside of its cluster's namespace, with the remedy; or None.
 
-    Whoever is let in isn't thereby the cluster's administrator. Topics and groups are shared by all.
+    Access to a cluster doesn't make a namespace its administrator. Topics and groups are shared by all.
     """
     for acl in spec.acls:
         more = acl.resource is ResourceType.CLUSTER and set(acl.operations) - _HARMLESS
@@ -143,7 +143,7 @@ class AclChanges:
 
 
 def acl_changes(desired: set[AclBinding], current: set[AclBinding]) -> AclChanges:
-    """What makes ``desired`` of ``current``."""
+    """The changes that turn ``current`` into ``desired``."""
     return AclChanges(
         create=tuple(sorted(desired - current, key=lambda acl: (acl.permission != "Deny", acl))),
         delete=tuple(sorted(current - desired, key=lambda acl: (acl.permission == "Deny", acl))),

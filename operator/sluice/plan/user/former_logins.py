@@ -1,4 +1,4 @@
-"""When a login that was replaced ends: once every broker has seen it unused, or after the longest overlap."""
+"""The end of a replaced login: once every broker has seen it unused, or after the longest overlap."""
 
 from __future__ import annotations
 
@@ -23,12 +23,12 @@ Reports = Mapping[int, Mapping[str, Use]]
 
 @dataclass(frozen=True)
 class Verdict:
-    """What is known of a former login.
+    """The decision on a former login.
 
     Attributes:
-        ends: why it ends now; None if it stays.
-        silent: brokers that say nothing of it.
-        look_at: when to look again.
+        ends: the reason that it ends now; None if it stays.
+        silent: brokers that don't report its use.
+        look_at: the time of the next check.
     """
 
     login: FormerLogin
@@ -38,7 +38,7 @@ class Verdict:
 
     @property
     def note(self) -> str:
-        """What the condition says of a login that stays; empty if there is nothing to do."""
+        """The condition's message about a login that stays; empty if there is nothing to do."""
         login = self.login
         if login.in_use:
             end = f"it ends at {stamp(login.ends_at_latest)}" if login.ends_at_latest else "it stays valid until then"

@@ -49,7 +49,7 @@ class Existing:
         return {acl for acl in wanted if all(who <= {acl.principal} for who in self._covering(acl))}
 
     def _covering(self, acl: AclBinding) -> Iterator[set[str]]:
-        """Who has ACLs that cover this one, as `covers` says."""
+        """Principals with ACLs that cover this ACL, as `covers` defines it."""
         patterns = [("Literal", _WILDCARD), (acl.pattern, acl.name)]
         if acl.name != _WILDCARD:
             patterns += [("Prefixed", acl.name[:size]) for size in self._prefix_lengths if size <= len(acl.name)]

@@ -28,7 +28,7 @@ class SecretOrigin:
 
 
 class Origin(enum.Enum):
-    """Who created a principal."""
+    """The creator of a principal."""
 
     SLUICE = "Sluice"
     UNKNOWN = "unknown"
@@ -38,13 +38,13 @@ class Origin(enum.Enum):
 
 
 def origin_by_status(user: User, cluster: Cluster, cluster_id: str) -> Origin:
-    """Who created the User's principal in the Kafka with this id, as far as the status tells."""
+    """The creator of the User's principal in the Kafka with this id, according to the status."""
     created = user.status.user_name == user_name(user) and is_about(user, cluster, cluster_id)
     return Origin.SLUICE if created else Origin.UNKNOWN
 
 
 def recorded_origin(user: User, cluster: Cluster, cluster_id: str, *, found: bool) -> UserOrigin | None:
-    """Where the principal comes from, for the status. Once it is there, nothing that the spec says later changes it.
+    """The principal's origin, for the status. Once it is recorded, later changes of the spec don't affect it.
 
     ``found``: Kafka has something of the principal that Sluice didn't create.
     """
@@ -54,7 +54,7 @@ def recorded_origin(user: User, cluster: Cluster, cluster_id: str, *, found: boo
 
 
 def origin_by_secret(user: User, cluster: Cluster, cluster_id: str, secret: SecretOrigin) -> Origin:
-    """Who created the User's principal in the Kafka with this id, as far as the Secret tells.
+    """The creator of the User's principal in the Kafka with this id, according to the Secret.
 
     The Secret is written before the principal is created, and is kept with the data of a deleted cluster. In another
     namespace than the cluster's, somebody else may have written it: there only its credentials count.

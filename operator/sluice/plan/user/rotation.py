@@ -55,7 +55,7 @@ class Issued(Model):
 
 @dataclass(frozen=True)
 class Found:
-    """What a User has.
+    """A User's present credentials, in its Secret and in Kafka.
 
     Attributes:
         issued: the login in its Secret; None if that has none of this principal.
@@ -157,7 +157,7 @@ def begun_as(user: User, found: Found, replacement: Replacement) -> str | None:
 
 
 def rotate_at(user: User, cluster: Cluster, since: datetime, now: datetime) -> datetime | None:
-    """When credentials of this age are replaced by their lifetime: in the past if they are due; None if never."""
+    """The time at which credentials of this age are rotated for their lifetime: past if they are due; None if never."""
     policy = policy_of(user, cluster)
     by_password = user.spec.authentication is AuthenticationType.SCRAM_SHA_512
     lifetime = policy.password_lifetime if by_password else policy.certificate_lifetime
@@ -184,7 +184,7 @@ def issued_now(user: User, before: Issued | None, replacement: Replacement, logi
 
 
 def unsupported(user: User, cluster: Cluster) -> str | None:
-    """Why the User's credentials can't be rotated or revoked, and what to do; None if they can."""
+    """The reason that the User's credentials can't be rotated or revoked, with the remedy; None if they can."""
     if external(user.spec):
         return (
             "Sluice doesn't have the credentials of a User with authentication: External. To stop it, remove its acls"
@@ -202,7 +202,7 @@ def unsupported(user: User, cluster: Cluster) -> str | None:
 
 
 def not_done(user: User, cluster: Cluster) -> str:
-    """What a User asks for in vain, for its condition; empty if nothing."""
+    """The condition's message about a User's requests that have no effect; empty if there are none."""
     asked = [
         *(["spec.keys"] if user.spec.keys is not None else []),
         *(f"the annotation {name}" for name in ASKED_BY if user.annotations.get(name)),
@@ -218,7 +218,7 @@ def not_done(user: User, cluster: Cluster) -> str:
 
 
 def without_logins(user: User, listed: Collection[str], *, revoked: bool) -> str:
-    """What a User with external credentials has to know of logins that Sluice gave it before; empty if nothing."""
+    """The notice for a User with external credentials about logins that Sluice gave it before; empty if none is due."""
     name = user_name(user)
     if revoked:
         stay = (

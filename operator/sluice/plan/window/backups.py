@@ -1,4 +1,4 @@
-"""What a window has changed in Kafka, kept such that it survives a restore of the DeletedTopic without its status."""
+"""A window's changes in Kafka, recorded so that they survive a restore of the DeletedTopic without its status."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What keeps a topic in its window, when the window ends, and what a restore undoes.
+"""The settings and rules that keep a topic in its window, the end of the window, and their undoing by a restore.
 
 A window shares nothing with a hold, so neither undoes the other: a hold empties ``cleanup.policy`` and denies
 ``Delete`` and ``AlterConfigs``, a window lifts the limits and denies ``Write``.
@@ -54,7 +54,7 @@ def stop_rule(name: str) -> AclBinding:
 
 
 def why_unstopped(name: str, rules: Rules) -> str:
-    """Why the rule can't be created; empty if it can."""
+    """The reason that the rule that stops producers can't be created; empty if it can."""
     if rules.refused or not rules.external:
         return rules.refused
     lasting = [acl for acl in rules.acls if run_of_user(acl.principal.removeprefix("User:")) is None]
@@ -124,7 +124,7 @@ def deciding_floor(window: DeletedTopic) -> Floor | None:
 
 
 def restoration(window: DeletedTopic, topic: Topic, now: datetime, oldest_ms: int | None) -> Restoration:
-    """How the topic is restored.
+    """The plan for restoring the topic.
 
     With its own ``retention.ms``, Kafka would at once delete the records that have become too old in the window. So it
     is raised by the window and by the time for consumers to catch up: Kafka deletes no record before that is over.

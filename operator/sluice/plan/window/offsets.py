@@ -10,7 +10,7 @@ from sluice.plan.group.snapshot import Positions, Snapshot
 
 
 def snapshot_prefix(window: DeletedTopic) -> str:
-    """What the names of a window's snapshots begin with."""
+    """Prefix of the names of a window's snapshots."""
     return f"{window.name}-"
 
 
@@ -34,7 +34,7 @@ def expired(snapshot: Snapshot, committed: Positions) -> Positions:
 
 
 def not_restored(snapshot: Snapshot, why: str) -> str:
-    """What to do about a group whose offsets Kafka doesn't take."""
+    """The message, with the remedy, for a group whose saved offsets Kafka refuses."""
     return (
         f"offsets of group {snapshot.group} have expired, and Kafka refuses the saved ones ({why}). Stop the group, and"
         f" rewind it to snapshot:{snapshot.name}"

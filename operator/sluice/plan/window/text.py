@@ -1,4 +1,4 @@
-"""What the condition of a DeletedTopic says."""
+"""Messages for the condition of a DeletedTopic."""
 
 from __future__ import annotations
 
@@ -22,7 +22,10 @@ def remaining(until: datetime, now: datetime) -> str:
 
 
 def in_window(window: DeletedTopic, until: datetime, unstopped: str) -> str:
-    """What stays, until when, and how to get it back; ``unstopped``: why producers can still write."""
+    """The message for a topic in its window: its end, and the way to restore it.
+
+    ``unstopped``: the reason that producers can still write.
+    """
     spec, floor = window.spec, deciding_floor(window)
     why = f", because retention class {floor.class_} has promised its records for {floor.at_least}" if floor else ""
     producers = (
@@ -43,7 +46,7 @@ def in_window(window: DeletedTopic, until: datetime, unstopped: str) -> str:
 
 
 def held(window: DeletedTopic, hold: Key) -> str:
-    """Why a topic stays after its window."""
+    """The message for a topic that a hold keeps after its window."""
     return (
         f"the window of topic {window.spec.topic_name} is over, but {hold} keeps its records. Sluice deletes the topic"
         f" when its last hold ends. To undo the deletion: {how_to_restore(window)}"
@@ -51,7 +54,7 @@ def held(window: DeletedTopic, hold: Key) -> str:
 
 
 def retained(window: DeletedTopic, until: datetime) -> str:
-    """Why there is a DeletedTopic for a topic that stays."""
+    """The message that explains the DeletedTopic of a topic that stays in Kafka."""
     return (
         f"topic {window.spec.topic_name} stays in Kafka as it is. Its retention class has promised its records until"
         f" {stamp(until)}: that also binds the next Topic that manages it"
@@ -59,7 +62,7 @@ def retained(window: DeletedTopic, until: datetime) -> str:
 
 
 def restored(window: DeletedTopic, how: Restoration) -> str:
-    """What is back, and what isn't."""
+    """The message for a restored topic: the parts that are back, and those that are missing."""
     said = [
         f"topic {window.spec.topic_name} is restored as Topic {window.spec.former.namespace}/{how.name}, with its"
         f" records, its settings and the offsets of {count((window.status.groups or 0) - len(how.missed), 'group')}"

@@ -116,7 +116,7 @@ def how_to_restore(window: DeletedTopic) -> str:
 
 
 def taken(window: DeletedTopic, namespace: str) -> str:
-    """Why a Topic in this namespace doesn't get the topic."""
+    """The reason that a Topic in this namespace doesn't get the topic."""
     until = f" until {stamp(window.status.until)}" if window.status.until else ""
     state = f"topic {window.spec.topic_name} is in its deletion window{until}, with the records of a deleted Topic"
     wait = "wait for the end of the window, or set another name in spec.topicName"
@@ -129,7 +129,7 @@ def taken(window: DeletedTopic, namespace: str) -> str:
 
 
 def nothing_to_restore(name: str) -> str:
-    """Why a new Topic that asks for a restore gets no empty topic."""
+    """The reason that a new Topic that asks for a restore gets no empty topic."""
     return (
         f"topic {name} can't be restored, because it isn't in a deletion window, and doesn't exist in Kafka. To create"
         f" an empty topic, remove the annotation {RESTORE_ANNOTATION}"

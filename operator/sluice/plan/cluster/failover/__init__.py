@@ -1,1 +1,1 @@
-"""What is done about brokers, machines and volumes that are gone."""
+"""Failover for brokers, machines and volumes that are gone."""

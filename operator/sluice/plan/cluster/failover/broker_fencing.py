@@ -49,11 +49,11 @@ class NoWill:
 
 
 def read(pod: Mapping[str, Any], known: Container[str], now: datetime) -> Will | NoWill:
-    """What a pod's status says of a container that died.
+    """The fencing request for a dead container, read from its pod's status, or the reason that there is none.
 
     Args:
         pod: as the API server shows it, from an event that may be late.
-        known: containers whose will has been sent, or is being sent.
+        known: containers whose fencing request has been sent, or is being sent.
         now: the time.
     """
     node = (pod["metadata"].get("labels") or {}).get(labels.NODE_ID, "")
@@ -76,7 +76,7 @@ def read(pod: Mapping[str, Any], known: Container[str], now: datetime) -> Will |
 
 
 def _ended(pod: Mapping[str, Any]) -> Mapping[str, Any] | None:
-    """How Kafka's container ended: the one that is there, or the one before it."""
+    """The terminated state of Kafka's container: of the present container, or else of the previous one."""
     return latest_end(kafka_status(pod)) or None
 
 

@@ -22,7 +22,7 @@ _NAMES: Final = frozenset({"kubernetes.io/hostname", "topology.topolvm.io/node",
 
 
 class Release(Enum):
-    """How a pod gets off a lost machine on which Kubernetes would leave it for ever."""
+    """A way to remove a pod from a lost machine on which Kubernetes would leave it for ever."""
 
     DELETE = (
         "its machine is out of service (taint node.kubernetes.io/out-of-service), and Kubernetes "
@@ -35,10 +35,10 @@ class Release(Enum):
 
 
 def release(pod: Body, machine: Body | None, now: datetime) -> Release | None:
-    """What has to be done for a pod to get off its machine; None if nothing, or if it may still run.
+    """The action that removes a pod from its machine; None if none is needed, or if the pod may still run.
 
     Kubernetes itself removes pods whose Node object is gone, and those that are being deleted on a machine that is out
-    of service. Nobody deletes pods that tolerate every taint, and nobody confirms the end of those without power.
+    of service. It leaves pods that tolerate every taint, and a machine without power can't confirm that a pod ended.
 
     Args:
         pod: a pod that has a machine.
@@ -72,7 +72,7 @@ def homes(volume: Body) -> frozenset[Label]:
 
 
 def lost(on: Collection[Label], machines: Iterable[Body]) -> str | None:
-    """Why what is on machines is lost with them, in words; None if one of them is there, or may come back.
+    """The names of lost machines and the reason, in words; None if one of the machines is there, or may come back.
 
     Args:
         on: labels of these machines, as `homes` finds them.

@@ -60,13 +60,13 @@ class Replace:
 
 
 def judge(lost: Lost, policy: LostVolume, coming: Sequence[str], kafka: KafkaState | None) -> Keep | Wait | Replace:
-    """What becomes of a lost volume.
+    """Decide whether to keep a lost volume, to wait, or to replace it.
 
     Args:
         lost: the volume and its node.
-        policy: what the spec says.
+        policy: the spec's policy for lost volumes.
         coming: names of other nodes that are on their way, perhaps with an empty volume.
-        kafka: what Kafka says; None if it can't be asked, or its first quorum isn't complete.
+        kafka: Kafka's state; None if it can't be asked, or its first quorum isn't complete.
     """
     name, told = lost.node.name, f"volume {lost.claim} is on {lost.where}"
     kubectl = f"kubectl -n {lost.namespace}"
@@ -93,7 +93,7 @@ def judge(lost: Lost, policy: LostVolume, coming: Sequence[str], kafka: KafkaSta
 
 
 def _danger(node: NodeState, kafka: KafkaState) -> str | None:
-    """Why nobody should give the volume up, not by hand either."""
+    """The reason that the volume must not be replaced, even by hand; or None."""
     quorum = kafka.quorum
     if node.id in kafka.brokers or node.id in quorum.caught_up:
         return (
@@ -117,7 +117,7 @@ def _danger(node: NodeState, kafka: KafkaState) -> str | None:
 
 
 def _missed(lost: Lost, coming: Sequence[str], kafka: KafkaState) -> list[str]:
-    """What has to be so before the volume is given up without a word."""
+    """Unmet conditions for replacing the volume automatically."""
     reasons, short = [], []
     for partition in _on(lost.node, kafka):
         others = len(_others(partition, lost.node, kafka))

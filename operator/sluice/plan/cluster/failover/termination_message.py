@@ -1,6 +1,7 @@
-"""What a node's container left in its pod's status when it ended: in words, and whether its disk was to blame.
+"""The termination message in the status of a node's pod: its text, and whether the disk was the cause.
 
-Its first process writes them (broker_image/README.md). If that is killed too, it leaves what `last_will` reads instead.
+The container's first process writes it (broker_image/README.md). If that process is killed too, the message has the
+epochs that `broker_fencing` reads instead.
 """
 
 from __future__ import annotations
@@ -17,15 +18,15 @@ from sluice.plan.cluster.kafka_pod import kafka_status
 _DISK: Final = re.compile(r"^disk (\w+): (.+?)\s*$", re.MULTILINE)
 _FATAL: Final = re.compile(r"^fatal: (.+?)\s*$", re.MULTILINE)
 _REFUSED: Final = "refused to start: "
-"""How the entrypoint of the image begins if it doesn't start Kafka, as with a disk of another cluster."""
+"""Prefix of the entrypoint's message if it refuses to start Kafka, as with a disk of another cluster."""
 _DISK_AGAIN: Final = "the disk is tried again"
-"""What a container says that has waited for its disk, and ends so that the next one starts Kafka."""
+"""The message of a container that has waited for its disk, and ends so that the next container starts Kafka."""
 _UNSEEN: Final = "Unknown"
 """Reason of a container's end that nobody has seen, since it went down with its machine: containerd's word."""
 
 
 class DiskTrouble(StrEnum):
-    """Why Kafka can't work with its disk, in the supervisor's words."""
+    """The reason that Kafka can't work with its disk, in the supervisor's words."""
 
     FULL = "full"
     UNWRITABLE = "unwritable"
@@ -50,18 +51,18 @@ _SO: Final[Mapping[DiskTrouble, str]] = {
 
 @dataclass(frozen=True)
 class LastWords:
-    """What the latest container that ended has said. ``said``: a sentence, or nothing."""
+    """The termination message of the latest container that ended. ``said``: a sentence, or empty."""
 
     said: str = ""
     disk: DiskTrouble | None = None
     detail: str = ""
-    """What is wrong with the disk."""
+    """Description of the disk's fault."""
     error: str = ""
     """The error that Kafka ended with, in its own words."""
 
     @property
     def about_disk(self) -> str:
-        """What is wrong with the disk and what to do about it; nothing if it wasn't to blame."""
+        """The disk's fault and the remedy; empty if the disk wasn't the cause."""
         return _SO[self.disk].format(said=self.detail) if self.disk is not None else ""
 
 
@@ -71,7 +72,7 @@ def last_words(container: Mapping[str, Any]) -> LastWords:
 
 
 def excused(pod: Mapping[str, Any] | None) -> datetime | None:
-    """When Kafka's container ended last, if not by what it runs, but by its disk or its machine."""
+    """The time at which Kafka's container last ended, if its disk or its machine was the cause; else None."""
     container = kafka_status(pod)
     ended, words = latest_end(container), last_words(container)
     if words.disk is None and words.said != _DISK_AGAIN and ended.get("reason") != _UNSEEN:

@@ -84,7 +84,7 @@ def judge(consent: UncleanElection, seen: Candidates | None, serving: AbstractSe
 
 
 def outcome(record: UncleanElectionRecord, seen: Candidates | None) -> UncleanElectionRecord | None:
-    """What has become of an election that was allowed, whoever did it: an operator may have died over it.
+    """The outcome of an allowed election, no matter who ran it: an operator may have died during the election.
 
     Args:
         record: of an election that isn't over.
@@ -92,7 +92,7 @@ def outcome(record: UncleanElectionRecord, seen: Candidates | None) -> UncleanEl
 
     Returns:
         The same record while nobody has led since: the election is still to be done. None if a broker leads that has
-        all records: nothing was given up, and nothing has to be.
+        all records: no records were lost, and the election is no longer needed.
     """
     if seen is None or seen.topic_id != record.topic_id:
         return record.model_copy(update={"overtaken": True})
@@ -106,7 +106,7 @@ def outcome(record: UncleanElectionRecord, seen: Candidates | None) -> UncleanEl
 
 
 def record_of(consent: UncleanElection, records: Iterable[UncleanElectionRecord]) -> UncleanElectionRecord | None:
-    """What has become of a consent; None if it wasn't allowed yet."""
+    """The record of a consent's election; None if the election wasn't allowed yet."""
     named = (consent.topic, consent.topic_id, consent.partition, consent.leader_epoch)
     return next((one for one in records if (one.topic, one.topic_id, one.partition, one.leader_epoch) == named), None)
 
@@ -120,7 +120,7 @@ def kept(records: Sequence[UncleanElectionRecord], consents: Sequence[UncleanEle
 
 
 def told(record: UncleanElectionRecord) -> str:
-    """What is done, or was, in a sentence."""
+    """A pending or finished election, in a sentence."""
     place = TopicPartition(record.topic, record.partition)
     if record.leader is not None:
         done, lost = f"an unclean election made broker {record.leader} the leader of {place}", "had are lost"

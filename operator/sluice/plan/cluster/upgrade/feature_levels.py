@@ -1,4 +1,4 @@
-"""Which feature levels an upgrade leaves to be finalised: the step after which there is no way back."""
+"""Feature levels that remain to be finalised after an upgrade: the step that can't be undone."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
-"""How busy upgraded nodes are beside the others, by the metrics that each node has of itself.
+"""The load of upgraded nodes compared with the other nodes, from each node's own metrics.
 
-Pure. What nodes count since they were started is read twice or more; what lies between is how they did in that time.
+Pure. A node's counters run from its start and are read twice or more. The difference is its load in that time.
 """
 
 from __future__ import annotations
@@ -23,13 +23,13 @@ NEVER_COLLECTING: Final = 0.05
 
 @dataclass(frozen=True)
 class Reading:
-    """What a node's process has counted by one moment: seconds, all of them.
+    """Counters of a node's process at one moment. All times are in seconds.
 
     Attributes:
         at: the reader's clock.
-        started: when the process was started, by the node's clock.
-        idle: how long its request handlers had nothing to do, in the mean.
-        collecting: how long garbage collections took.
+        started: start time of the process, by the node's clock.
+        idle: mean idle time of its request handlers.
+        collecting: time spent in garbage collections.
         offline: number of log directories that can't be used.
     """
 
@@ -42,7 +42,7 @@ class Reading:
 
 @dataclass(frozen=True)
 class Load:
-    """How a node did between two readings: parts of the time, from 0 to 1."""
+    """A node's load between two readings: fractions of the time, from 0 to 1."""
 
     idle: float
     collecting: float
@@ -58,7 +58,7 @@ class Loads:
 
 
 def load(first: Reading, latest: Reading) -> Load | None:
-    """What lies between two readings of one process; None if that is too little."""
+    """The load between two readings of one process; None if they are too close in time."""
     seconds = latest.at - first.at
     if seconds < ENOUGH_SECONDS:
         return None

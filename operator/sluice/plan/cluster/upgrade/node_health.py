@@ -17,10 +17,10 @@ from sluice.plan.text import times
 from sluice.plan.times import stamp
 
 GRACE: Final = timedelta(seconds=60)
-"""How long a node may crash, or lack its image, before that counts: a registry may have a bad moment, and Kubernetes
-asks it again after ten seconds, and after twenty more."""
+"""The time for which a node may crash, or lack its image, before that counts: a registry may fail briefly, and
+Kubernetes retries after ten seconds, and after twenty more."""
 MOST_INTERRUPTIONS: Final = 5
-"""How often a node may cease to be ready in one soak: draining its machine costs one, and so does a new certificate."""
+"""The number of times a node may become unready in one soak. Draining its machine counts, as does a new certificate."""
 
 
 def followed(
@@ -58,7 +58,7 @@ def steady(nodes: Iterable[UpgradedNode]) -> list[UpgradedNode]:
 
 
 def unwell(upgraded: Sequence[Member], nodes: Sequence[UpgradedNode], policy: Upgrade, now: datetime) -> list[str]:
-    """What speaks against the upgrade, from the upgraded nodes themselves; ``nodes``: their record, in that order."""
+    """Objections to the upgrade from the upgraded nodes' health; ``nodes``: their records, in the same order."""
     return [
         why
         for member, node in zip(upgraded, nodes, strict=True)

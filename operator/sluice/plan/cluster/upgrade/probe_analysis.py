@@ -28,7 +28,7 @@ WARM_AFTER: Final = timedelta(minutes=1)
 
 @dataclass(frozen=True)
 class Measured:
-    """What the probe has seen of one broker in a window: seconds by operation, in order, and how often one failed."""
+    """The probe's results for one broker in a window: seconds by operation, in order, and the number of failures."""
 
     seconds: Mapping[str, Sequence[float]] = field(default_factory=dict)
     failures: int = 0
@@ -36,11 +36,11 @@ class Measured:
 
 
 MeasuredSince = Callable[[datetime], Mapping[int, Measured]]
-"""What has been measured from a time on, by broker."""
+"""A function that returns the measurements from a given time on, by broker."""
 
 
 def lately(measured: Mapping[int, Measured], latest: Mapping[int, Measured]) -> dict[int, Measured]:
-    """What was ``measured``, with the failures of the ``latest`` part only: what is over needn't be held against it."""
+    """The ``measured`` results, with the failures of the ``latest`` part only: failures that are over don't count."""
     return {
         broker: replace(seen, failures=last.failures, last_failure=last.last_failure)
         for broker, seen in measured.items()
@@ -50,11 +50,11 @@ def lately(measured: Mapping[int, Measured], latest: Mapping[int, Measured]) -> 
 
 @dataclass(frozen=True)
 class Window:
-    """What has been measured since the nodes soak.
+    """Measurements since the start of the soak.
 
     Attributes:
         measured: by the probe, by broker; None if the cluster isn't to be probed.
-        kafka: how partitions are, if Kafka answers.
+        kafka: the state of partitions, if Kafka answers.
         loads: by the nodes themselves; None if they aren't to be judged by it.
         answers: to the user's queries.
     """

@@ -1,6 +1,6 @@
-"""What users ask of their Prometheus while upgraded nodes are watched, and what the answers come to.
+"""Users' Prometheus queries while upgraded nodes are watched, and the verdict on the answers.
 
-Pure. As in Argo Rollouts an answer is well, beyond its limits, or none: a series that isn't there, or a server that
+Pure. As in Argo Rollouts an answer is good, beyond its limits, or missing: an absent series, or a server that
 doesn't answer, is neither success nor failure, and the upgrade pauses.
 """
 
@@ -33,20 +33,20 @@ class Question:
 
     @property
     def title(self) -> str:
-        """What people call it."""
+        """The question's name in messages."""
         return f"{self.query.name} of {self.about}" if self.about else self.query.name
 
 
 @dataclass(frozen=True)
 class Answers:
-    """What has come of asking a question again and again.
+    """Results of asking a question repeatedly.
 
     Attributes:
-        question: what was asked.
-        good: number of latest answers that were well, without any other between them.
-        beyond: number of all answers that weren't.
+        question: the question that was asked.
+        good: number of latest answers in a row that were within the limits.
+        beyond: number of all answers that were beyond the limits.
         silent: number of latest times that there was no answer.
-        latest: what the last one was, in words; why there is none if it is silent.
+        latest: the last answer in words, or the reason that there was none.
     """
 
     question: Question
@@ -78,13 +78,13 @@ class Answers:
 def questions(
     queries: Iterable[Query], upgraded: Mapping[int, str], others: Iterable[str], names: Mapping[str, str]
 ) -> list[Question]:
-    """What is to be asked now.
+    """The questions to ask now.
 
     Args:
         queries: the user's.
         upgraded: pods of upgraded brokers, by node id.
         others: pods of brokers that aren't upgraded.
-        names: what ``namespace`` and ``cluster`` stand for.
+        names: values of the placeholders ``namespace`` and ``cluster``.
     """
     beside = "|".join(sorted(others))
     asked = []
@@ -117,7 +117,7 @@ def failing(answers: Iterable[Answers], tolerated: int) -> Verdict:
 
 
 def silent(answers: Iterable[Answers]) -> str:
-    """Why queries are without an answer again and again; empty if none is."""
+    """Queries that repeatedly got no answer, each with the reason; empty if there are none."""
     return "; ".join(f"{one.question.title}: {one.latest}" for one in answers if one.silent >= ENOUGH)
 
 

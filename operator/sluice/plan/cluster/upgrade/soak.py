@@ -1,4 +1,4 @@
-"""Which nodes an upgrade is about, and how long those that are upgraded are watched."""
+"""The nodes of an upgrade, and the soak time of upgraded nodes."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from sluice.plan.cluster.restart_gate import Health, NodeState
 
 @dataclass(frozen=True)
 class Member:
-    """What is observed of one node.
+    """The observed state of one node in an upgrade.
 
     Attributes:
         node: ``why_stale`` says how its pod differs from what it is to run now: the target if it has been upgraded and
@@ -28,7 +28,7 @@ class Member:
         unasked: ``why_target`` comes of another release of Sluice, and not of a change of the spec.
         hopeless: it doesn't run and waiting doesn't help: it crashes, or has no image. (No machine, or no disk that it
             can write, is no such reason.)
-        worked: it did when it was upgraded.
+        worked: the node worked at the time of its upgrade.
     """
 
     node: NodeState
@@ -62,7 +62,7 @@ def in_order(members: Sequence[Member]) -> list[Member]:
 
 
 def soak_seconds(upgraded: Sequence[Member], members: Sequence[Member], policy: Upgrade) -> int:
-    """How long is watched after the latest of ``upgraded`` (in the order in which they were upgraded)."""
+    """The soak time after the latest of ``upgraded``, which are in the order of their upgrades."""
     if not upgraded:
         return 0
     if not any(member.why_target for member in members):
@@ -102,6 +102,6 @@ def peers(upgraded: Sequence[Member], members: Sequence[Member]) -> dict[int, se
 
 
 def watched_since(upgraded: Sequence[Member]) -> datetime | None:
-    """When all upgraded nodes were ready; None if there are none."""
+    """The time since which all upgraded nodes are ready; None if no node is upgraded."""
     times = [time for member in upgraded for time in (member.since, member.ready_since) if time is not None]
     return max(times, default=None)

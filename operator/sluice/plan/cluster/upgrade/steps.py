@@ -88,7 +88,7 @@ Decision = Record | Advance | Restart | Soak | Wait | Pending | Done
 
 
 def as_target(asked: str, release: str) -> str:
-    """What an upgrade leads to, from hashes of what the spec asks for, and of the release of Sluice that makes it."""
+    """An upgrade's target, made of two hashes: of the spec's request, and of the release of Sluice that runs it."""
     return f"{asked} {release}"
 
 
@@ -179,7 +179,7 @@ def _progress(record: UpgradeStatus, seen: Seen, policy: Upgrade, now: datetime)
 
 
 def _go_on(record: UpgradeStatus, upgraded: Sequence[Member], seen: Seen, policy: Upgrade, now: datetime) -> Decision:
-    """What comes next if nothing speaks against the upgrade: restarts for other reasons, a soak, another node."""
+    """The next step of an upgrade without objections: restarts for other reasons, a soak, or another node."""
     waiting = _restarts(seen)
     if not isinstance(waiting, Done):
         return waiting
@@ -297,9 +297,9 @@ def _other_target(record: UpgradeStatus, seen: Seen, now: datetime) -> Decision:
 
 
 def _restarts(seen: Seen) -> Restart | Wait | Done:
-    """What the gate says of nodes whose pods aren't what they are to be now.
+    """The restart gate's decision on nodes whose pods are out of date.
 
-    One that is put back and doesn't work isn't waited for: by itself it won't get better.
+    A broken node that is being rolled back is restarted without waiting: it won't recover by itself.
     """
     nodes, back = [], set()
     for member in seen.members:

@@ -1,4 +1,4 @@
-"""What an analysis of upgraded nodes comes to, and how several make one."""
+"""The verdict of an analysis of upgraded nodes, and the combination of several verdicts."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from enum import Enum
 
 
 class Judgement(Enum):
-    """What an analysis comes to, the gravest first."""
+    """The result of an analysis, the gravest first."""
 
     FAILED = "failed"
     UNSETTLED = "unsettled"
