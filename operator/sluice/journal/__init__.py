@@ -1,1 +1,1 @@
-"""What Sluice writes down in Kafka: ledger, audit log and positions."""
+"""Sluice's own records in Kafka: ledger, audit log and positions."""

@@ -16,7 +16,7 @@ _ID_DIGITS: Final = 16
 
 
 class Fact(StrEnum):
-    """What can be said of a replay, or of a cluster."""
+    """Kinds of audit log entries about a replay or a cluster."""
 
     PLANNED = "Planned"
     APPROVED = "Approved"
@@ -37,7 +37,7 @@ class Fact(StrEnum):
     DELETED = "Deleted"
     """The object was deleted before the replay had ended."""
     FACTS_LOST = "FactsLost"
-    """What the audit had is gone (`job` is the one that came upon it)."""
+    """Earlier entries of the audit log are lost (`job` is the job that noticed the loss)."""
     UNCLEAN_ELECTION_ALLOWED = "UncleanElectionAllowed"
     """Records of a partition are about to be given up (`job` is the MessagingCluster)."""
     UNCLEAN_ELECTION = "UncleanElection"

@@ -56,7 +56,7 @@ async def keep_others_out(admin: KafkaAdmin, names: Iterable[str]) -> None:
 
 @dataclass(frozen=True)
 class Kept:
-    """How the topic is kept: its one partition, and its configuration now."""
+    """The topic's description, with its one partition, and its current configuration."""
 
     topic: TopicDescription
     config: dict[str, str]
@@ -195,7 +195,7 @@ class InternalTopic:
 
 
 def _needed(copies: int) -> str:
-    """How many copies must be in sync for a write, so that one broker may be away, and none alone has what counts."""
+    """In-sync replicas required for a write, so that one broker may be down and no broker holds the only copy."""
     return str(max(1, copies - 1))
 
 

@@ -34,7 +34,7 @@ _CONFIG: Final = ((_POLICY, "compact"), ("retention.ms", "-1"))
 
 
 class LedgerState(StrEnum):
-    """How far a replay has come, as far as it matters for doing it once: in this order, and never back."""
+    """The stages of a replay that matter for running it only once. A replay passes them in this order, never back."""
 
     PLANNED = "planned"
     """The plan is frozen; start positions may not be committed yet, and no worker has run."""
@@ -66,19 +66,19 @@ class LedgerEntry:
     counts: Counts = NOTHING
     invalid_records: tuple[InvalidRecord, ...] = ()
     schemas: tuple[Schemas, ...] = (NO_SCHEMAS,)
-    """What values go by, for each topic that is read."""
+    """Schemas of the values, for each source topic."""
     successor: str | None = None
     """Key of the replay that goes on with what this one, which is cancelled, had left."""
     likeness: Likeness | None = None
-    """What other specs of the ReplayJob are compared with; None in entries of releases that didn't store it."""
+    """The likeness for comparing other specs of the ReplayJob; None in entries of releases that didn't store it."""
     positions: tuple[int, ...] = ()
-    """How far it came, in the order of the plan's partitions, if it was cancelled: positions expire in Kafka."""
+    """Final positions of a cancelled replay, in the order of the plan's partitions: positions expire in Kafka."""
     lasting: tuple[str, ...] | None = None
     """Warnings of the plan that hold as long as its range does; None in entries of releases that didn't store them."""
     consents: str | None = None
-    """What was approved beside the plan (`sluice.plan.replay.consents`); None if the first release entered it."""
+    """Consents approved beside the plan (`sluice.plan.replay.consents`); None in entries of the first release."""
     refusal: str | None = None
-    """Why a completed one is told as refused: earlier specs copied the whole range, perhaps without some records."""
+    """The reason to report a completed replay as refused: earlier specs copied its range, perhaps omitting records."""
     leader_epochs: tuple[int, ...] = ()
     """Those of the source's partitions when the plan was frozen, in its order; none if that isn't known."""
 
@@ -165,7 +165,7 @@ class Known:
 
 
 def _kept(record: InvalidRecord) -> dict[str, Any]:
-    """What the ledger has of an invalid record: nothing that was in it, since entries stay for ever."""
+    """The ledger's form of an invalid record, without the record's contents, since entries stay for ever."""
     return redacted(record.manifest(), record_texts(InvalidRecord))
 
 

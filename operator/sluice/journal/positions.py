@@ -195,7 +195,7 @@ async def _end_everywhere(
 async def _as_worker(
     admin: KafkaAdmin, fence: Callable[[], None], run: str
 ) -> AsyncIterator[Callable[[int], Awaitable[Transactions]]]:
-    """How to become the producer of a shard, with the operator's own rights."""
+    """Yield a function that takes over as the producer of a shard, with the operator's own rights."""
     cluster = ReplayCluster(lambda: admin.settings, "target")
 
     async def become(shard: int) -> Transactions:

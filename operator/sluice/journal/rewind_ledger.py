@@ -1,6 +1,6 @@
-"""What the ledger has of Rewinds: frozen plans, how each ended, and the snapshots of positions that were moved.
+"""Ledger entries of Rewinds: frozen plans, their outcomes, and the snapshots of positions that were moved.
 
-A copy and a Rewind never share a key, so that both stand in one topic, each in a shape of its own.
+A copy and a Rewind never share a key, so both are stored in one topic, each in its own format.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ _SNAPSHOT: Final = "snapshot"
 
 
 class RewindState(StrEnum):
-    """How far a Rewind has come, in this order, and never back. What was committed, the group's mark says."""
+    """The stages of a Rewind, passed in this order and never back. The group's mark shows what was committed."""
 
     PLANNED = "planned"
     """The plan is frozen, and may have been committed."""
@@ -48,7 +48,7 @@ class RewindEntry:
 
     @property
     def mark(self) -> str:
-        """What is committed with the plan: who finds it knows that it was, and by whom."""
+        """The mark that is committed with the plan. It proves the commit, and names the replay that made it."""
         planned = f"{self.plan.hash}/{self.plan.planned_at.timestamp():.0f}" if self.plan else ""
         return as_json({"replay": self.key, "state": self.state.value, "plan": planned})
 
@@ -83,7 +83,7 @@ class Entries:
 
 
 _DONE: Final = {RewindState.PLANNED: RewindState.COMPLETED, RewindState.UNDOING: RewindState.UNDONE}
-"""What a plan's state is followed by once it was committed."""
+"""The state that follows a plan's state once the plan is committed."""
 
 
 class RewindLedger:
@@ -93,11 +93,11 @@ class RewindLedger:
         self._ledger = ledger
 
     async def read(self, key: str, snapshot: str | None = None) -> Entries:
-        """What is known of a Rewind, and a snapshot by its name in the ledger (`snapshot_key`).
+        """The entries of a Rewind, and a snapshot by its name in the ledger (`snapshot_key`).
 
         Raises:
-            KafkaUnreachableError: it can't be read now.
-            ValueError: an entry can't be understood; it needs a person.
+            KafkaUnreachableError: the ledger can't be read now.
+            ValueError: an entry can't be understood; a person has to intervene.
         """
         values = await self._ledger.values()
         found = [

@@ -25,17 +25,17 @@ _NOTHING_THERE: Final = frozenset({"GROUP_ID_NOT_FOUND", "UNKNOWN_TOPIC_OR_PARTI
 
 @dataclass(frozen=True)
 class Found:
-    """Where a group is, and the mark that was left on it."""
+    """A group's positions, and the mark that was left on the group."""
 
     positions: Mapping[TopicPartition, int]
     mark: str | None
 
 
 async def look(admin: KafkaAdmin, group: str) -> Found:
-    """Where a group is.
+    """Read a group's positions and its mark.
 
     Raises:
-        KafkaUnreachableError: it can't be told now, as while a transaction is open that may still move it.
+        KafkaUnreachableError: the positions are unknown now, as while an open transaction may still move them.
     """
     places = await read_places(admin, group, require_stable=True)
     mark = places.pop(MARK, None)

@@ -11,7 +11,7 @@ from sluice.kube.client import Kube
 
 @dataclass(frozen=True)
 class Attributes:
-    """What somebody would do; an empty ``name`` is any object."""
+    """The action that an access review asks about; an empty ``name`` means any object."""
 
     verb: str
     group: str

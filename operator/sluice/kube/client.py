@@ -84,7 +84,7 @@ def path_of(api_version: str, kind: str, namespace: str | None, name: str | None
 
 
 class Listing(NamedTuple):
-    """What a LIST has found, and when: what isn't in it was gone by then, or is newer."""
+    """The objects of a LIST, and its resource version: any other object was deleted by then, or is newer."""
 
     bodies: list[Body]
     version: int
@@ -194,9 +194,9 @@ class Kube:
         *,
         keep: Callable[[Body], Body] = lambda body: body,
     ) -> Listing:
-        """What ``list`` finds, with the version of the whole (which is the same on all its pages).
+        """The result of ``list``, with the list's resource version (which is the same on all its pages).
 
-        ``keep``: what of each object is kept while further pages come.
+        ``keep``: selects the part of each object to keep while further pages are read.
         """
         query: dict[str, str] = {"limit": str(PAGE)}
         if labels:
@@ -317,7 +317,7 @@ class Kube:
         }
 
     async def version(self) -> Body:
-        """What the API server says of its version."""
+        """The version information of the API server."""
         return await self._request("GET", "Version", "/version")
 
     async def logs(self, namespace: str, pod: str, container: str, *, lines: int, previous: bool = False) -> str:

@@ -13,7 +13,7 @@ from kubernetes.aio.client.configuration import Configuration
 from kubernetes.aio.client.rest import RESTClientObject
 
 KEPT_SECONDS: Final = 60.0
-"""How long an unused connection is kept: less than the 90 s after which the API server closes it."""
+"""Idle timeout of a connection: less than the 90 s after which the API server closes it."""
 APART_SECONDS: Final = 0.01
 """Seconds between two new connections. A TLS handshake takes milliseconds of CPU: several at once hold up the rest."""
 

@@ -1,4 +1,4 @@
-"""What the Kubernetes API answers when it doesn't do what was asked, told apart by what is to be done about it."""
+"""Errors of the Kubernetes API, classified by the way that callers have to handle them."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ class UnavailableError(KubeError):
 
 
 _UNTYPED: Final = ("failed to create typed patch object", "unable to convert unstructured object")
-"""What server-side apply says, as HTTP 500, of fields that the kind doesn't have, and of values that it can't read."""
+"""Messages of server-side apply, sent as HTTP 500, for unknown fields and unreadable values."""
 
 
 def error_from(code: int, text: str, asked: str) -> KubeError:

@@ -23,7 +23,7 @@ _API_VERSION: Final = "coordination.k8s.io/v1"
 
 
 class Move(Enum):
-    """What to do about the Lease."""
+    """An action on the Lease."""
 
     CREATE = "create"
     RENEW = "renew"
@@ -42,7 +42,7 @@ class Seen:
 
 
 def decide(seen: Seen | None, identity: str, duration: float) -> Move:
-    """What ``identity`` does about the Lease; ``duration`` in seconds."""
+    """The next action of ``identity`` on the Lease; ``duration`` in seconds."""
     if seen is None:
         return Move.CREATE
     if seen.holder == identity:

@@ -12,11 +12,11 @@ from sluice.kube.errors import ForbiddenError, NotFoundError
 
 @dataclass(frozen=True)
 class Absence:
-    """Why a namespace can't be looked after.
+    """The reason that the operator can't manage a namespace.
 
     Attributes:
-        why: in words.
-        gone: it doesn't exist, nor does anything in it; else there may be objects that can't be seen.
+        why: the reason, as a message.
+        gone: the namespace and its objects don't exist; otherwise it may hold objects that the operator can't see.
     """
 
     why: str
@@ -24,10 +24,10 @@ class Absence:
 
 
 async def absence(kube: Kube, namespace: str) -> Absence | None:
-    """Why a namespace can't be looked after; None: it can.
+    """The reason that the operator can't manage a namespace, or None.
 
     Raises:
-        KubeError: that can't be told now: the API server doesn't answer.
+        KubeError: the API server doesn't answer.
     """
     space: dict[str, Any] | None = {"metadata": {}}
     try:

@@ -93,7 +93,7 @@ def issue(
 
 
 def inspect(pair: KeyPair, authority_pem: str) -> CertificateFacts | None:
-    """What matters of a certificate, or None if it can't be read."""
+    """Facts about a certificate, or None if it can't be read."""
     try:
         certificate = x509.load_pem_x509_certificate(pair.cert_pem.encode())
         key = serialization.load_pem_private_key(pair.key_pem.encode(), password=None)
@@ -135,7 +135,7 @@ def pair_in(keystore_pem: str) -> KeyPair | None:
 
 
 def in_use(pair: KeyPair, trusted_pem: str) -> KeysInUse | None:
-    """What it means that a node runs with these files; None if its certificate can't be read."""
+    """The keys in use on a node that runs with these files; None if its certificate can't be read."""
     trusted = certificates_in(trusted_pem)
     end = end_of(pair.cert_pem)
     facts = ((authority, inspect(pair, authority)) for authority in trusted)
@@ -144,7 +144,7 @@ def in_use(pair: KeyPair, trusted_pem: str) -> KeysInUse | None:
 
 
 def end_of(pem: str) -> datetime | None:
-    """When the first certificate of a text ends; None if there is none that can be read."""
+    """Expiry of the first certificate in a text; None if there is no readable certificate."""
     try:
         return x509.load_pem_x509_certificate(pem.encode()).not_valid_after_utc
     except ValueError:
@@ -152,7 +152,7 @@ def end_of(pem: str) -> datetime | None:
 
 
 def start_of(pem: str) -> datetime | None:
-    """When `issue` made the first certificate of a text; None if there is none that can be read."""
+    """The time at which `issue` created the first certificate in a text; None if there is no readable certificate."""
     try:
         return x509.load_pem_x509_certificate(pem.encode()).not_valid_before_utc + _BACKDATED
     except ValueError:

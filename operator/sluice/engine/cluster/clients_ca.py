@@ -1,4 +1,4 @@
-"""Who signs Users' certificates: another authority takes over only when every node trusts it, so nobody is refused."""
+"""The CA of Users' certificates. A new CA takes over only when every node trusts it, so no client is refused."""
 
 from __future__ import annotations
 

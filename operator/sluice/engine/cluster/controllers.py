@@ -86,7 +86,7 @@ def running_controllers(objects: ClusterObjects) -> set[int]:
 
 
 def departure(objects: ClusterObjects, desired: Desired, kafka: KafkaView, *, settled: bool) -> Departure:
-    """What decides when former controllers go. ``settled``: every node runs as the spec asks."""
+    """Inputs for deciding when former controllers are removed. ``settled``: every node runs as the spec asks."""
     staying = wanted_controllers(desired.nodes, desired.leaving)
     return Departure(
         told=former_controllers(objects, staying),

@@ -1,4 +1,4 @@
-"""What brokers say of their disks: how far copies are behind, and how long there will be room."""
+"""Disk metrics that brokers report: the lag of replicas, and the time until a disk is full."""
 
 from __future__ import annotations
 

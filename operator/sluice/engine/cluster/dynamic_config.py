@@ -20,7 +20,7 @@ from sluice.plan.topic.default_retention import DEFAULTS, Verdict
 
 @dataclass(frozen=True)
 class Configured:
-    """What was found, and what of the spec isn't done.
+    """The observed configuration, and the problems that keep parts of the spec from being applied.
 
     Attributes:
         rates: throttles of moves, as far as they are set.
@@ -59,7 +59,7 @@ async def configure(context: Context, cluster: Cluster, admin: KafkaAdmin, broke
 
 
 async def _judge(spec: MessagingClusterSpec, admin: KafkaAdmin, changes: Mapping[str, str | None]) -> Verdict:
-    """What topics would lose by these changes, and whether they may."""
+    """The verdict on these changes: the records that topics would lose, and whether the loss is allowed."""
     topics = await admin.describe_topics()
     configs = await admin.describe_topic_configs(dict.fromkeys(topics, sorted(DEFAULTS)))
     losses = default_retention.losses(changes, configs)

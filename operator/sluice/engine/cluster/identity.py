@@ -124,7 +124,7 @@ class Keys:
         self._trust = Trust()
         self._running = running_keys(objects)
         self._ends: dict[str, datetime] = {}
-        """When the first certificate of a Secret ends, by the Secret's name."""
+        """Expiry of the first certificate in each Secret, by the Secret's name."""
 
     async def ensure_authorities(self) -> None:
         """Both authorities, their public part for clients, and the operator's own certificate.
@@ -158,7 +158,7 @@ class Keys:
 
     @property
     def node_ends(self) -> dict[str, datetime]:
-        """When the certificates end with which nodes run, by the node's name."""
+        """Expiry of the certificate that each node runs with, by the node's name."""
         return {name: one.among_peers.not_after for name, one in self._running.items()}
 
     def _decide_trust(self) -> None:
@@ -273,7 +273,7 @@ class Keys:
 
 
 def _volumes(objects: ClusterObjects) -> list[VolumeRecord]:
-    """What the volumes say; those that Kubernetes is deleting no longer count."""
+    """Cluster identity recorded on each volume, except on volumes that Kubernetes is deleting."""
     found = []
     for body in objects.all("PersistentVolumeClaim"):
         meta = body["metadata"]

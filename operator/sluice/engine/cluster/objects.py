@@ -33,7 +33,7 @@ _FORBIDDEN: Final = 403
 
 @contextmanager
 def _refusals(body: Mapping[str, Any]) -> Iterator[None]:
-    """What the API server doesn't take comes from the spec, or a policy or quota is against it: a person has to act."""
+    """Turn the API server's refusal into a UserError: a user has to change the spec, a policy or a quota."""
     try:
         yield
     except InvalidError as error:
@@ -53,13 +53,13 @@ def _refusals(body: Mapping[str, Any]) -> Iterator[None]:
 
 
 class ClusterObjects:
-    """What exists of a cluster, and the writes to it."""
+    """The existing Kubernetes objects of a cluster, and the writes to them."""
 
     def __init__(self, kube: Kube, cluster: Cluster) -> None:
         self.kube = kube
         self.cluster = cluster
         self.absent: frozenset[Need] = frozenset()
-        """What the user's pod templates name, and isn't there."""
+        """Missing objects and keys that the user's pod templates refer to."""
         self._found: dict[tuple[str, str], Body] = {}
         ours = labels.of_cluster(cluster.name)
         self._marks = {key: ours[key] for key in (labels.NAME, labels.MANAGED_BY, labels.CLUSTER)}

@@ -1,4 +1,4 @@
-"""Which objects that users' pod templates name aren't there: a node that needs one isn't restarted."""
+"""Missing objects that users' pod templates refer to. A node that needs such an object isn't restarted."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _ANY: Final = None
 
 
 async def absent(kube: Kube, namespace: str, bodies: Iterable[Mapping[str, Any]]) -> frozenset[Need]:
-    """What the pods of StatefulSets need and isn't there; what the operator may not look at is taken to be."""
+    """Missing objects and keys that StatefulSets' pods need. Objects closed to the operator count as present."""
     needs = sorted(frozenset[Need]().union(*map(needs_of, bodies)))
     objects = sorted({(need.kind, need.name) for need in needs})
     keys = dict(zip(objects, await asyncio.gather(*(_keys(kube, namespace, *one) for one in objects)), strict=True))
@@ -23,7 +23,7 @@ async def absent(kube: Kube, namespace: str, bodies: Iterable[Mapping[str, Any]]
 
 
 def why_not(body: Mapping[str, Any] | None, missing: frozenset[Need]) -> str:
-    """Why the pod of a StatefulSet couldn't start, in words; empty if nothing is missing."""
+    """The reason that the pod of a StatefulSet couldn't start; empty if nothing is missing."""
     lacking = sorted(needs_of(body) & missing) if body is not None and missing else []
     # Of an object that isn't there, its keys needn't be named.
     gone = {(need.kind, need.name) for need in lacking if not need.key}

@@ -56,7 +56,7 @@ class Trial:
 
 
 def trials(body: Mapping[str, Any], old: Mapping[str, Any] | None) -> list[Trial]:
-    """What there is to try of a cluster: templates that are new or changed, and have what only Kubernetes can judge."""
+    """Trials of a cluster's new or changed pod templates that have fields which only Kubernetes can validate."""
     before = {where: template for where, _, template in _templates(old)} if old else {}
     return [
         Trial(where, _stateful_set(body["metadata"]["namespace"], pool, template))

@@ -28,7 +28,7 @@ _GATEWAY_VERSION: Final = f"{GATEWAY_GROUP}/v1"
 
 @dataclass(frozen=True)
 class Routed:
-    """What has become of the routes. ``unserved``: listeners that clients can't use yet, by name."""
+    """The result of reconciling the routes. ``unserved``: listeners that clients can't use yet, by name."""
 
     problems: Sequence[Problem] = ()
     unserved: frozenset[str] = field(default=frozenset())

@@ -1,4 +1,4 @@
-"""What Kafka and other objects say about the topic of an erasure."""
+"""The state of an erasure's topic, according to Kafka and to other objects."""
 
 from __future__ import annotations
 

@@ -63,5 +63,5 @@ class Reader:
         return readings
 
     def forget(self) -> None:
-        """What was read has been used: whatever is asked for next is read again."""
+        """Discard the read progress once its result has been used, so that the next request reads again."""
         self._progress.clear()

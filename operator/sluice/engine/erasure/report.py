@@ -1,4 +1,4 @@
-"""What an Erasure's status says."""
+"""The status of an Erasure."""
 
 from __future__ import annotations
 

@@ -22,7 +22,7 @@ from sluice.plan.topic.config import holds
 
 
 def former_settings(erasure: Erasure, seen: Seen) -> list[FormerSetting]:
-    """What an erasure that begins has to put back.
+    """The topic settings that a new erasure has to restore afterwards.
 
     Raises:
         WaitingError: the topic shows lowered settings, and no erasure knows the former ones.
@@ -40,10 +40,10 @@ def former_settings(erasure: Erasure, seen: Seen) -> list[FormerSetting]:
 
 
 async def refused(admin: KafkaAdmin, name: str, former: Sequence[FormerSetting]) -> str | None:
-    """Why Kafka wouldn't take the lowered settings; None if it would.
+    """Kafka's reason to refuse the lowered settings, or None.
 
     Raises:
-        KafkaUnreachableError: it doesn't answer.
+        KafkaUnreachableError: Kafka doesn't answer.
     """
     lowered = wanted(former, compacting=True, rolling=True)
     error = (await admin.alter_topic_configs({name: lowered}, validate_only=True)).get(name)

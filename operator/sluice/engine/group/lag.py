@@ -1,4 +1,4 @@
-"""How far a group is behind: what has to be asked of Kafka for it, and what is remembered so that it needn't be."""
+"""Lag of a consumer group: the requests to Kafka that measure it, and the cache that saves requests."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ Topics = Mapping[str, TopicDescription]
 
 @dataclass(frozen=True)
 class _Seen:
-    """What is known of the next records at a position, and in which refresh that was asked (0: never)."""
+    """Cached time of the next batch at a position, and the refresh that requested it (0: never)."""
 
     position: int
     batch: BatchTime | None
@@ -65,7 +65,7 @@ class LagMemory:
         }
 
     def _forget(self, positions: Mapping[TopicPartition, int | None], stands: Mapping[TopicPartition, int]) -> None:
-        """What is known of partitions that aren't the group's any more, or that it was set back in, says nothing."""
+        """Drop cached data of partitions that the group no longer has, or in which its position moved back."""
         self._seen = {place: seen for place, seen in self._seen.items() if place in positions}
         for place, seen in self._seen.items():
             if stands.get(place, seen.position) < seen.position:

@@ -31,7 +31,7 @@ from sluice.plan.text import are, count
 logger = logging.getLogger(__name__)
 
 REFRESH_SECONDS: Final = 15.0
-"""How often lag is measured."""
+"""Interval between measurements of lag."""
 
 Results = dict[Key, Outcome | Exception]
 Committed = Mapping[TopicPartition, int]

@@ -60,7 +60,7 @@ class _Looking:
         self._reader = TimeReader(_RECORDS)
 
     async def from_(self, found: Mapping[TopicPartition, int]) -> dict[TopicPartition, TimeStart]:
-        """Where records of the time begin, from Kafka's answers on."""
+        """The start of the records of that time in each partition, searched from the offsets that Kafka returned."""
         size = min(_LOOK, _LOOK_ALL // max(1, len(found)))
         behind = await self._read(found, size)
         starts: dict[TopicPartition, TimeStart] = {}
@@ -121,7 +121,7 @@ class _Looking:
     async def _stretches(
         self, places: Sequence[tuple[TopicPartition, int]], size: int, records: int
     ) -> list[Stretch | None]:
-        """What is at these places: so many bytes, and more where that isn't so many ``records``, but markers."""
+        """Read ``size`` bytes at each place, and more where transaction markers leave fewer than ``records``."""
         found = await self._admin.read_at(places, self._stretch, size, self._topics)
         for _ in range(FOLLOWING):
             short = {

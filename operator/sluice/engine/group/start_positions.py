@@ -21,7 +21,7 @@ from sluice.plan.replay.planning.observed import milliseconds
 logger = logging.getLogger(__name__)
 
 ACTIVE: Final = frozenset({"UNKNOWN_MEMBER_ID", "ILLEGAL_GENERATION", "STALE_MEMBER_EPOCH", "REBALANCE_IN_PROGRESS"})
-"""What Kafka answers a commit from outside while the group has members."""
+"""Kafka's error codes for a commit by a non-member while the group has members."""
 
 Committed = Mapping[TopicPartition, int]
 Topics = Mapping[str, TopicDescription]

@@ -1,4 +1,4 @@
-"""What Kafka has of held topics, and of the rules that protect them."""
+"""The state in Kafka of held topics, and of the rules that protect them."""
 
 from __future__ import annotations
 
@@ -24,12 +24,12 @@ _NO_AUTHORIZER: Final = "SECURITY_DISABLED"
 
 @dataclass(frozen=True)
 class Sight:
-    """What was seen.
+    """An observation of held topics.
 
     Attributes:
-        seen: what decisions need.
+        seen: the inputs of decisions.
         errors: topics that Kafka doesn't show.
-        why_watched: why Kafka itself doesn't refuse anything, for any topic.
+        why_watched: the reason that Kafka itself enforces the hold for no topic.
         bound: whether rules for everybody bind Sluice, too.
         agreed: whether all brokers say the same about which topics have an empty ``cleanup.policy``.
     """

@@ -70,7 +70,7 @@ def _undeclared(index: Index, cluster: Key, names: set[str]) -> set[str]:
 async def refusal(
     context: Context, one: RetentionHold, cluster: Cluster, admin: KafkaAdmin, sight: Sight
 ) -> Exception | None:
-    """Why a new hold can't be; None if it can."""
+    """The reason to refuse a new hold, or None."""
     try:
         context.clusters.resolve(one.spec.cluster_ref, one.namespace)
     except WaitingError as error:

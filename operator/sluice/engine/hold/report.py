@@ -1,4 +1,4 @@
-"""What a RetentionHold's status says."""
+"""The status of a RetentionHold."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from sluice.plan.text import named
 from sluice.plan.window.windows import ends
 
 CHECK_SECONDS: Final = 30.0
-"""How often it is looked whether everything is still in place."""
+"""Interval between checks that the hold is still in place."""
 
 
 async def report(

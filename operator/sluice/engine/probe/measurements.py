@@ -1,4 +1,4 @@
-"""What the probe has measured lately, by broker: what upgrades are judged by. It is gone with the process."""
+"""The probe's recent measurements by broker, used to judge upgrades. They are kept in memory only."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ class ProbeMemory:
         operations.append(_Operation(self._clock(), name, seconds, trouble))
 
     def since(self, cluster: Key, start: datetime) -> dict[int, Measured]:
-        """What has been measured of a cluster from ``start`` on."""
+        """Measurements of a cluster from ``start`` on, by broker."""
         found: dict[int, Measured] = {}
         for broker, operations in self._operations.get(cluster, {}).items():
             seconds: dict[str, list[float]] = {}

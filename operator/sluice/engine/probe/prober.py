@@ -25,18 +25,18 @@ from sluice.plan.probe_topic import led, plan_probe
 logger = logging.getLogger(__name__)
 
 LOOK_SECONDS: Final = 60.0
-"""How often leaders and coordinators are looked at although nothing failed: they move, and nobody tells us."""
+"""Interval between checks of leaders and coordinators while nothing fails: they move without notice."""
 OPERATION_SECONDS: Final = 10.0
-"""When one operation counts as failed: the last bucket of the histograms."""
+"""Timeout of one operation: the last bucket of the histograms."""
 WARMING_CLIENTS: Final = 6
 WARMING_RECORDS: Final = 3
-"""What each of them writes. After that a new leader's first writes take a third of the time."""
+"""Records that each warming client writes. After that a new leader's first writes take a third of the time."""
 NO_BROKER: Final = ""
 """Label of errors that are no single broker's."""
 LEADER: Final = "leader"
 """Operation of errors of brokers that don't lead their partition."""
 MAY_NOT_PLACE: Final = frozenset({"CLUSTER_AUTHORIZATION_FAILED", "TOPIC_AUTHORIZATION_FAILED", "UNSUPPORTED_VERSION"})
-"""How a Kafka refuses to let its customers say which broker leads a partition."""
+"""Error codes with which a Kafka refuses to let its customers choose the leader of a partition."""
 INTERNAL: Final = "internal"
 """Operation of errors that nobody has foreseen: faults of the probe's own."""
 
@@ -55,7 +55,7 @@ class _Probe:
     """Whether the provider of the cluster places partitions, and lets nobody else do it."""
     groups: Mapping[int, str] = field(default_factory=dict)
     looked: float | None = None
-    """When the topic was last looked at; None: it must be before the next round."""
+    """Time of the last check of the topic; None: a check is due before the next round."""
     failing: set[str] = field(default_factory=set)
     """Operations that failed in the last round: what changes is logged, not what stays."""
     hurry: asyncio.Event = field(default_factory=asyncio.Event)
@@ -63,7 +63,7 @@ class _Probe:
     cold: set[int] = field(default_factory=set)
     """Brokers that have just started, and are warmed up in the next round."""
     warmed: dict[int, datetime] = field(default_factory=dict)
-    """When each broker was last warmed up."""
+    """Time of each broker's last warm-up."""
     task: asyncio.Task[None] | None = None
 
 
@@ -148,7 +148,7 @@ class Prober:
             probe.hurry.set()
 
     def warmed(self, cluster: Key) -> Mapping[int, datetime]:
-        """When each broker of a cluster was last warmed up by this process."""
+        """Time of this process's last warm-up of each broker of a cluster."""
         probe = self._probes.get(cluster)
         return probe.warmed if probe is not None else {}
 

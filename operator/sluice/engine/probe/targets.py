@@ -1,4 +1,4 @@
-"""Which clusters are probed: follows the MessagingClusters that are looked after."""
+"""Targets of the probe: the MessagingClusters that the operator manages."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ class Probing:
         self._prober.update(key, None, 0.0, ())
 
     def measured(self, key: Key, since: datetime) -> Mapping[int, Measured]:
-        """What has been measured of a cluster's brokers from ``since`` on, by this process."""
+        """This process's measurements of a cluster's brokers from ``since`` on."""
         return self._prober.memory.since(key, since)
 
     def warm_up(self, key: Key, brokers: Iterable[int]) -> None:
@@ -50,7 +50,7 @@ class Probing:
         self._prober.warm_up(key, brokers)
 
     def warmed(self, key: Key) -> Mapping[int, datetime]:
-        """When each broker of a cluster was last warmed up."""
+        """Time of the last warm-up of each broker of a cluster."""
         return self._prober.warmed(key)
 
     async def stop(self) -> None:

@@ -73,9 +73,9 @@ class ReplayGuard:
         return await self.begin(job, planned, written_topics(job.spec), _MORE, plan=plan)
 
     def needed(self, job: ReplayJob, topics: Iterable[str]) -> int:
-        """How many people have to approve of a replay to these topics, and of what it brings there from others.
+        """The number of approvals that a replay to these topics needs, counting the topics that it reads.
 
-        The policy of a topic that is read counts, as workers may read it, and the one who asks perhaps may not.
+        The policy of a source topic counts because workers may read that topic, while the requester perhaps may not.
         """
         cluster, source = (
             self._context.clusters.resolve(named, job.namespace)
@@ -88,10 +88,10 @@ class ReplayGuard:
 
 
 def approvals_for(context: Context, cluster: Cluster, names: Sequence[str]) -> int:
-    """How many approvals the policies of a cluster, and of topics by their names in Kafka, ask for.
+    """The number of approvals required by the policies of a cluster and of topics, given by their names in Kafka.
 
     Raises:
-        ClusterNotReadyError: it isn't known yet whether another one is for the same Kafka, or what its policy is.
+        ClusterNotReadyError: another cluster may be for the same Kafka, and its id or policy isn't known yet.
     """
     return approvals_needed(cluster, _with_policies(context, cluster, names))
 

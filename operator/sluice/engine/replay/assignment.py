@@ -1,4 +1,4 @@
-"""What the workers of a replay are, what they are told, and where they begin."""
+"""The workers of a replay: their definition, their assignment and their start positions."""
 
 from __future__ import annotations
 
@@ -36,13 +36,13 @@ from sluice.worker.selection.record_rules import DeadLetters, ExpressionRule, He
 from sluice.worker.selection.redrive_rules import RedriveRules, Way
 
 _NARROW_BYTES: Final = 8 * 1024 * 1024
-"""What has been judged by the target and waits to be written: the less, the less others can write meanwhile."""
+"""Buffer for records checked against the target but not yet written: the smaller, the fewer writes can intervene."""
 Starts = Mapping[int, Mapping[TopicPartition, int]]
 """Start positions by shard."""
 
 
 def starts(job: ReplayJob, plan: ReplayPlan) -> Starts:
-    """Where each shard begins."""
+    """Start positions of each shard."""
     found: dict[int, dict[TopicPartition, int]] = defaultdict(dict)
     topics = position_topics(job.spec)
     for p in plan.partitions:
@@ -58,10 +58,10 @@ def assignment(
     schemas: Sequence[Schemas] = (NO_SCHEMAS,),
     leader_epochs: Sequence[int] = (),
 ) -> Assignment:
-    """What the workers are told.
+    """The assignment of the workers.
 
-    ``limits`` are the sizes of the largest batches that the topics take that are written to; ``schemas`` are those that
-    were frozen with the plan, for each topic that is read, and ``leader_epochs`` those of each of its partitions.
+    ``limits`` are the largest batch sizes that the written topics accept. ``schemas`` were frozen with the plan, for
+    each source topic, and ``leader_epochs`` for each of the plan's partitions.
     """
     run, redrive = run_of(job), ways_back(job, plan, limits)
     shards = plan.shards
@@ -133,7 +133,7 @@ def _rules(job: ReplayJob, schemas: Schemas, dead: DeadLetters | None) -> Record
 
 
 def ways_back(job: ReplayJob, plan: ReplayPlan, limits: Mapping[str, int]) -> RedriveRules | None:
-    """Where dead letters go, if it is a Redrive; ``limits`` as in `assignment`."""
+    """Rules that route the dead letters of a Redrive; None in other modes. ``limits`` as in `assignment`."""
     if job.spec.mode is not Mode.REDRIVE:
         return None
     said = job.spec.redrive
@@ -159,7 +159,7 @@ def _partitioning(job: ReplayJob, plan: ReplayPlan) -> Partitioning | None:
 
 
 def rates(spec: ReplayJobSpec) -> Rates:
-    """How fast all workers together may be, and what makes each of them hold."""
+    """Rate limits of all workers together, and the conditions under which each worker holds."""
     pace = spec.pace
     if pace is None:
         return Rates()
@@ -181,7 +181,7 @@ def _dead_letters(job: ReplayJob, plan: ReplayPlan, limits: Mapping[str, int]) -
 def rules(
     spec: ReplayJobSpec, marked: str, schemas: Schemas = NO_SCHEMAS, dead: DeadLetters | None = None
 ) -> RecordRules:
-    """What is asked of single records; ``marked`` is how their headers name the replay, if they are to."""
+    """Rules for single records; ``marked`` is the replay's name in their headers, if they are to be marked."""
     key = spec.select.key if spec.select else None
     share = key.hash_range if key else None
     return RecordRules(
@@ -222,6 +222,6 @@ def _values(asked: Validation | None, schemas: Schemas, dead: DeadLetters | None
 
 
 def _match(said: KeySelection | HeaderSelection) -> Match | None:
-    """What a value must be; None: anything."""
+    """The condition that a value must match; None: any value matches."""
     found = Match(tuple(said.exact or ()), tuple(said.prefix or ()), said.regex)
     return None if found == Match() else found

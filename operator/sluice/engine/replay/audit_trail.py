@@ -1,4 +1,4 @@
-"""What the audit is told of each replay: every fact before what follows from it, so that nothing happens unrecorded."""
+"""Audit log entries of replays. Each fact is written before its effects, so that nothing happens unrecorded."""
 
 from __future__ import annotations
 
@@ -100,7 +100,7 @@ class ReplayTrail:
         await self._write(job, self._record(job, Fact.PLANNED, plan.hash, detail))
 
     async def rewind_planned(self, job: ReplayJob, plan: RewindPlan) -> None:
-        """Where positions go is frozen, or where they go back to."""
+        """Record the frozen plan of a Rewind, or of its undo."""
         detail = {
             "requestedBy": job.annotations.get(REQUESTED_BY, ""),
             "rewind": job.spec.rewind.manifest(),
@@ -109,7 +109,7 @@ class ReplayTrail:
         await self._write(job, self._record(job, Fact.PLANNED, plan.hash, detail))
 
     async def approvals(self, job: ReplayJob, plan_hash: str) -> None:
-        """Whoever has approved the plan, or broken the glass, by now."""
+        """Record the plan's approvals so far, and the break-glass if there is one."""
         found = [
             self._record(job, Fact.APPROVED, plan_hash, {"by": one.user, "approvedAt": one.at}, one.user)
             for one in approvals(job.annotations)
@@ -127,7 +127,7 @@ class ReplayTrail:
         await self._write(job, self._record(job, Fact.STARTED, plan_hash, detail))
 
     async def asked(self, job: ReplayJob) -> None:
-        """Whatever people asked for while it was there: by which token, and who it was, as far as that is known."""
+        """Record the control requests that were handled, each with its token and, if known, its user."""
         handled = job.status.control.handled if job.status.control else []
         asked = [(Act(known.partition(":")[0]), known) for known in handled]
         await self._write(
@@ -174,10 +174,10 @@ class ReplayTrail:
             logger.warning("%s: its deletion isn't recorded in the audit log: %s", job.key, error.message)
 
     async def forgotten(self, job: ReplayJob, *, never_began: bool = False) -> str | None:
-        """Why a replay isn't begun of which the ledger knows nothing: it had begun before, as the audit says.
+        """The reason not to start a replay that the ledger lacks: the audit log shows that it started before.
 
-        So the ledger has lost something, with a disk or by somebody's hand. With ``never_began`` the ledger knows that
-        no worker ran, though the audit may have been told that one was about to.
+        In that case the ledger has lost an entry, through a disk failure or a manual change. With ``never_began`` the
+        ledger knows that no worker ran, though the audit log may say that a worker was about to start.
         """
         admin = await self._context.clusters.connect(destination(job.spec), job.namespace)
         run = run_name(ledger_key(job.namespace, job.name, job.spec))
@@ -240,7 +240,7 @@ def _told(job: ReplayJob, act: str) -> Mapping[str, str]:
 
 
 def _counted(measured: ReplayProgress | None) -> dict[str, int]:
-    """What was written, as far as that is known."""
+    """Records, bytes and checksum written, if known."""
     if measured is None:
         return {}
     return {"records": measured.records, "bytes": measured.bytes, "checksum": measured.checksum}

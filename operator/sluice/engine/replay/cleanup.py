@@ -109,7 +109,7 @@ class ReplayEnd:
         await remove(self._context.kube, objects_of(job))
 
     async def _take_back(self, job: ReplayJob) -> None:
-        """What lets workers in, in each cluster, and then their Secrets, which tell of what was given to them."""
+        """Revoke the workers' credentials in each cluster, then delete the Secrets that record them."""
         taken = await each_side(job, self._take_back_at)
         for secret in taken:
             if secret is not None:
@@ -172,9 +172,9 @@ class ReplayEnd:
         self._context.events.publish(job, "Warning", Reason.READ_ONLY, message)
 
     async def _tell_last(self, job: ReplayJob, admin: KafkaAdmin) -> None:
-        """What ledger and audit have to know of an object that goes before its replay has ended.
+        """Write the last ledger and audit log entries of a ReplayJob that is deleted before its replay has ended.
 
-        Only now, since nobody moves it any more: how far it came is a part of that.
+        The entries include the final progress, so they are written only now that no worker advances it.
         """
         measured = None
         if job.status.plan is not None:

@@ -90,10 +90,10 @@ async def kafkas(context: Context, job: ReplayJob) -> Kafkas:
 
 
 async def each_side(job: ReplayJob, act: Callable[[ReplayJob, Side], Awaitable[T]]) -> list[T]:
-    """What comes of acting on each cluster, at the same time: one that doesn't answer doesn't hold up the other.
+    """Results of ``act`` on the source and target cluster, run concurrently so that neither delays the other.
 
     Raises:
-        KafkaUnreachableError, KafkaRefusedError, WaitingError: the first one's error.
+        KafkaUnreachableError, KafkaRefusedError, WaitingError: the error of the first cluster that failed.
     """
 
     async def attempt(side: Side) -> T | KafkaError | WaitingError:

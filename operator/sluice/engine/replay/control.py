@@ -1,7 +1,7 @@
-"""What people ask of a replay while it is there: to rest, to go on, to be given up, to be cut off.
+"""Control requests to a replay: suspend, resume, cancel and revoke.
 
-What is wanted is written to the status before anything is done. From then on each look brings the replay there, so
-that it doesn't matter which of these steps was an operator's last.
+The wanted state is written to the status before anything is done. From then on each reconciliation moves the replay
+towards that state, so the operator may stop after any step.
 """
 
 from __future__ import annotations
@@ -178,7 +178,7 @@ class ReplayControl:
             await recommit(admin, run_of(job), ended)
 
     def notice(self, key: Key, steady: frozenset[int] | None) -> None:
-        """Which workers run, and commit their positions again by themselves; None: that isn't known."""
+        """Note the workers that run and commit their positions again by themselves; None: unknown."""
         if steady is None:
             self._steady.pop(key, None)
             self._seen.pop(key, None)

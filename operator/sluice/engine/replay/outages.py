@@ -1,6 +1,6 @@
-"""What replays live through: machines that die under their workers, and a Kafka that is away for a while.
+"""Outages that replays survive: machines that die under their workers, and a Kafka that is unreachable for a while.
 
-Neither uses up tries. It is said since when nothing moves, and workers begin at once when they can.
+Neither uses up retries. The status says since when there is no progress, and workers start as soon as they can.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ _LOG = logging.getLogger(__name__)
 
 _LOOK_EVERY: Final = timedelta(seconds=10)
 _TOLD_AFTER: Final = timedelta(seconds=30)
-"""How long Kafka has to be away from the operator before that is worth a word, and a place in the status."""
+"""Time for which Kafka must be unreachable from the operator before the outage is reported and shown in the status."""
 
 
 class Outages:
@@ -83,7 +83,7 @@ class Outages:
         self._report.tell(job, Reason.MACHINE_LOST, message, "Warning")
 
     def known(self, job: ReplayJob, measured: ReplayProgress, moved: datetime) -> ReplayOutage | None:
-        """What keeps the replay from moving. ``moved`` is when a position was last seen to."""
+        """The outage that stalls the replay, or None. ``moved`` is the time of the last observed progress."""
         self._away.pop(job.key, None)
         last = job.status.progress
         before = last.outage if last is not None and last.positions == measured.positions else None

@@ -18,9 +18,9 @@ _TOPIC_RETRY = 5.0
 
 
 async def made_again(kafkas: Kafkas, job: ReplayJob, entry: LedgerEntry) -> str | None:
-    """Why a completed replay isn't done for the topics that are there now, and what to do; None if it is.
+    """The reason that a completed replay doesn't cover the current topics, with the remedy; None if it covers them.
 
-    A source that is gone or can't be reached changes nothing: people take it away once all of it is copied.
+    A source that is deleted or unreachable changes nothing: users remove a source once all of it is copied.
 
     Raises:
         WaitingError: a target doesn't exist (yet).

@@ -1,4 +1,4 @@
-"""What a replay's status says at each step; progress is written at most every two seconds."""
+"""The status of a replay at each step; progress is written at most every two seconds."""
 
 from __future__ import annotations
 
@@ -131,7 +131,7 @@ class ReplayReport:
         return conditions.reconciling(job, self._now(), Reason.RUNNING, message, own=own)
 
     async def wanted(self, job: ReplayJob, control: ReplayControl) -> ReplayJob:
-        """What people want has changed; all else stays as it is until that is done."""
+        """Write the newly wanted state. The rest of the status stays unchanged until that state is reached."""
         return await self._write(job, job.status.conditions, control=control)
 
     async def suspended(self, job: ReplayJob, plan: ReplayPlan, measured: ReplayProgress | None) -> None:
@@ -275,7 +275,7 @@ class ReplayReport:
 
 
 def _seen(progress: ReplayProgress) -> tuple[object, ...]:
-    """What is worth a write when it changes."""
+    """The fields of progress whose change is worth a write."""
     return progress.positions, progress.records, progress.holding, progress.outage
 
 
@@ -308,7 +308,7 @@ def _how_far(plan: ReplayPlan, measured: ReplayProgress | None) -> str:
 
 
 def rests(job: ReplayJob) -> tuple[Reason, str]:
-    """Why a suspended replay rests, and what it waits for."""
+    """The reason that a replay is suspended, and the action that it waits for."""
     resume = f"for sluice.dev/resume (kubectl sluice replay resume {job.name})"
     if not job.paused:
         return Reason.SUSPENDED, resume

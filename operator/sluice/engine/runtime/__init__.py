@@ -1,1 +1,1 @@
-"""What all reconcilers share: index, queue, connections, conditions."""
+"""Shared parts of all reconcilers: index, queue, connections, conditions."""

@@ -18,7 +18,7 @@ from sluice.plan.times import stamp as stamp
 AnyResource = Resource[Any, Any]
 
 _TRIES: Final = 5
-"""How often a status is written that others change at the same time."""
+"""Attempts to write a status that is being changed concurrently."""
 
 
 def condition(type_: ConditionType, holds: bool | None, reason: Reason, message: str = "") -> Condition:

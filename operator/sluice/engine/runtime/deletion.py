@@ -29,7 +29,7 @@ _KEPT: Final = {
 AGAIN_SECONDS: Final = 12.0
 """Seconds until an object that is being deleted is looked at again; with the engine's jitter never above 15."""
 LAST_TRY_SECONDS: Final = 10.0
-"""How long a namespace that is being deleted waits for a Kafka that lives elsewhere, and may be dead for good."""
+"""Longest time that a namespace's deletion waits for a Kafka that runs elsewhere and may be gone for good."""
 
 
 async def leave(
@@ -87,7 +87,7 @@ def _tell_left(context: Context, cluster: Key, resource: ResourceT, *, read_only
 
 
 async def _undone(resources: list[ResourceT], undo: Callable[[list[ResourceT]], Awaitable[Errors]]) -> Errors:
-    """What failed."""
+    """Run ``undo``, and return the errors by object."""
     if not resources:
         return {}
     try:

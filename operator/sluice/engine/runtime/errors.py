@@ -6,9 +6,9 @@ from sluice.api.reasons import Reason
 
 
 class UserError(Exception):
-    """What the user has to change. Conditions ``Ready=False`` and ``Stalled=True``; no retry until the object changes.
+    """An error for the user to fix: ``Ready=False`` and ``Stalled=True``, and no retry until the object changes.
 
-    (It is looked at again at each resync, since what it names, such as a Secret, may have been put right elsewhere.)
+    Each resync still reconciles the object, since something that it refers to, such as a Secret, may have been fixed.
 
     Attributes:
         retry_after: seconds until the next look, if the object has to be looked at all the same.

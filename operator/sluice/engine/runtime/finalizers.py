@@ -58,7 +58,7 @@ async def fresh(context: Context, resource: AnyResource) -> AnyResource:
 
 
 class Duty(enum.Enum):
-    """What has to be undone in Kafka before an object may go."""
+    """The cleanup that is due in Kafka before an object's finalizer is removed."""
 
     NONE = "none"
     """Everything goes: the namespace, and the cluster with it or before it."""
@@ -73,7 +73,7 @@ class Duty(enum.Enum):
 
 
 async def duty_of(context: Context, cluster: Key, namespace: str) -> Duty:
-    """What objects in ``namespace`` that refer to ``cluster`` have to undo there."""
+    """The cleanup that objects in ``namespace`` that refer to ``cluster`` owe in that cluster."""
     body = await context.kube.get(API_VERSION, cluster.kind, cluster.namespace, cluster.name)
     space = await context.kube.get("v1", "Namespace", None, namespace)
     stays = space is not None and "deletionTimestamp" not in space["metadata"]

@@ -21,7 +21,7 @@ _REMEMBERED: Final = 300.0
 
 
 class Change(Enum):
-    """What is new about a body that was put into the index."""
+    """The kind of change in a body that was put into the index."""
 
     NONE = "none"
     """Seen before, or older than what is known."""
@@ -36,11 +36,11 @@ Listener = Callable[[Key, Change, Body | None, Body | None], None]
 
 
 class Index:
-    """What the API server has said last about each object, without ``managedFields``.
+    """The latest version of each object from the API server, without ``managedFields``.
 
-    News come in any order and by several ways: watches, lists, answers to own writes. So whoever brings them, listeners
-    are told once; the others' repetition is no news. An object's UID is part of what is known: the end of a deleted
-    object doesn't remove a new one of the same name, and what is told late of a deleted one doesn't bring it back.
+    Updates arrive in any order from watches, lists and responses to the operator's own writes. Listeners are notified
+    once of each change, whichever source reports it first. The index tracks UIDs: the deletion of an object doesn't
+    remove a new object of the same name, and a late update doesn't bring a deleted object back.
     """
 
     def __init__(self, *, monotonic: Callable[[], float] = time.monotonic) -> None:

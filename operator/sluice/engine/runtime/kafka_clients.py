@@ -48,7 +48,7 @@ class _Connection:
     admin: KafkaAdmin
     checked: float
     identified: float = float("-inf")
-    """When the Kafka there was last known to be the cluster's own."""
+    """Time of the last confirmation that the connected Kafka is the cluster's own."""
 
 
 class Clusters:

@@ -31,7 +31,7 @@ _REFUSED_RETRY: Final = (30.0, 300.0)
 _DEADLINE: Final = 900.0
 """Seconds after which a reconciliation counts as stuck and is ended (the next one continues)."""
 _TOLD: Final = (UserError, WaitingError, KafkaRefusedError, NotLeaderError)
-"""What the object's condition says, or what is nobody's error."""
+"""Errors that aren't logged here: the object's condition reports them, or they are no failure."""
 _PAUSED_BY_THEMSELVES: Final = frozenset({"MessagingCluster", "ReplayJob", "User"})
 """Kinds whose reconcilers see paused objects, too: workers of replays run on unless they are stopped, a cluster's
 finalizer follows its ``deletionPolicy``, and a User in a namespace that is no longer allowed loses its rights."""
@@ -61,7 +61,7 @@ class Workers:
         self._leads = False
         self._stopping = False
         self._running: dict[asyncio.Task[None], float] = {}
-        """What runs, and since when; the latest last."""
+        """Running tasks with their start times, the latest last."""
         self._wake = asyncio.Event()
         self._drained = asyncio.Event()
         self._ids = itertools.count(1)
@@ -143,7 +143,7 @@ class Workers:
                 continue
 
     def _full_until(self, now: float) -> float | None:
-        """When a slot becomes free, though nothing ends before; None: there is one."""
+        """The time at which a slot becomes free even if no task ends; None: a slot is free now."""
         busy = [since for since in self._running.values() if now - since < _WAITS_AFTER]
         return busy[-self._concurrency] + _WAITS_AFTER if len(busy) >= self._concurrency else None
 

@@ -23,7 +23,7 @@ LARGEST_BATCH: Final = 200
 
 
 class Lane(NamedTuple):
-    """What is reconciled together."""
+    """Identifier of the objects that are reconciled together."""
 
     kind: str
     name: str
@@ -47,7 +47,7 @@ def backoff(failures: int, chance: random.Random) -> float:
 
 
 class Schedule:
-    """What waits, what is due and what runs.
+    """Keys that are waiting, due or running.
 
     Times are seconds on any one monotonic clock.
     """
@@ -122,7 +122,7 @@ class Schedule:
         return self._failures.get(key, 0)
 
     def next_due(self, now: float) -> float | None:
-        """When ``take`` may have something that it hasn't now; None: only after ``add`` or ``done``."""
+        """The next time at which ``take`` may have work; None: only after ``add`` or ``done``."""
         self._promote(now)
         if self._turn:
             return now

@@ -1,4 +1,4 @@
-"""What a reconciler is, and what it is given."""
+"""The interface of a reconciler, and its context."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class Outcome:
-    """How a reconciliation ended, if well.
+    """The result of a successful reconciliation.
 
     Attributes:
         requeue_after: seconds until the next look; None: only on the next event or resync.
@@ -61,7 +61,7 @@ class Reconciler(Protocol):
 
 @dataclass
 class Context:
-    """What every reconciler is given; made once in ``handlers/startup.py``.
+    """Dependencies of every reconciler; created once in ``handlers/startup.py``.
 
     Attributes:
         clock: now, aware, UTC.

@@ -1,4 +1,4 @@
-"""Which objects refer to a MessagingCluster, and by which name in Kafka: found without going through all of them."""
+"""Index of the objects that refer to a MessagingCluster, also by their names in Kafka, for lookups without a scan."""
 
 from __future__ import annotations
 

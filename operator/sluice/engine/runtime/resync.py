@@ -154,10 +154,10 @@ class Resync:
         return len(self._index.replace(kind, found.bodies, within, found.version))
 
     async def _why_absent(self, namespace: str | None, refused: ForbiddenError) -> Absence:
-        """Why this namespace was refused.
+        """The reason that this namespace was refused.
 
         Raises:
-            ForbiddenError: that refusal, if it wasn't the namespace's: there is no list, or it is open again by now.
+            ForbiddenError: ``refused``, if no single namespace was listed, or the namespace is accessible again.
         """
         why = None if namespace is None else await absence(self._kube, namespace)
         if why is None:

@@ -22,12 +22,12 @@ _SHORTEST_CREDENTIALS: Final = 60
 
 @dataclass(frozen=True)
 class Settings:
-    """What the chart, or a developer, sets.
+    """The operator's settings, set by the chart or a developer.
 
     Attributes:
         namespace: the operator's own namespace.
-        watch_namespaces: namespaces that are looked after; empty: all.
-        left_out: others that should be, but are gone, or closed to the operator; no setting, but found at the start.
+        watch_namespaces: namespaces that the operator manages; empty: all.
+        left_out: watched namespaces that are gone, or closed to the operator; detected at startup, not set.
         identity: this replica's name in the Lease.
         lease: name of the Lease, in the operator's own namespace, by which one replica leads.
         service: name of the webhook's Service.

@@ -1,4 +1,4 @@
-"""What is asked of Kafka about topics, and what is done there: many topics in a handful of requests."""
+"""Reads and changes of topics in Kafka: many topics in a handful of requests."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ logger = logging.getLogger(__name__)
 
 @dataclass
 class Observation:
-    """What Kafka has; a topic is either in ``topics`` or, if it couldn't be looked at, in ``errors``.
+    """The state in Kafka; a topic is either in ``topics`` or, if it couldn't be described, in ``errors``.
 
     ``moving`` are reassignments in the whole cluster, if any topic here may need one.
     """
@@ -103,7 +103,7 @@ def _ignored(topic: Topic) -> frozenset[str]:
 
 
 async def _defaults(admin: KafkaAdmin, cluster: ClusterDescription) -> dict[str, str]:
-    """What topics without values of their own keep; nothing if that isn't known."""
+    """Default retention settings of topics; empty if they are unknown."""
     for broker in cluster.active_brokers:
         try:
             values = (await admin.describe_broker_configs([broker.id]))[broker.id]

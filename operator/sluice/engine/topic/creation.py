@@ -23,7 +23,7 @@ from sluice.plan.topic.origin import CREATING, TopicSize, is_open, request_of
 
 EXISTS: Final = "TOPIC_ALREADY_EXISTS"
 TRIES: Final = 5
-"""How often an object is written to that others change at the same time."""
+"""Attempts to write to an object that is being changed concurrently."""
 
 
 async def create(context: Context, admin: KafkaAdmin, todo: Sequence[tuple[Topic, NewTopic]]) -> Errors:

@@ -18,7 +18,7 @@ from sluice.plan.ownership import name_in_kafka
 from sluice.plan.topic.lifetime import CLASS_KEYS
 
 SCAN_SECONDS: Final = 60.0
-"""How often a cluster is scanned."""
+"""Interval between scans of a cluster."""
 VERIFIED_SECONDS: Final = 1.5 * SCAN_SECONDS
 FINGERPRINTS_KEPT: Final = 32
 
@@ -98,7 +98,7 @@ class Scan:
         return None
 
     async def _fingerprint(self, admin: KafkaAdmin) -> bytes:
-        """What Kafka has, and what it was compared with: objects that were changed aren't well as they were."""
+        """Fingerprint of Kafka's topics and the Topics' generations, since a changed Topic must be compared again."""
         keys: dict[str, list[str]] = {}
         versions: list[str] = []
         bodies = self._context.index.of_cluster(self._cluster, "Topic")  # reading a thousand into types costs

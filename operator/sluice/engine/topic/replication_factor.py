@@ -36,13 +36,13 @@ from sluice.plan.text import named
 _LOG = logging.getLogger(__name__)
 
 COPYING_SECONDS: Final = 5.0
-"""How often topics are looked at whose partitions are copied, or wait for their turn."""
+"""Interval between checks of topics whose partitions are being copied, or wait for their turn."""
 
 
 def slots(cluster: Cluster, moving: Iterable[Reassignment]) -> int:
-    """How many partitions can get another number of replicas now, while these are ``moving``.
+    """The number of partitions whose replication factor can change now, beside the reassignments in ``moving``.
 
-    An external cluster is its owner's to throttle: that takes configuration of the brokers.
+    An external cluster has no limit: its owner has to throttle, since throttling needs broker configuration.
     """
     return sys.maxsize if cluster.spec.external is not None else MOST_AT_ONCE - sum(move.grows for move in moving)
 
@@ -97,7 +97,7 @@ async def resize(context: Context, cluster: Cluster, admin: KafkaAdmin, moves: P
 
 
 def _meanwhile(error: KafkaError) -> Exception:
-    """Why some partitions of a topic get no more replicas, while others of it do."""
+    """The error for a topic of which some partitions get no more replicas while the other partitions do."""
     if not isinstance(error, KafkaRefusedError):
         return error
     return WaitingError(

@@ -50,7 +50,7 @@ _FIELDS: Final = {
 
 @dataclass(frozen=True)
 class Watched:
-    """What the status of a Topic gets from a look; nothing if the topic isn't watched."""
+    """The part of a Topic's status that comes from a retention check; empty if the topic isn't watched."""
 
     verdicts: Sequence[Verdict] = ()
     look: RetentionWatch | None = None
@@ -212,7 +212,7 @@ class Watch:
         return folders
 
     def _why_not(self, cluster: Cluster, looks: Looks) -> dict[str, str]:
-        """Why Sluice deletes nothing, by the names of the topics of which that is so."""
+        """The reason that Sluice deletes no records, by name of each affected topic."""
         index = self._context.index
         held = all_held(index)
         coming = about_to_be_held(index.of_cluster(cluster.key, "RetentionHold"))

@@ -1,4 +1,4 @@
-"""What a Topic's status says, and what people are told of by an Event."""
+"""The status of a Topic, and its Events."""
 
 from __future__ import annotations
 
@@ -27,9 +27,9 @@ from sluice.plan.topic.origin import consent, origin_of, protection
 from sluice.plan.topic.retention_change import applied, ceiling_raised, floor_lowered
 
 REASSIGNMENT_SECONDS: Final = 5.0
-"""How often a running reassignment is looked at."""
+"""Interval between checks of a running reassignment."""
 CALM_SECONDS: Final = 60.0
-"""How often it is looked whether what a problem waits for has come."""
+"""Interval between retries of a problem that waits for something."""
 
 
 async def report(
@@ -130,7 +130,7 @@ async def forget(context: Context, keys: Sequence[Key]) -> dict[Key, Exception]:
 
 
 def _warnings(topic: Topic, adopted: TopicDescription | None) -> str:
-    """What to know of a topic that is as its spec says; ``adopted`` is None if the topic was just created."""
+    """Warnings about a topic that matches its spec; ``adopted`` is None if the topic was just created."""
     found = []
     if topic.spec.allow_partition_increase:
         found.append(

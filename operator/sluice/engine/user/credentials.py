@@ -48,7 +48,7 @@ Body = Mapping[str, Any]
 
 @dataclass(frozen=True)
 class Held:
-    """What a User has: the name of its Secret, and the Secret with its credentials, maybe under a former name."""
+    """The name of a User's Secret, and the Secret that holds its credentials, perhaps under a former name."""
 
     name: str
     body: Body | None
@@ -72,7 +72,7 @@ class Held:
 
     @property
     def since(self) -> datetime | None:
-        """When the certificate was made, or else the Secret."""
+        """Creation time of the certificate, or else of the Secret."""
         created = ((self.body or {}).get("metadata") or {}).get("creationTimestamp")
         return start_of(self.data.get("user.crt", "")) or (datetime.fromisoformat(created) if created else None)
 
@@ -182,10 +182,9 @@ def digest_of(access: ClientAccess, cluster_id: str = "") -> str:
 async def access_of(
     context: Context, cluster: Cluster, user: User, secret: Held, login: str | None = None, *, renewed: bool = False
 ) -> tuple[ClientAccess, tuple[datetime, datetime] | None]:
-    """How the user connects, with the credentials that it has, or new ones; and when a certificate is renewed and
-    ends.
+    """The user's connection settings with existing or new credentials, and a certificate's renewal and expiry times.
 
-    ``login``: its name, if that isn't the principal's. ``renewed``: the credentials in the Secret aren't used again.
+    ``login``: the login's name, if it differs from the principal's. ``renewed``: replace the Secret's credentials.
     """
     name, data = login or user_name(user), {} if renewed else secret.data
     where = replace(await _where(context, cluster, user, secret), user_name=name)
@@ -206,13 +205,13 @@ async def access_of(
 
 
 async def certificate_of(context: Context, cluster: Cluster, secret: Held) -> CertificateFacts | None:
-    """What matters of the certificate in a Secret; None if it has none that can be read."""
+    """Facts about the certificate in a Secret; None if the Secret has no readable certificate."""
     pair = KeyPair(secret.data.get("user.crt", ""), secret.data.get("user.key", ""))
     return inspect(pair, (await clients_authority(context, cluster)).cert_pem)
 
 
 async def _where(context: Context, cluster: Cluster, user: User, secret: Held) -> ClientAccess:
-    """How the user connects, without its credentials."""
+    """The user's connection settings, without credentials."""
     external, name = cluster.spec.external, user_name(user)
     if external is not None:
         ca_pem = None

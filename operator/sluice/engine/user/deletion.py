@@ -1,4 +1,4 @@
-"""What becomes of principals in Kafka, and of their Secrets, when their objects are deleted."""
+"""Cleanup of principals in Kafka, and of their Secrets, when their objects are deleted."""
 
 from __future__ import annotations
 

@@ -31,7 +31,7 @@ class LoginBrokers:
         self._late: set[int] = set()
 
     async def reports(self, user: str) -> Reports:
-        """What each registered broker says of a user's logins."""
+        """Each registered broker's report on a user's logins."""
         brokers = await self._all()
         answers = await asyncio.gather(*(self._ask(one, lambda node: self._uses(user, node)) for one in brokers))
         return {broker.id: answer or {} for broker, answer in zip(brokers, answers, strict=True)}

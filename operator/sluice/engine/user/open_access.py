@@ -21,7 +21,7 @@ from sluice.plan.user.open_access import SETTING, Existing, lockout_warning, nam
 logger = logging.getLogger(__name__)
 
 _VALID: Final = timedelta(minutes=10)
-"""How long an answer is used without asking again. Before new ACLs are created it is asked in any case."""
+"""Time for which an answer is cached. Kafka is always asked again before new ACLs are created."""
 _DENIED: Final = ("TOPIC_AUTHORIZATION_FAILED", "GROUP_AUTHORIZATION_FAILED")
 
 

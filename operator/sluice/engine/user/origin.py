@@ -95,7 +95,7 @@ async def _reach(context: Context, cluster: Cluster) -> None:
 
 
 async def _login(context: Context, cluster: Cluster, data: Mapping[str, str]) -> ConnectionSettings | None:
-    """How the user of a Secret logs in with its password; None if it has none, or can't."""
+    """Settings to log in with the password in a Secret; None if there is no password, or no listener for it."""
     if not data.get("password"):
         return None
     if cluster.spec.external is not None:

@@ -286,7 +286,7 @@ class UserReconciler:
     async def _lockout_warning(
         self, cluster: Cluster, access: ClientAccess, acls: set[AclBinding], existing: Existing
     ) -> str:
-        """What to know of the ACLs of a user in an external cluster, where they may lock other clients out."""
+        """A warning if the ACLs of a user in an external cluster may lock other clients out; otherwise empty."""
         external = cluster.spec.external
         if external is None or not acls:
             return ""

@@ -1,4 +1,4 @@
-"""What principals have in Kafka: looked at, given and taken."""
+"""Rights of principals in Kafka: observing, granting and revoking them."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ logger = logging.getLogger(__name__)
 
 
 async def observe(admin: KafkaAdmin, users: Sequence[User], cluster: Cluster) -> dict[Key, ObservedUser]:
-    """What Kafka has for each user."""
+    """The state of each user in Kafka."""
     who = sorted({user_name(user) for user in users})
     acls, scram, quotas = await asyncio.gather(
         all_acls(admin, who[0] if len(who) == 1 else None),

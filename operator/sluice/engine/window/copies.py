@@ -14,7 +14,7 @@ from sluice.plan.window.opening import KIND
 
 
 def copy_key(original: DeletedTopic) -> Key:
-    """Where the copy belongs; the original's own key if the Topic was in the cluster's namespace."""
+    """The key of the copy; the original's own key if the Topic was in the cluster's namespace."""
     return Key(KIND, original.spec.former.namespace, original.name)
 
 

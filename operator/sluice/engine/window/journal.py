@@ -1,4 +1,4 @@
-"""What a window writes down in Kafka: the offsets of its groups in the ledger, and facts in the audit log."""
+"""A window's records in Kafka: the offsets of its groups in the ledger, and facts in the audit log."""
 
 from __future__ import annotations
 

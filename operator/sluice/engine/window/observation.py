@@ -1,4 +1,4 @@
-"""What Kafka has of the topics in a cluster's windows: asked for all of them at once."""
+"""The state in Kafka of the topics in a cluster's windows, requested for all topics at once."""
 
 from __future__ import annotations
 

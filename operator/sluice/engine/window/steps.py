@@ -37,7 +37,7 @@ from sluice.plan.window.windows import Windows, is_open, open_one, own_retention
 logger = logging.getLogger(__name__)
 
 CHECK_SECONDS: Final = 60.0
-"""How often it is looked whether everything is still in place."""
+"""Interval between checks that the window is still in place."""
 _OFFSETS_EVERY: Final = timedelta(minutes=10)
 """It takes the offsets of all groups of the cluster, and the whole ledger."""
 

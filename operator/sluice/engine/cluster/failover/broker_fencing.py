@@ -205,7 +205,7 @@ async def _resign(controller: Controller, node: int, epoch: int, turn: int, begu
 
 
 async def _first(tasks: list[asyncio.Task[tuple[str, str] | None]]) -> tuple[str, str]:
-    """What the first controller said that decided; the last refusal is raised if there is nothing else."""
+    """The first decisive answer of a controller. Raise the last error if every controller failed."""
     told, refused = 0, None
     for done in asyncio.as_completed(tasks):
         try:

@@ -47,12 +47,12 @@ _NO_LISTENER_SECONDS: Final = 60.0
 
 @dataclass(frozen=True)
 class Route:
-    """How a replay's workers reach the cluster, and as whom.
+    """The connection and identity with which a replay's workers reach the cluster.
 
-    ``own``: the credentials are the replay's own, so that rights can be given to them and taken away; ``authority``
-    signs its certificate, if it has one. ``shared``: the cluster's, for want of its own; ``withheld`` makes the error
-    for workers who may not have these, of why they get no others. ``foreign``: it isn't Sluice's Kafka, which ends all
-    transactions by itself.
+    ``own``: the credentials are the replay's own, so that rights can be granted and revoked; ``authority`` signs its
+    certificate, if it has one. ``shared``: the cluster's credentials, used if the replay has none. ``withheld`` builds
+    the error for workers that may not use the shared credentials, from the reason that they get none of their own.
+    ``foreign``: the cluster isn't Sluice's Kafka, which ends all transactions by itself.
     """
 
     access: Access
@@ -91,11 +91,11 @@ class ReplayAccess:
         self._context = context
 
     async def route(self, cluster: Cluster, namespace: str) -> Route:
-        """How workers in ``namespace`` connect to ``cluster``.
+        """The route by which workers in ``namespace`` connect to ``cluster``.
 
         Raises:
-            WaitingError: no listener lets them in, or what it needs isn't there yet.
-            CredentialsWithheldError: only the cluster's own credentials would, which that namespace may not see.
+            WaitingError: no listener admits workers, or something that the route needs doesn't exist yet.
+            CredentialsWithheldError: only the cluster's own credentials would work, which that namespace may not see.
         """
         if cluster.spec.external is not None:
             return await self._external(cluster, cluster.spec.external, namespace)
@@ -251,10 +251,10 @@ def rights(
     *,
     commits: bool = True,
 ) -> set[AclBinding]:
-    """What a replay's workers may do: read and write topics, and use their own group and transactional ids.
+    """ACLs of a replay's workers: to read and write topics, and to use their own group and transactional ids.
 
-    ``name`` is the replay's run name, ``user`` as whom they come; of what is ``watched``, they see how far it is. Where
-    nothing is committed, they only read.
+    ``name`` is the replay's run name, and ``user`` the workers' user name. Workers may describe the group and topics
+    in ``watched``. Without ``commits`` they get the ACLs on topics and on the watched group only.
     """
     who = principal(user)
 
@@ -277,7 +277,7 @@ def rights(
 
 
 def login_settings(route: Route, made: Credentials) -> ConnectionSettings:
-    """How the workers of a replay connect to an external cluster, for an admin client."""
+    """Settings for an admin client that connects to an external cluster as the replay's workers do."""
     return ConnectionSettings(
         route.access.bootstrap_servers,
         tls=route.access.tls,
@@ -289,7 +289,7 @@ def login_settings(route: Route, made: Credentials) -> ConnectionSettings:
 
 
 def not_own(warnings: Iterable[str]) -> str | None:
-    """Why the workers' credentials aren't the replay's, if they aren't, by the warnings of its plan."""
+    """The plan's warning that the workers' credentials aren't the replay's own, or None."""
     return next((said for said in warnings if said.startswith((_SHARED, _NO_LOGIN))), None)
 
 

@@ -1,4 +1,4 @@
-"""How the workers of a replay get into its clusters, and what they are given for that, in each."""
+"""Routes of a replay's workers to its clusters, and their credentials and rights in each cluster."""
 
 from __future__ import annotations
 
@@ -37,12 +37,12 @@ class Routes:
 
     @property
     def target(self) -> Access:
-        """How the cluster is reached that records go to."""
+        """Access to the target cluster."""
         return self._access(*self.ways[0])
 
     @property
     def source(self) -> Access:
-        """How the cluster is reached that they come from."""
+        """Access to the source cluster."""
         return self._access(*self.ways[-1])
 
     @staticmethod
@@ -52,7 +52,7 @@ class Routes:
 
 @dataclass
 class Foreseen:
-    """What to know of the credentials; ``withheld``: there would be none for the workers, in one of the clusters."""
+    """Notes on the credentials; ``withheld``: the workers would get none in one of the clusters."""
 
     notes: list[str] = field(default_factory=list)
     withheld: bool = False
@@ -60,7 +60,7 @@ class Foreseen:
 
 @dataclass(frozen=True)
 class LetIn:
-    """When to look at it again, what had been deleted of it, and what to know of it."""
+    """The result of a grant: the time to renew it, the parts of it that had been deleted, and notes."""
 
     renew_at: datetime
     lost: Sequence[str]
@@ -81,9 +81,9 @@ class WorkerCredentials:
         return Routes([(side, await self._access.route(cluster, job.namespace)) for side, cluster in clusters])
 
     async def foreseen(self, job: ReplayJob, kafkas: Kafkas) -> Foreseen:
-        """What a plan can tell of the credentials, before there are any. Raises what `ReplayAccess.route` raises.
+        """A plan's notes on the credentials, before any exist. Raises the errors of `ReplayAccess.route`.
 
-        A dry run has no workers: that they would get none is but a note.
+        A dry run has no workers, so withheld credentials are only a note there.
         """
         found = Foreseen()
         for side in sides(job):

@@ -24,9 +24,9 @@ from sluice.kafka.errors import KafkaError
 logger = logging.getLogger(__name__)
 
 RIGHTS_FIRST_SECONDS: Final = 4.0
-"""How long pods wait for it that their rights go first. A Kafka that says nothing would take half a minute."""
+"""Longest wait for rights to be revoked before pods are deleted. An unresponsive Kafka would take half a minute."""
 AUDIT_SECONDS: Final = 2.0
-"""How long rights wait for it that the audit is told first."""
+"""Longest wait for the audit log entry before rights are revoked."""
 
 
 class Revocation:

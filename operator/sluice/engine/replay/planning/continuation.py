@@ -46,7 +46,7 @@ class _Found:
 
 
 def likeness_of(job: ReplayJob) -> Likeness:
-    """What other specs of a ReplayJob are compared with."""
+    """The likeness with which other specs of a ReplayJob are compared."""
     return Likeness.of(job.namespace, job.name, job.spec)
 
 

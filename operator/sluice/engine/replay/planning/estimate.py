@@ -1,4 +1,4 @@
-"""What a dry run tells beyond its plan: how much it would be, how long it would take, and some of the records."""
+"""The estimate that a dry run adds to its plan: the replay's size, its duration, and sample records."""
 
 from __future__ import annotations
 
@@ -48,10 +48,11 @@ _FAILED: Final = f"The operator's log says why; if it was killed, the operator n
 
 
 def unestimated(job: ReplayJob, *, withheld: bool, approvals: int) -> str | None:
-    """Why a dry run tells nothing of single records; None if it may.
+    """The reason that a dry run gets no estimate, or None.
 
-    An estimate, down to its counts, answers what the expression in the spec asks of them. So it isn't for those who may
-    not copy them (yet): ``withheld`` are the workers' credentials, and ``approvals`` is how many the replay needs.
+    Even the counts of an estimate reveal which records match the spec's expression. So users who may not (yet) copy
+    the records get no estimate. ``withheld``: the workers would get no credentials. ``approvals``: the number that the
+    replay needs.
     """
     if not job.spec.dry_run or not (withheld or approvals):
         return None
@@ -110,7 +111,7 @@ async def expected(
 
 
 def _asked(spec: ReplayJobSpec, schemas: Schemas) -> RecordRules:
-    """What is asked of single records, as far as one can be judged without others; invalid ones are counted."""
+    """The rules that can be applied to a record without knowing other records; invalid records are counted."""
     select, validation = spec.select, spec.validation
     counted = {"on_invalid": OnInvalid.SKIP, "dead_letter_topic": None}
     alone = {
@@ -123,7 +124,7 @@ def _asked(spec: ReplayJobSpec, schemas: Schemas) -> RecordRules:
 
 
 def _ways(job: ReplayJob, plan: ReplayPlan) -> RedriveRules | None:
-    """Where dead letters go, if they do. What they point to isn't looked up: such letters count as they are."""
+    """Rules that route dead letters, or None. Pointers aren't resolved: such letters count as they are."""
     found = ways_back(job, plan, defaultdict(int))
     return found and replace(found, ways=tuple(replace(way, origin_id=None) for way in found.ways))
 

@@ -31,12 +31,12 @@ from sluice.worker.concurrent_tasks import run_concurrently
 
 @dataclass(frozen=True)
 class Made:
-    """What a plan was made to.
+    """The result of planning.
 
     Attributes:
         planned: the plan, or why there is none.
-        schemas: what values go by in it, for each topic that is read.
-        lasting: those of its warnings that hold as long as its range does.
+        schemas: the plan's schemas of values, for each source topic.
+        lasting: the plan's warnings that stay valid as long as its range does.
     """
 
     planned: Planned

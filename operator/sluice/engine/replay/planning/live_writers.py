@@ -52,7 +52,7 @@ _SEEN: Final[WeakKeyDictionary[KafkaAdmin, dict[str, _Seen]]] = WeakKeyDictionar
 
 
 async def live_writers(admin: KafkaAdmin, topic: TopicDescription, now: datetime) -> Writers:
-    """Who writes to a topic, or has lately, other than replays."""
+    """Current and recent writers of a topic, other than replays."""
     places = [TopicPartition(topic.name, partition.id) for partition in topic.partitions]
     look = await _look(admin, places, now)
     if look.producers is None:  # nobody can tell what replays have written since the last plan
@@ -81,7 +81,7 @@ async def written_since_plan(admin: KafkaAdmin, topics: Sequence[str]) -> bool:
 
 
 def _since_last_look(admin: KafkaAdmin, topic: TopicDescription, look: Look) -> tuple[str, ...]:
-    """Who wrote in the last minutes, as this look and earlier ones show; this one is remembered."""
+    """Writers of the last minutes, according to this look and earlier ones. Remember this look."""
     known = _SEEN.setdefault(admin, {})
     before = known.get(topic.id)
     if before is None or look.at - before.look.at > LIVE_WITHIN:

@@ -50,9 +50,9 @@ async def known_snapshots(kafkas: Kafkas, job: ReplayJob, fence: Callable[[], No
 async def observe(
     kafkas: Kafkas, job: ReplayJob, notes: Sequence[str], now: datetime, known: Snapshots, beside: int = 1
 ) -> Observed:
-    """What the plan of a job that reads one topic is made from; ``known`` are the snapshots that ranges name.
+    """Inputs for planning a job that reads one topic; ``known`` are the snapshots that ranges name.
 
-    ``beside``: as many topics are observed at the same time.
+    ``beside``: the number of topics that are observed at the same time.
 
     Raises:
         WaitingError: a topic doesn't exist (yet).

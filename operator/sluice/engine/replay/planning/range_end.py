@@ -44,7 +44,7 @@ class Candidate:
 
 
 async def tails(admin: KafkaAdmin, ends: Mapping[TopicPartition, Candidate], beside: int) -> dict[TopicPartition, Tail]:
-    """Where the range ends in each partition. ``beside``: topics that are observed at once, and share the limits."""
+    """End of the range in each partition. ``beside``: the number of topics observed at once, which share the limits."""
     if not ends:
         return {}
     reader, count = TimeReader(_RECORDS // beside), len(ends) * beside

@@ -33,13 +33,13 @@ def boundary_of(context: Context, job: ReplayJob, *, everywhere: bool) -> Bounda
 
 
 def leaves_its_regions(context: Context, job: ReplayJob, *, everywhere: bool) -> str | None:
-    """Why records of a Copy or a Redrive would come to where they may not be, if so. As `boundary_of`."""
+    """The reason that a Copy or a Redrive would violate its records' residency, or None. See `boundary_of`."""
     found = (boundary_of(context, part, everywhere=everywhere).refusal for part in parts_of(job))
     return next((why for why in found if why is not None), None)
 
 
 def _held(context: Context, cluster: Cluster, names: Iterable[str], *, everywhere: bool) -> dict[str, list[Held]]:
-    """What each Topic with a residency holds a topic to, by its name in Kafka."""
+    """The residency that each Topic requires of its topic, by the topic's name in Kafka."""
     found = topics_with(context, cluster, names, "residency", everywhere=everywhere)
     return {
         name: [Held(name, tuple(body["spec"]["residency"]), str(key_of(body))) for body in bodies]

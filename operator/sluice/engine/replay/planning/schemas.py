@@ -25,7 +25,7 @@ from sluice.plan.text import some
 
 
 def schemas_of(context: Context, job: ReplayJob, *, everywhere: bool) -> Schemas:
-    """What the Topics of a job that reads one topic say by now, as far as the job asks for it.
+    """The current schemas in the Topics of a job that reads one topic, as far as the job needs them.
 
     ``everywhere``: a topic without a schema has that of another MessagingCluster's Topic, if it is for the same Kafka.
     """

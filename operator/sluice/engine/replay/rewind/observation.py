@@ -22,9 +22,9 @@ _CLAIMS: Final = "ConsumerGroup"
 
 
 def claimed_elsewhere(context: Context, job: ReplayJob) -> str | None:
-    """Why a group isn't the job's namespace's to move, if it isn't: it is that of a ConsumerGroup of another one.
+    """The reason to refuse moving a group that a ConsumerGroup of another namespace claims, or None.
 
-    A group that no object claims is anybody's whom the cluster lets in, as it is for the ConsumerGroup itself.
+    Any namespace that the cluster allows may move an unclaimed group, just as it may claim it with a ConsumerGroup.
     """
     cluster = context.clusters.resolve(job.spec.cluster_ref, job.namespace)
     group = job.spec.rewind.group
@@ -37,7 +37,7 @@ def claimed_elsewhere(context: Context, job: ReplayJob) -> str | None:
 
 
 async def occupied(admin: KafkaAdmin, name: str) -> str | None:
-    """Who is in a group, in words; None if nobody is."""
+    """A description of a group's members; None if the group is empty."""
     group = (await admin.describe_groups([name]))[name]
     return busy(group, await admin.group_members(group))
 
@@ -45,7 +45,7 @@ async def occupied(admin: KafkaAdmin, name: str) -> str | None:
 async def observe(
     admin: KafkaAdmin, rewind: Rewind, positions: Positions, snapshot: Snapshot | None, *, times: bool = True
 ) -> Observed:
-    """What a plan is made from. Without ``times``, which take reading records, it is enough to check one."""
+    """Inputs for a plan. Without ``times``, which require reading records, they suffice to check a plan."""
     names = {place.topic for place in (*positions, *(snapshot.positions if snapshot else ()))}
 
     def places(topics: Topics) -> Sequence[TopicPartition]:
@@ -57,7 +57,7 @@ async def observe(
 
 
 async def observe_again(admin: KafkaAdmin, done: RewindPlan, positions: Positions) -> Observed:
-    """What the undoing of a plan is planned from."""
+    """Inputs for planning the undo of a plan."""
 
     def places(topics: Topics) -> Sequence[TopicPartition]:
         return [move.place for move in done.moved if exists(move.place, topics)]

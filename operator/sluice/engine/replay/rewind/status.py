@@ -1,4 +1,4 @@
-"""What the status of a Rewind says at each step."""
+"""The status of a Rewind at each step."""
 
 from __future__ import annotations
 
