@@ -72,28 +72,28 @@ def judge(body: Mapping[str, Any], old_body: Mapping[str, Any] | None, view: Clu
     try:
         spec, unknown = read(KINDS[body["kind"]].spec, body.get("spec") or {})
     except ValidationError as error:
-        # The rest the API server has judged by the CRD. What it lets in and we can't read is of a later release.
+        # The rest the API server has judged by the CRD. What it accepts and we can't read is of a later release.
         return problems(error) if breaks_own_rules(error) else []
-    found = [*_namespace_refused(body, spec, view)] or [*refused_names(body, old_body, (view.cluster, view.target))]
+    refusals = [*_namespace_refused(body, spec, view)] or [*refused_names(body, old_body, (view.cluster, view.target))]
     if isinstance(spec, MessagingClusterSpec):
-        found += [*_version_refused(body, spec), *_copies_refused(spec), *refused(spec.maintenance_windows)]
-        found += [*_shrinking_refused(old_body, spec), *own_namespace_refused(body, old_body, spec)]
-        found += sorted(known_conflicts(body) - known_conflicts(old_body))
-        found += classes.refused_in_cluster(old_body, spec, view.topics)
-        found += window_admission.refused_in_cluster(old_body, spec, view.now) if view.now else ()
-        found += window_admission.needed_classes(old_body, spec, view.windows)
+        refusals += [*_version_refused(body, spec), *_copies_refused(spec), *refused(spec.maintenance_windows)]
+        refusals += [*_shrinking_refused(old_body, spec), *own_namespace_refused(body, old_body, spec)]
+        refusals += sorted(known_conflicts(body) - known_conflicts(old_body))
+        refusals += classes.refused_in_cluster(old_body, spec, view.topics)
+        refusals += window_admission.refused_in_cluster(old_body, spec, view.now) if view.now else ()
+        refusals += window_admission.needed_classes(old_body, spec, view.windows)
     elif isinstance(spec, TopicSpec):
-        found += _topic_refused(body, old_body, spec, view)
+        refusals += _topic_refused(body, old_body, spec, view)
         if view.now is not None:
-            found += window_admission.refused_in_topic(old_body, body, spec, view.cluster, view.windows, view.now)
+            refusals += window_admission.refused_in_topic(old_body, body, spec, view.cluster, view.windows, view.now)
     elif isinstance(spec, ReplayJobSpec) and not unknown:  # which may give the rest another meaning
         ranges = [part.source.range for part in spec.parts if part.source_ is not None]
         internal = redrive.internal_source(spec) if old_body is None and ranges else None
-        said = (internal, selection.refusal(spec), *map(range.disorder, ranges))
-        found += [problem for problem in said if problem is not None]
+        checks = (internal, selection.refusal(spec), *map(range.disorder, ranges))
+        refusals += [problem for problem in checks if problem is not None]
     elif isinstance(spec, UserSpec):
-        found += _user_refused(body, spec, view.cluster)
-    return found
+        refusals += _user_refused(body, spec, view.cluster)
+    return refusals
 
 
 def broker_count(cluster: Cluster) -> int | None:
@@ -108,8 +108,8 @@ def _brokers(spec: MessagingClusterSpec) -> int:
 def _namespace_refused(body: Mapping[str, Any], spec: Model, view: ClusterView) -> Iterator[str]:
     namespace = body["metadata"]["namespace"]
     target = spec.target_ if isinstance(spec, ReplayJobSpec) else None
-    for said, cluster in ((spec, view.cluster), (target, view.target)):
-        reference = getattr(said, "cluster_ref", None)
+    for section, cluster in ((spec, view.cluster), (target, view.target)):
+        reference = getattr(section, "cluster_ref", None)
         if cluster is None or not isinstance(reference, ClusterReference):
             continue
         if cluster_key(reference, namespace) == cluster.key and not allows_namespace(cluster, namespace):

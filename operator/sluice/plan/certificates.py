@@ -82,7 +82,7 @@ class Issuer:
     """The issuer of client certificates. Authorities are PEM.
 
     Attributes:
-        authority: the one that signs; None: none that is left, and none before it is to be trusted.
+        authority: the one that signs; None: none that is left, and none before it may be trusted.
         former: authorities of which clients may still have certificates, and when the last of these ends.
     """
 
@@ -148,13 +148,13 @@ def node_names(node: Node, listeners: Iterable[Listener], outside_hosts: Iterabl
         listeners: listeners of the cluster.
         outside_hosts: hosts and addresses at which outside listeners of this node and their bootstraps are reached.
     """
-    found = _forms(f"{node.pod}.{names.nodes_service(node.cluster)}", node.namespace)
+    hostnames = _forms(f"{node.pod}.{names.nodes_service(node.cluster)}", node.namespace)
     if node.is_broker:
         for listener in listeners:
-            found |= _forms(names.bootstrap_service(node.cluster, listener.name), node.namespace)
-            found |= _forms(names.broker_service(node.cluster, listener.name, node.id), node.namespace)
-        found |= {host for host in outside_hosts if host}
-    return frozenset(found)
+            hostnames |= _forms(names.bootstrap_service(node.cluster, listener.name), node.namespace)
+            hostnames |= _forms(names.broker_service(node.cluster, listener.name, node.id), node.namespace)
+        hostnames |= {host for host in outside_hosts if host}
+    return frozenset(hostnames)
 
 
 def _written(name: str) -> str:

@@ -92,8 +92,8 @@ def _next(window: MaintenanceWindow, now: datetime) -> datetime | None:
 
 def _times(window: MaintenanceWindow, start: datetime, *, reverse: bool) -> Iterator[datetime]:
     """Openings after ``start``, or those before it, the latest first."""
-    for found in CronSim(window.schedule, start.astimezone(_zone(window)), reverse=reverse):
-        yield found.astimezone(UTC)
+    for occurrence in CronSim(window.schedule, start.astimezone(_zone(window)), reverse=reverse):
+        yield occurrence.astimezone(UTC)
 
 
 def _zone(window: MaintenanceWindow) -> ZoneInfo:

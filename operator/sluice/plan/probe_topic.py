@@ -29,7 +29,7 @@ class ProbePlan:
 
     @property
     def changes(self) -> bool:
-        """Whether anything is to be done to the topic."""
+        """Whether the topic needs any change."""
         return bool(self.create or self.add or self.move or self.elect)
 
 

@@ -102,13 +102,13 @@ def user_changes(
         password: whether a password would be set.
         unwanted: mechanisms whose passwords would be deleted.
     """
-    found = ["set a password (SCRAM-SHA-512)"] if password else []
-    found += [f"delete the password for {mechanism}" for mechanism in sorted(unwanted)]
-    found += [f"create the ACL {acl_in_words(acl)}" for acl in acls.create]
-    found += [f"delete the ACL {acl_in_words(acl)}" for acl in acls.delete]
+    changes = ["set a password (SCRAM-SHA-512)"] if password else []
+    changes += [f"delete the password for {mechanism}" for mechanism in sorted(unwanted)]
+    changes += [f"create the ACL {acl_in_words(acl)}" for acl in acls.create]
+    changes += [f"delete the ACL {acl_in_words(acl)}" for acl in acls.delete]
     for key, value in quotas.items():
-        found.append(f"set the quota {key} from {_limit(present.get(key))} to {_limit(value)}")
-    return found
+        changes.append(f"set the quota {key} from {_limit(present.get(key))} to {_limit(value)}")
+    return changes
 
 
 def acl_in_words(acl: AclBinding) -> str:

@@ -1,7 +1,7 @@
 """Sentences that quote records, and what is left of them where records must not be.
 
-What comes out of a record stands between two marks, so that it can be found in a condition, in a log, and in the last
-words of a worker. They look like quotation marks, and nobody types the first one.
+What comes out of a record stands between two marks, so that it can be found in a condition, in a log, and in a worker's
+termination message. They look like quotation marks, and nobody types the first one.
 """
 
 from __future__ import annotations
@@ -36,17 +36,17 @@ def without_records(text: str) -> str:
 def redacted(part: Mapping[str, Any], texts: Collection[str]) -> dict[str, Any]:
     """A part of an object, as in YAML, without its ``texts`` (`sluice.api.record_text.record_texts`)."""
     shown = [name for name in texts if part.get(name)]
-    found = {name: without_records(value) if isinstance(value, str) else value for name, value in part.items()}
-    found |= {name: REDACTED if isinstance(part[name], str) else [REDACTED] for name in shown}
+    cleaned = {name: without_records(value) if isinstance(value, str) else value for name, value in part.items()}
+    cleaned |= {name: REDACTED if isinstance(part[name], str) else [REDACTED] for name in shown}
     # Without a mark, a reason that comes with the record may quote it.
     if shown and isinstance(reason := part.get("reason"), str) and _OPEN not in reason:
-        found["reason"] = REDACTED
-    return found
+        cleaned["reason"] = REDACTED
+    return cleaned
 
 
 def _unmarked(found: re.Match[str]) -> str:
-    said = found["said"]
-    if _SHOWN.search(said) is None:
+    text = found["said"]
+    if _SHOWN.search(text) is None:
         return found[0]
-    end = said.rfind(_AFTER_SHOWN)
-    return f"{found['invalid']}{REDACTED}{said[end:] if end >= 0 else ''}"
+    end = text.rfind(_AFTER_SHOWN)
+    return f"{found['invalid']}{REDACTED}{text[end:] if end >= 0 else ''}"

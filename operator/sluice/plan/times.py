@@ -41,5 +41,5 @@ def in_words(length: timedelta) -> str:
             parts.append((count, unit))
         if len(parts) == 2:
             break
-    said = [f"{count:,} {unit}{'' if count == 1 else 's'}" for count, unit in parts if count]
-    return " ".join(said) or "less than a second"
+    phrases = [f"{count:,} {unit}{'' if count == 1 else 's'}" for count, unit in parts if count]
+    return " ".join(phrases) or "less than a second"

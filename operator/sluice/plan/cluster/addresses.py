@@ -19,11 +19,11 @@ def in_the_way(desired: Sequence[Body], present: Iterable[Body]) -> list[Body]:
     """Services that have to go before others can be made: they hold node ports that the spec gives to those.
 
     So it is when a listener is renamed, or two swap their ports: Kubernetes doesn't give a port twice. Only what is to
-    lose its port anyway is meant; one that is still asked for is made anew with the others.
+    lose its port anyway is meant; one that is still asked for is created again with the others.
     """
     wanted = {body["metadata"]["name"]: body["spec"] for body in desired}
     given = {port["nodePort"] for spec in wanted.values() for port in spec["ports"] if "nodePort" in port}
-    found = []
+    blocking = []
     for body in present:
         held = {port.get("nodePort") for port in body["spec"].get("ports") or ()} & given
         spec = wanted.get(body["metadata"]["name"])
@@ -33,8 +33,8 @@ def in_the_way(desired: Sequence[Body], present: Iterable[Body]) -> list[Body]:
             and all(port.get("nodePort") in (None, *held) for port in spec["ports"])
         )
         if held and not keeps:
-            found.append(body)
-    return found
+            blocking.append(body)
+    return blocking
 
 
 @dataclass(frozen=True)
@@ -93,7 +93,7 @@ def addresses(
                 advertised[node.id][listener.name] = f"{host}:{route.port}"
                 hosts[node.id] |= {host, route.bootstrap_host}
             continue
-        found: dict[int, str] = {}
+        broker_addresses: dict[int, str] = {}
         for node in brokers:
             name = names.broker_service(cluster, listener.name, node.id)
             host_port = _outside(listener, services.get(name, ServiceAddress()), str(node.id))
@@ -101,13 +101,13 @@ def addresses(
                 missing.append(name)
                 incomplete.add(node.id)
                 continue
-            found[node.id] = advertised[node.id][listener.name] = join_host(*host_port)
+            broker_addresses[node.id] = advertised[node.id][listener.name] = join_host(*host_port)
             hosts[node.id].add(host_port[0])
         name = names.bootstrap_service(cluster, listener.name)
         if "{nodeId}" in (listener.advertised_host or ""):
             # No host stands for all: clients are given every broker.
-            if found:
-                bootstrap[listener.name] = ",".join(found.values())
+            if broker_addresses:
+                bootstrap[listener.name] = ",".join(broker_addresses.values())
             continue
         host_port = _outside(listener, services.get(name, ServiceAddress()), "")
         if host_port is None:
@@ -134,8 +134,8 @@ def former_ports(listeners: Iterable[Listener], running: Iterable[Mapping[str, A
     for body in running:
         for port in ports_of(body):
             served.setdefault(port["name"], set()).add(port["containerPort"])
-    found = {one.name: served.get(names.client_port(one.name), set()) - {one.port} for one in listeners}
-    return {name: sorted(ports) for name, ports in found.items() if ports}
+    ports_by_listener = {one.name: served.get(names.client_port(one.name), set()) - {one.port} for one in listeners}
+    return {name: sorted(ports) for name, ports in ports_by_listener.items() if ports}
 
 
 def address_problem(missing: Sequence[str], listeners: Iterable[Listener]) -> Problem | None:

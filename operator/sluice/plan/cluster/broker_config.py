@@ -114,7 +114,7 @@ _NOT_OURS: Final = ("leader.replication.throttled.", "follower.replication.throt
 
 @dataclass(frozen=True)
 class Endpoint:
-    """One listener of a node: where it binds, what it advertises, whom it lets in.
+    """One listener of a node: where it binds, what it advertises, which clients it accepts.
 
     Attributes:
         name: Kafka's name of the listener.
@@ -170,12 +170,12 @@ def endpoints(node: Node, listeners: Sequence[Listener], advertised: Mapping[str
         listeners: the cluster's client listeners.
         advertised: ``host:port`` of this broker by name of the listener.
     """
-    found = []
+    node_endpoints = []
     if node.is_broker:
-        found.append(
+        node_endpoints.append(
             Endpoint(names.REPLICATION_LISTENER, names.REPLICATION_PORT, f"{node.host}:{names.REPLICATION_PORT}")
         )
-        found += [
+        node_endpoints += [
             Endpoint(
                 listener.name.upper(),
                 listener.port,
@@ -186,8 +186,10 @@ def endpoints(node: Node, listeners: Sequence[Listener], advertised: Mapping[str
             for listener in listeners
         ]
     if node.is_controller:
-        found.append(Endpoint(names.CONTROLLER_LISTENER, names.CONTROLLER_PORT, f"{node.host}:{names.CONTROLLER_PORT}"))
-    return found
+        node_endpoints.append(
+            Endpoint(names.CONTROLLER_LISTENER, names.CONTROLLER_PORT, f"{node.host}:{names.CONTROLLER_PORT}")
+        )
+    return node_endpoints
 
 
 def defaults(brokers: int) -> dict[str, str]:
@@ -206,7 +208,7 @@ def defaults(brokers: int) -> dict[str, str]:
         # A follower that asks a new leader before that one knows of it asks again after so long (a second is Kafka's
         # default), and until then nothing that it must have is acknowledged.
         "replica.fetch.backoff.ms": "100",
-        # Partitions that a broker leads anew are asked for when its answer to the last request is there, which waits
+        # Partitions that a broker newly leads are asked for when its answer to the last request is there, which waits
         # for records as long (half a second is Kafka's default).
         "replica.fetch.wait.max.ms": "100",
         # A node that is restarted has another address. Who is still told the old one waits for an answer from nobody so
@@ -235,19 +237,19 @@ def copies_refused(config: Mapping[str, str], brokers: int) -> Iterator[str]:
     Kafka would start with them, and fail only later: to create an internal topic, or to reach a quorum for a write.
     """
     for copies_key, in_sync_key in COPIES.items():
-        said = {key: config[key].strip() for key in (copies_key, in_sync_key) if key in config}
-        if wrong := [key for key, value in said.items() if not WHOLE.fullmatch(value)]:
+        settings = {key: config[key].strip() for key in (copies_key, in_sync_key) if key in config}
+        if wrong := [key for key, value in settings.items() if not WHOLE.fullmatch(value)]:
             yield f"spec.config {wrong[0]} must be a whole number, at least 1"
             continue
-        copies = int(said.get(copies_key, defaults(brokers)[copies_key]))
+        copies = int(settings.get(copies_key, defaults(brokers)[copies_key]))
         if copies > brokers:
             yield (
                 f"spec.config {copies_key} {copies} is more than the {count(brokers, 'broker')} of "
                 "spec.nodePools: lower it, or raise replicas there"
             )
-        elif int(said.get(in_sync_key, "1")) > copies:
+        elif int(settings.get(in_sync_key, "1")) > copies:
             yield (
-                f"spec.config {in_sync_key} {said[in_sync_key]} is above {copies_key} {copies}, so that writes "
+                f"spec.config {in_sync_key} {settings[in_sync_key]} is above {copies_key} {copies}, so that writes "
                 "would always fail: lower the first, or raise the second"
             )
 
@@ -297,9 +299,9 @@ def in_turn(changes: Mapping[str, str | None], config: Mapping[str, str]) -> lis
     What topics keep is one alteration, since what one of its keys removes depends on the others.
     """
     kept = {key: value for key, value in changes.items() if key in DEFAULTS.values()}
-    said = {key for key in config if may_set(key)}
-    ours = {key: value for key, value in changes.items() if key not in said and key not in kept}
-    users = {key: value for key, value in changes.items() if key in said and key not in kept}
+    user_keys = {key for key in config if may_set(key)}
+    ours = {key: value for key, value in changes.items() if key not in user_keys and key not in kept}
+    users = {key: value for key, value in changes.items() if key in user_keys and key not in kept}
     return [part for part in (ours, users, kept) if part]
 
 

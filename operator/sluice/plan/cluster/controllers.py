@@ -22,7 +22,7 @@ class Add:
 
 @dataclass(frozen=True)
 class Remove:
-    """This controller has stopped for good, or lost this disk, and votes no more."""
+    """This controller has stopped permanently, or lost this disk, and votes no more."""
 
     controller: int
     directory_id: str

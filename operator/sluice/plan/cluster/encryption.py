@@ -143,8 +143,8 @@ def _unvouched(said: str) -> str | None:
 
 def _class_doubt(body: Body) -> str | None:
     """The reason to doubt that a StorageClass encrypts the volumes that it creates; None if it is known to."""
-    if (said := _annotation(body, VOUCH_ANNOTATION)) is not None:
-        return _unvouched(said)
+    if (annotation := _annotation(body, VOUCH_ANNOTATION)) is not None:
+        return _unvouched(annotation)
     provisioner = body["provisioner"]
     if provisioner in ALWAYS:
         return None
@@ -162,19 +162,19 @@ def _class_doubt(body: Body) -> str | None:
 
 def _volume_doubt(claim: Body, classes: Mapping[str, Body]) -> str | None:
     """The reason to doubt that a claim's volume is encrypted; None if it is known to be, now or once it is created."""
-    if (said := _annotation(claim, VOUCH_ANNOTATION)) is not None:
-        return _unvouched(said)
+    if (annotation := _annotation(claim, VOUCH_ANNOTATION)) is not None:
+        return _unvouched(annotation)
     name, bound = claim["spec"].get("storageClassName"), bool(claim["spec"].get("volumeName"))
-    found, provisioner = classes.get(name), _annotation(claim, *_PROVISIONED_BY)
-    vouched = None if found is None else _annotation(found, VOUCH_ANNOTATION)
+    storage_class, provisioner = classes.get(name), _annotation(claim, *_PROVISIONED_BY)
+    vouched = None if storage_class is None else _annotation(storage_class, VOUCH_ANNOTATION)
     if bound and provisioner in ALWAYS and vouched in (None, "true"):
         return None
-    if found is None:
+    if storage_class is None:
         return f"its StorageClass {name} doesn't exist" if name else "it has no StorageClass"
-    if _class_doubt(found) is not None:
+    if _class_doubt(storage_class) is not None:
         return f"its StorageClass {name} isn't known to encrypt"
     # Parameters can't be changed, so people delete a class and create it again. Its volumes stay as they were.
-    if bound and found["metadata"]["creationTimestamp"] > claim["metadata"]["creationTimestamp"]:
+    if bound and storage_class["metadata"]["creationTimestamp"] > claim["metadata"]["creationTimestamp"]:
         return f"it is older than its StorageClass {name}, which may have had other parameters then"
     if bound and provisioner is None and vouched is None:
         return f"it was bound to a PersistentVolume that StorageClass {name} didn't create"

@@ -123,11 +123,11 @@ def begins_with(known: Identity, pools: Sequence[NodePool], version: str) -> boo
 
 def first_controllers(known: Identity) -> dict[int, str]:
     """Names of the controllers that a new cluster begins with, by id; none if they aren't recorded."""
-    found = {}
+    controllers = {}
     for one in filter(None, known.initial_controllers.split(",")):
         node, _, address = one.partition("@")
-        found[int(node)] = address.partition(".")[0].removesuffix("-0")
-    return found
+        controllers[int(node)] = address.partition(".")[0].removesuffix("-0")
+    return controllers
 
 
 def read(data: Mapping[str, str]) -> Identity:

@@ -44,14 +44,14 @@ def wanted_copies(config: Mapping[str, str], brokers: int, own: Iterable[str]) -
         own: names of topics that Sluice creates for itself.
     """
     most = min(OWN_COPIES, brokers)
-    found = dict.fromkeys(own, Copies(most, max(1, most - 1)))
+    by_topic = dict.fromkeys(own, Copies(most, max(1, most - 1)))
     ours = {_COPIES_KEY["__remote_log_metadata"]: str(most), **defaults(brokers)}
-    said = ours | {key: value.strip() for key, value in config.items()}
+    settings = ours | {key: value.strip() for key, value in config.items()}
     for name, key in _COPIES_KEY.items():
-        in_sync = said.get(COPIES.get(key, ""), "")
-        if WHOLE.fullmatch(said[key]):
-            found[name] = Copies(int(said[key]), int(in_sync) if WHOLE.fullmatch(in_sync) else None)
-    return found
+        in_sync = settings.get(COPIES.get(key, ""), "")
+        if WHOLE.fullmatch(settings[key]):
+            by_topic[name] = Copies(int(settings[key]), int(in_sync) if WHOLE.fullmatch(in_sync) else None)
+    return by_topic
 
 
 def more_copies(
@@ -89,7 +89,7 @@ def safer_writes(
         name: {MIN_ISR: str(copies.in_sync)}
         for name, copies in wanted.items()
         if copies.in_sync is not None
-        and (found := configs.get(name, {}).get(MIN_ISR)) is not None
-        and found.overridden
-        and int(found.value or 1) < copies.in_sync
+        and (min_isr := configs.get(name, {}).get(MIN_ISR)) is not None
+        and min_isr.overridden
+        and int(min_isr.value or 1) < copies.in_sync
     }

@@ -31,13 +31,14 @@ def listener_for(cluster: Cluster, authentication: AuthenticationType, present: 
 def listener_at(cluster: Cluster, bootstrap_servers: str | None) -> str | None:
     """Name of the listener that has these addresses."""
     return next(
-        (found.name for found in cluster.status.listeners if found.bootstrap_servers == bootstrap_servers), None
+        (listener.name for listener in cluster.status.listeners if listener.bootstrap_servers == bootstrap_servers),
+        None,
     )
 
 
 def listener_problem(cluster: Cluster, name: str, authentication: AuthenticationType) -> str | None:
     """The reason to refuse this listener to a User with this authentication, with the remedy; or None."""
-    listener = next((found for found in cluster.spec.listeners if found.name == name), None)
+    listener = next((one for one in cluster.spec.listeners if one.name == name), None)
     if cluster.spec.external is not None:
         return f"{cluster.key} is external, so Sluice doesn't know its listeners: remove spec.listener"
     if listener is None:

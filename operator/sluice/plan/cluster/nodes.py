@@ -29,7 +29,7 @@ def too_long(cluster: str, nodes: Iterable[Node]) -> Problem | None:
 
 @dataclass(frozen=True)
 class Leftover:
-    """A node that isn't made anew if it changes: its pool is gone from the spec, or it is stopped and about to go."""
+    """A node that isn't created again if it changes: its pool left the spec, or it is stopped and about to go."""
 
     id: int
     name: str

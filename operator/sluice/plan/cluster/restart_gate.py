@@ -359,5 +359,5 @@ def _not_ready(nodes: Iterable[NodeState]) -> list[str]:
 
 
 def _names(nodes: Iterable[NodeState]) -> str:
-    found = [node.name for node in nodes]
-    return f"{', '.join(found)} {'is' if len(found) == 1 else 'are'}"
+    node_names = [node.name for node in nodes]
+    return f"{', '.join(node_names)} {'is' if len(node_names) == 1 else 'are'}"

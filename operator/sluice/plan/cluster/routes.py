@@ -78,12 +78,14 @@ def unserved_listeners(routes: Iterable[Body], absent: Collection[Gateway]) -> f
 
 def route_problems(routes: Iterable[Body], absent: Collection[Gateway]) -> list[Problem]:
     """Problems that keep Gateways from routing clients to brokers. Routes with the same trouble make one problem."""
-    found: dict[Answer, list[str]] = {}
+    by_answer: dict[Answer, list[str]] = {}
     for route in routes:
         for answer in _unserved(route, absent):
-            found.setdefault(answer, []).append(route["metadata"]["name"])
+            by_answer.setdefault(answer, []).append(route["metadata"]["name"])
     # Whatever it is, Gateways may put it right without a change of the cluster.
-    return [Problem(_REASONS[answer.trouble], _told(answer, names), waiting=True) for answer, names in found.items()]
+    return [
+        Problem(_REASONS[answer.trouble], _told(answer, names), waiting=True) for answer, names in by_answer.items()
+    ]
 
 
 def _told(answer: Answer, names: Sequence[str]) -> str:
@@ -113,27 +115,27 @@ def _unserved(route: Body, absent: Collection[Gateway]) -> Iterator[Answer]:
     for reference in route["spec"]["parentRefs"]:
         parent = gateway, section = _parent(reference, route)
         if gateway in absent:
-            # (Controllers may leave their last word in the status.)
+            # (Controllers may leave their last entry in the status.)
             yield Answer(gateway, section, Trouble.ABSENT)
             continue
-        said = [
+        verdicts = [
             _judged(answer.get("conditions") or (), generation)
             for answer in answers
             if _parent(answer["parentRef"], route) == parent
         ]
         # Several controllers may answer for one Gateway: one that serves the route is enough.
-        if None not in said:
-            trouble, words = next((one for one in said if one is not None), (Trouble.SILENT, ""))
+        if None not in verdicts:
+            trouble, words = next((one for one in verdicts if one is not None), (Trouble.SILENT, ""))
             yield Answer(gateway, section, trouble, words)
 
 
 def _judged(conditions: Iterable[Body], generation: int) -> tuple[Trouble, str] | None:
     """The trouble that a controller's conditions report, and their message; None if the controller serves the route."""
-    said = {one["type"]: one for one in conditions if one.get("observedGeneration", generation) >= generation}
+    by_type = {one["type"]: one for one in conditions if one.get("observedGeneration", generation) >= generation}
     for name, trouble in _CONDITIONS.items():
-        if (condition := said.get(name)) is not None and condition["status"] == "False":
+        if (condition := by_type.get(name)) is not None and condition["status"] == "False":
             return trouble, ": ".join(filter(None, (condition.get("reason"), condition.get("message"))))
-    accepted = said.get("Accepted")
+    accepted = by_type.get("Accepted")
     return None if accepted is not None and accepted["status"] == "True" else (Trouble.SILENT, "")
 
 

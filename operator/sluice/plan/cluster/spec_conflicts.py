@@ -1,4 +1,4 @@
-"""Settings of a MessagingCluster that its CRD lets in and that can't work, most of them only together.
+"""Settings of a MessagingCluster that its CRD accepts and that can't work, most of them only together.
 
 The first release accepted them. So a new conflict is refused, and one that a stored object has is only a warning.
 """

@@ -64,21 +64,21 @@ def amount(text: str) -> Decimal:
 
 def size_of(claim: Mapping[str, Any]) -> str:
     """Size that a volume has, or will be made with. Its claim may ask for more since, and not get it."""
-    asked: str = claim["spec"]["resources"]["requests"]["storage"]
+    requested: str = claim["spec"]["resources"]["requests"]["storage"]
     has: str | None = ((claim.get("status") or {}).get("capacity") or {}).get("storage")
-    return asked if has is None or quantity(has) >= quantity(asked) else has
+    return requested if has is None or quantity(has) >= quantity(requested) else has
 
 
 def resize(claim: Mapping[str, Any], wanted: str) -> Keep | Grow | Refuse:
     """Decide whether to resize a PersistentVolumeClaim; ``wanted`` is the size in the spec."""
-    asked, has = claim["spec"]["resources"]["requests"]["storage"], size_of(claim)
+    requested, has = claim["spec"]["resources"]["requests"]["storage"], size_of(claim)
     if quantity(wanted) < quantity(has):
         return Refuse(
             f"{claim['metadata']['name']} has {has}, but the spec asks for {wanted}, and volumes can't "
             f"shrink: set storage.size back to {has}, or add a pool with smaller volumes"
         )
     # (Kubernetes takes back what couldn't be had, but not down to the very size that the volume has.)
-    return Keep() if quantity(wanted) in (quantity(has), quantity(asked)) else Grow(wanted)
+    return Keep() if quantity(wanted) in (quantity(has), quantity(requested)) else Grow(wanted)
 
 
 def waits_for_another_class(claim: Mapping[str, Any], wanted: str | None) -> bool:
@@ -104,13 +104,13 @@ _GROWS: Final = {
 
 def growing(claim: Mapping[str, Any], wanted: str) -> str | None:
     """The reason that a volume is still below ``wanted``, the spec's size; None if it has it, or doesn't exist yet."""
-    asked, present = claim["spec"]["resources"]["requests"]["storage"], size_of(claim)
-    if quantity(present) >= min(quantity(wanted), quantity(asked)):
+    requested, present = claim["spec"]["resources"]["requests"]["storage"], size_of(claim)
+    if quantity(present) >= min(quantity(wanted), quantity(requested)):
         return None
     conditions = (claim.get("status") or {}).get("conditions") or ()
     holding = {one["type"]: one.get("message") for one in conditions if one["status"] == "True"}
-    found = next((type_ for type_ in _GROWS if type_ in holding), None)
-    why = "the storage driver hasn't started to resize it" if found is None else _GROWS[found]
-    if found is not None and found.endswith("Error") and holding[found]:
-        why += f": {holding[found]}"
-    return f"{claim['metadata']['name']} from {present} to {asked} ({why})"
+    condition_type = next((type_ for type_ in _GROWS if type_ in holding), None)
+    why = "the storage driver hasn't started to resize it" if condition_type is None else _GROWS[condition_type]
+    if condition_type is not None and condition_type.endswith("Error") and holding[condition_type]:
+        why += f": {holding[condition_type]}"
+    return f"{claim['metadata']['name']} from {present} to {requested} ({why})"

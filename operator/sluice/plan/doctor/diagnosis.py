@@ -90,7 +90,7 @@ class Seen:
 def diagnose(seen: Seen, now: datetime) -> list[Finding]:
     """Everything that is wrong, or worth knowing, the worst first."""
     stopped = "Pod" not in seen.hidden and is_stopped(seen.cluster, seen.pods)
-    found = [
+    findings = [
         *_cluster(seen, now),
         *(finding for body in seen.objects for finding in of_object(body, now)),
         *_partitions(seen),
@@ -100,7 +100,7 @@ def diagnose(seen: Seen, now: datetime) -> list[Finding]:
         *_certificates(seen, now),
         *_hidden(seen),
     ]
-    return in_order(of_stopped(seen.cluster, found) if stopped and seen.cluster is not None else found)
+    return in_order(of_stopped(seen.cluster, findings) if stopped and seen.cluster is not None else findings)
 
 
 def _cluster(seen: Seen, now: datetime) -> Iterator[Finding]:
@@ -122,14 +122,14 @@ def _cluster(seen: Seen, now: datetime) -> Iterator[Finding]:
 def _partitions(seen: Seen) -> Iterator[Finding]:
     """Partitions may take no writes though every pod runs."""
     count, short = seen.unwritable.leaderless, seen.unwritable.below_min_isr
-    told = [f"{count} without a leader"] if count else []
-    told += [f"{short} with fewer replicas in sync than min.insync.replicas"] if short else []
-    if told:
+    symptoms = [f"{count} without a leader"] if count else []
+    symptoms += [f"{short} with fewer replicas in sync than min.insync.replicas"] if short else []
+    if symptoms:
         yield Finding(
             Gravity.CRITICAL,
             seen.key,
             "PartitionsUnavailable",
-            f"partitions take no writes with acks=all: {', '.join(told)}",
+            f"partitions take no writes with acks=all: {', '.join(symptoms)}",
             "producers and replays that write to these partitions, and restarts of nodes",
             f"kubectl -n {seen.key.namespace} get pods -l {labels.CLUSTER}={seen.key.name} -o wide",
         )
@@ -214,7 +214,7 @@ def _release(one: OperatorSeen, hidden: Mapping[str, str], now: datetime) -> Ite
 
 
 def _webhooks(one: OperatorSeen, then: str) -> Iterator[Finding]:
-    found = {body["kind"]: body for body in one.webhooks}
+    by_kind = {body["kind"]: body for body in one.webhooks}
     for kind, blocks in (
         (
             "ValidatingWebhookConfiguration",
@@ -222,7 +222,7 @@ def _webhooks(one: OperatorSeen, then: str) -> Iterator[Finding]:
         ),
         ("MutatingWebhookConfiguration", "approvals of replays, and breaking the glass for them"),
     ):
-        body, about = found.get(kind), Key(kind, "", one.configuration)
+        body, about = by_kind.get(kind), Key(kind, "", one.configuration)
         if body is None:
             key = _key(one.deployment)
             release = (one.deployment["metadata"].get("labels") or {}).get(labels.INSTANCE, key.name)

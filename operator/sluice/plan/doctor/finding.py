@@ -20,7 +20,7 @@ class Gravity(IntEnum):
     """Severity of a finding, the worst first."""
 
     CRITICAL = 0
-    """Clients are cut off, or nothing is looked after."""
+    """Clients have no access, or nothing is looked after."""
     ERROR = 1
     """It doesn't get better by itself."""
     WARNING = 2
@@ -84,7 +84,7 @@ def moment(text: object) -> datetime | None:
     if not isinstance(text, str):
         return None
     try:
-        found = datetime.fromisoformat(text)
+        parsed = datetime.fromisoformat(text)
     except ValueError:
         return None
-    return found if found.tzinfo is not None else found.replace(tzinfo=UTC)
+    return parsed if parsed.tzinfo is not None else parsed.replace(tzinfo=UTC)

@@ -234,12 +234,12 @@ def _held(body: Body, key: Key, now: datetime) -> Iterator[Finding]:
         return
     finalizers = list(body["metadata"].get("finalizers") or ())
     ready = [c for c in (body.get("status") or {}).get("conditions") or () if c["type"] == "Ready"]
-    told = f"; its condition says: {ready[0].get('message', '')}" if ready and ready[0]["status"] != "True" else ""
+    detail = f"; its condition says: {ready[0].get('message', '')}" if ready and ready[0]["status"] != "True" else ""
     yield Finding(
         Gravity.ERROR,
         key,
         "DeletionHangs",
-        f"it is being deleted; finalizers left: {', '.join(finalizers) or 'none'}{told}",
+        f"it is being deleted; finalizers left: {', '.join(finalizers) or 'none'}{detail}",
         "the deletion of its namespace, and a new object with its name",
         command("kubectl -n {namespace} get {plural}.sluice.dev {name} -o yaml", key),
         since,

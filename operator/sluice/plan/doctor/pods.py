@@ -56,7 +56,7 @@ def of_pod(pod: Body, blocks: str, now: datetime) -> Iterator[Finding]:
         since = moment(scheduled.get("lastTransitionTime")) or since
         yield _finding(Gravity.ERROR, key, "Unschedulable", what, blocks, _describe(key), since)
         return
-    stuck = [found for one in containers for found in _disk(key, meta, one, blocks) or _stuck(key, one, blocks)]
+    stuck = [finding for one in containers for finding in _disk(key, meta, one, blocks) or _stuck(key, one, blocks)]
     yield from stuck
     if stuck:
         return
@@ -193,7 +193,7 @@ def _stuck(key: Key, container: Body, blocks: str) -> Iterator[Finding]:
         word = "OOMKilled" if ended.get("reason") == "OOMKilled" else reason
         what = f"it has crashed {times(container.get('restartCount', 0))}; the latest end: {_how(ended)}"
         words = last_words(container)
-        what += f": {said}" if (said := words.error or words.said) else ""
+        what += f": {detail}" if (detail := words.error or words.said) else ""
         yield _finding(Gravity.ERROR, key, word, what, blocks, _logs(key, previous=True), at)
     elif reason.endswith("Error"):
         yield _finding(Gravity.ERROR, key, reason, message, blocks, _describe(key), at)

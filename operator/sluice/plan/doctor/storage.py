@@ -32,8 +32,8 @@ def no_volume(claim: Body, classes: Sequence[Body]) -> str:
 def in_another_zone(pod: Body, claims: Sequence[Body], classes: Sequence[Body]) -> Iterator[Finding]:
     """Volumes that were created before their pod was scheduled, and where it may not run."""
     conditions = (pod.get("status") or {}).get("conditions") or ()
-    told = next((str(one.get("message")) for one in conditions if one["type"] == "PodScheduled"), "")
-    if not any(words in told for words in _ELSEWHERE):
+    message = next((str(one.get("message")) for one in conditions if one["type"] == "PodScheduled"), "")
+    if not any(words in message for words in _ELSEWHERE):
         return
     at_once = {
         body["metadata"]["name"] for body in classes if body.get("volumeBindingMode", "Immediate") != _AFTER_SCHEDULING

@@ -47,24 +47,24 @@ class Replay:
 def copies(start: Where, replays: Sequence[Replay], key: bytes | None) -> list[Copy]:
     """Places that may have the ``key`` (None if it is no longer known) of a topic, copies of copies included."""
     ways = [(replay, *way) for replay in replays for way in _ways(replay)]
-    found: dict[tuple[str, str], None] = {}
+    places: dict[tuple[str, str], None] = {}
     reached = [start]
     for here in reached:  # it grows meanwhile
         for replay, source, target, why in ways:
             if source == here and target != start and replay.copying:
-                found[_named(target, start), why] = None
+                places[_named(target, start), why] = None
                 reached += [target] if target not in reached else []
     feeding = {(id(replay), source) for replay, source, target, _ in ways if target == start}
     for replay, source, target, why in ways:
         feeds = (id(replay), source) in feeding
         if feeds and source not in reached and replay.begun:
             if target == start:
-                found[_named(source, start), f"by ReplayJob {replay.job}, {start.topic} has records from there"] = None
+                places[_named(source, start), f"by ReplayJob {replay.job}, {start.topic} has records from there"] = None
             else:  # its dead letters, or the target of a replay whose dead letters these are
-                found[_named(target, start), why] = None
+                places[_named(target, start), why] = None
         if feeds or source in reached:
-            found |= dict.fromkeys(_in_sluice(replay, key))
-    return [Copy(where=where, why=why) for where, why in found]
+            places |= dict.fromkeys(_in_sluice(replay, key))
+    return [Copy(where=where, why=why) for where, why in places]
 
 
 def updated(known: Iterable[Copy], since: Sequence[Copy]) -> list[Copy]:
@@ -109,7 +109,7 @@ def _in_sluice(replay: Replay, key: bytes | None) -> Iterator[tuple[str, str]]:
     if replay.exists and (replay.said.get("validation") or {}).get("samples") == "Full":
         yield job, "its status, Events and workers' logs may quote records (validation.samples: Full)"
     text = key.decode(errors="replace") if key else None
-    if text is not None and any(text in said for said in _texts(replay.said.get("select"))):
+    if text is not None and any(text in value for value in _texts(replay.said.get("select"))):
         if replay.exists:
             yield job, "its spec.select has the key"
         else:

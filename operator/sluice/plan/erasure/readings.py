@@ -104,18 +104,18 @@ def as_of(readings: Iterable[Reading]) -> datetime:
 
 def with_key(readings: Iterable[Reading], known: Iterable[KeyInPartition] = ()) -> list[KeyInPartition]:
     """Partitions that have the key, by readings that follow upon what is ``known``."""
-    found = {one.partition: one for one in known}
+    by_partition = {one.partition: one for one in known}
     for reading in readings:
         if reading.records:
             number = reading.span.partition
-            before = found.get(number)
-            found[number] = KeyInPartition(
+            before = by_partition.get(number)
+            by_partition[number] = KeyInPartition(
                 partition=number,
                 records=reading.records + (before.records if before else 0),
                 first=before.first if before else reading.offsets[0],
                 last=reading.last,
             )
-    return [found[number] for number in sorted(found)]
+    return [by_partition[number] for number in sorted(by_partition)]
 
 
 def last_places(readings: Iterable[Reading]) -> list[RecordPlace]:

@@ -64,7 +64,7 @@ class Seen:
     @property
     def values(self) -> dict[str, str | None]:
         """Values of the topic's settings, as they are without erasures."""
-        return {name: found.value for name, found in {**self.config, **self.former}.items()}
+        return {name: setting.value for name, setting in {**self.config, **self.former}.items()}
 
     @property
     def method(self) -> ErasureMethod:

@@ -29,11 +29,11 @@ LOWERED: Final = {DIRTY_RATIO: "1.0E-18", MIN_LAG: "0", MAX_LAG: str(ROLL_MS)}
 def to_remember(config: Mapping[str, ConfigValue]) -> list[FormerSetting]:
     """Those of a topic's settings that are too high for an erasure, as they are."""
     return [
-        FormerSetting(name=name, value=found.value, overridden=found.overridden)
+        FormerSetting(name=name, value=setting.value, overridden=setting.overridden)
         for name, low in LOWERED.items()
-        if (found := config.get(name)) is not None
-        and found.value is not None
-        and (name == DIRTY_RATIO or int(found.value) > int(low))
+        if (setting := config.get(name)) is not None
+        and setting.value is not None
+        and (name == DIRTY_RATIO or int(setting.value) > int(low))
     ]
 
 

@@ -121,10 +121,10 @@ def judge(
 def _extent(lags: Mapping[TopicPartition, Lag]) -> str:
     """A group's lag and its worst partitions, in words."""
     records, most, seconds, oldest = _worst(lags)
-    told = f"about {records} records are not consumed yet"
+    message = f"about {records} records are not consumed yet"
     if len(lags) > 1:
-        told += f", most of them in {most} ({lags[most].records or 0})"
-    return told + (f"; the next one in {oldest} is about {round(seconds)} seconds old" if seconds else "")
+        message += f", most of them in {most} ({lags[most].records or 0})"
+    return message + (f"; the next one in {oldest} is about {round(seconds)} seconds old" if seconds else "")
 
 
 def _worst(lags: Mapping[TopicPartition, Lag]) -> tuple[int, TopicPartition, float, TopicPartition]:
@@ -141,8 +141,8 @@ def _still_tells(extent: str, objective: LagObjective, lags: Mapping[TopicPartit
         (r"about (\d+) records", records, objective.max_records),
         (r"about (\d+) seconds", seconds, objective.max_seconds),
     ):
-        found = re.search(pattern, extent)
-        then = float(found[1]) if found else 0.0
+        match = re.search(pattern, extent)
+        then = float(match[1]) if match else 0.0
         low, high = sorted((max(then, limit or 1.0), max(now, limit or 1.0)))
         if limit is not None and high > 2 * low:
             return False

@@ -43,16 +43,16 @@ def begun_before(
     """The topics in which a group has started, from its status; empty if the status is about another Kafka."""
     known = group.status.topic_ids
     about = is_about(group, cluster, cluster_id)
-    if about or (about is None and any(found.id == known.get(name) for name, found in topics.items())):
+    if about or (about is None and any(topic.id == known.get(name) for name, topic in topics.items())):
         return Begun(known, group.status.partitions)
     return Begun()
 
 
 @dataclass(frozen=True)
 class StartPlan:
-    """Partitions in which an offset is to be committed, by where to start.
+    """Partitions in which an offset must be committed, by where to start.
 
-    ``order`` has all of them, as they are to be committed: if that is interrupted, the others still count as what they
+    ``order`` has all of them, in commit order: if that is interrupted, the others still count as what they
     are, by `plan_start`.
     """
 
@@ -132,17 +132,17 @@ def begun_now(
 
 def inexact_starts(starts: Mapping[TopicPartition, TimeStart]) -> list[str]:
     """Warnings about partitions in which no offset separates the records before a time from the later ones."""
-    found = []
+    warnings = []
     if mixed := sorted(place for place, start in starts.items() if start.unordered):
-        found.append(
+        warnings.append(
             f"records in {places_of(mixed)} aren't in order of time: the group starts at the first record of that"
             " time, and may also read earlier records that come after it"
         )
     if ahead := sorted(place for place, start in starts.items() if start.passed is not None):
         offset, time_ms = starts[ahead[0]].passed or (0, 0)
         have = "has a record" if len(ahead) == 1 else "have records"
-        found.append(
+        warnings.append(
             f"{places_of(ahead)} {have} dated ahead of the records around (offset {offset} of {ahead[0]}: "
             f"{day(time_ms)}): the group starts where the other records reach that time"
         )
-    return found
+    return warnings

@@ -13,16 +13,16 @@ def closed(holds: Iterable[Mapping[str, Any]]) -> dict[Key, Key]:
 
     Namespaces are those of clusters with held topics, and those of the holds.
     """
-    found: dict[Key, Key] = {}
+    by_cluster: dict[Key, Key] = {}
     for body in sorted(holds, key=key_of):
         if not (body.get("status") or {}).get("topics"):
             continue
         hold = key_of(body)
         for cluster in clusters_of(body):
-            found.setdefault(cluster, hold)
-            found.setdefault(Key("Namespace", "", cluster.namespace), hold)
-        found.setdefault(Key("Namespace", "", hold.namespace), hold)
-    return found
+            by_cluster.setdefault(cluster, hold)
+            by_cluster.setdefault(Key("Namespace", "", cluster.namespace), hold)
+        by_cluster.setdefault(Key("Namespace", "", hold.namespace), hold)
+    return by_cluster
 
 
 def refusals(things: Mapping[Key, Key]) -> dict[Key, str]:

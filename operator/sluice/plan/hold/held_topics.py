@@ -104,11 +104,11 @@ def names_of(holds: Iterable[Mapping[str, Any]]) -> frozenset[str]:
 
 def held_rules(holds: Iterable[Mapping[str, Any]]) -> set[AclBinding]:
     """Rules that these RetentionHolds have created."""
-    found: set[AclBinding] = set()
+    rules: set[AclBinding] = set()
     for body in holds:
-        found |= on_cluster((body.get("status") or {}).get("clusterDenied") or ())
-        found = found.union(*(on_topic(topic["name"], topic.get("denied") or ()) for topic in _topics(body)))
-    return found
+        rules |= on_cluster((body.get("status") or {}).get("clusterDenied") or ())
+        rules = rules.union(*(on_topic(topic["name"], topic.get("denied") or ()) for topic in _topics(body)))
+    return rules
 
 
 def before_hold(

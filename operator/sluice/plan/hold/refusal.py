@@ -50,11 +50,11 @@ def refused_topics(spec: RetentionHoldSpec, cluster: Key, seen: Observed, kafka:
             " even if cleanup.policy is empty. Copy the records into a topic without tiered storage, with a ReplayJob,"
             " and hold that one",
         )
-    for name, said in sorted(kafka.items()):
+    for name, error in sorted(kafka.items()):
         return Problem(
             Reason.KAFKA_REFUSED,
             f"{NOTHING_HELD}, because Kafka refuses an empty cleanup.policy for topic {name}. Sluice needs the"
-            f" right AlterConfigs on the topic, and a Kafka that takes this value, as 4.0 and later do: {said}",
+            f" right AlterConfigs on the topic, and a Kafka that takes this value, as 4.0 and later do: {error}",
             waiting=True,
         )
     return None
@@ -67,5 +67,5 @@ def absent(topics: Collection[str], cluster: Key) -> str:
 
 
 def _is_tiered(name: str, seen: Observed) -> bool:
-    found = seen.config.get(name, {}).get(REMOTE_STORAGE)
-    return found is not None and (found.value or "").lower() == "true"
+    setting = seen.config.get(name, {}).get(REMOTE_STORAGE)
+    return setting is not None and (setting.value or "").lower() == "true"

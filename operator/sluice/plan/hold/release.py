@@ -54,9 +54,9 @@ def end(hold: RetentionHold, now: datetime) -> End | None:
 
     Deletion doesn't end a hold that keeps topics: Kubernetes asks no admission policy when it deletes a CRD's objects.
     """
-    if (found := released(hold.annotations)) is not None:
-        message = f"{found.user} released this hold at {found.at}: {found.reason}"
-        return End(reason=Reason.RELEASED, message=message, released=found)
+    if (release := released(hold.annotations)) is not None:
+        message = f"{release.user} released this hold at {release.at}: {release.reason}"
+        return End(reason=Reason.RELEASED, message=message, released=release)
     if hold.spec.until is not None and end_of(hold.spec.until) <= now:
         return End(reason=Reason.EXPIRED, message=f"this hold is over, because it lasted until {hold.spec.until}")
     if hold.deleting and not hold.status.topics:

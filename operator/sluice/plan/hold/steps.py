@@ -120,8 +120,8 @@ def _to_free(holds: Sequence[Hold], seen: Observed, wanted: Collection[str]) -> 
 
 def is_emptied(config: Mapping[str, ConfigValue]) -> bool:
     """Whether the topic itself has an empty ``cleanup.policy``."""
-    found = config.get(CLEANUP_POLICY)
-    return found is not None and found.overridden and not found.value
+    policy = config.get(CLEANUP_POLICY)
+    return policy is not None and policy.overridden and not policy.value
 
 
 def _remembered(hold: Hold, holds: Iterable[Hold], seen: Observed) -> Memory:
@@ -164,12 +164,12 @@ def _updated(
     before keep the former id, by which they report the loss.
     """
     policy, topic_id = config[CLEANUP_POLICY], topic.id or None
-    found = HeldTopic(
+    held_topic = HeldTopic(
         name=topic.name, topic_id=topic_id, cleanup_policy=policy.value or "", overridden=policy.overridden
     )
     if known is None:
-        return found
-    before = known if known.topic_id == topic_id or is_emptied(config) else found
+        return held_topic
+    before = known if known.topic_id == topic_id or is_emptied(config) else held_topic
     return before.model_copy(update={"topic_id": known.topic_id if own else topic_id})
 
 

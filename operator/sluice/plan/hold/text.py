@@ -27,23 +27,25 @@ def in_force(hold: RetentionHold, seen: Observed, seconds: float, why_watched: s
     until = f"until {hold.spec.until}" if hold.spec.until else "until this hold is released"
     topics = sorted(hold.spec.topics)
     enforced = [name for name in topics if seen.enforces(name)]
-    said = [f"{named('topic', topics, 'keep')} all records {until}"]
+    sentences = [f"{named('topic', topics, 'keep')} all records {until}"]
     if enforced:
         which = "" if enforced == topics else f" for {named('topic', enforced)}"
-        said.append(f"Kafka enforces that{which}: only super users can delete topics or records, or change settings")
+        sentences.append(
+            f"Kafka enforces that{which}: only super users can delete topics or records, or change settings"
+        )
     if watched := [name for name in topics if name not in enforced]:
         why = (
             why_watched
             or f"no ACL applies to it, and {LOCKOUT}. Create ACLs for its clients, and Kafka enforces the hold"
         )
-        said.append(
+        sentences.append(
             f"Sluice only watches {named('topic', watched)}, because {why}. Users who may delete topics or records in"
             f" Kafka still can. Every {seconds:.0f} seconds, Sluice empties cleanup.policy again if it was changed, and"
             " reports deleted records"
         )
     if hold.deleting:
-        said.append("This object is being deleted, and stays until the hold is released")
-    return ". ".join(said)
+        sentences.append("This object is being deleted, and stays until the hold is released")
+    return ". ".join(sentences)
 
 
 def damage(hold: RetentionHold, seen: Observed, first_offsets: Mapping[str, int]) -> str | None:
@@ -59,14 +61,14 @@ def damage(hold: RetentionHold, seen: Observed, first_offsets: Mapping[str, int]
         for name, began in sorted(hold.status.first_offsets.items())
         if name not in lost and first_offsets.get(name, began) > began
     ]
-    said = []
+    sentences = []
     if lost:
-        said.append(
+        sentences.append(
             f"{named('topic', lost, 'were')} deleted in Kafka although held, and the records of that time are lost"
         )
     if cut:
-        said.append(f"records were deleted in Kafka although held ({some(cut)})")
-    return "; ".join(said) or None
+        sentences.append(f"records were deleted in Kafka although held ({some(cut)})")
+    return "; ".join(sentences) or None
 
 
 def effect(
@@ -84,26 +86,26 @@ def effect(
         policies = [topic.cleanup_policy, *(_asked(one) for one in objects if kafka_name(one) == topic.name)]
         if topic.name not in doomed and (loses := _loses(",".join(policies), seen.config.get(topic.name, {}))):
             deleted.append(f"{topic.name}: {loses}")
-    said = []
+    sentences = []
     if doomed:
-        said.append(
+        sentences.append(
             f"After the last hold, Sluice deletes {named('topic', doomed)} with all records, because a Topic with"
             " deletionPolicy: Delete is being deleted"
         )
     if windows:
         ends = some([f"{name}: {end}" for name, end in sorted(windows.items())])
-        said.append(
+        sentences.append(
             f"After the last hold, Sluice deletes {named('topic', sorted(windows))} with all records, as soon as the"
             f" deletion window is over ({ends})"
         )
     if deleted:
-        said.append(
+        sentences.append(
             f"Within minutes after a topic's last hold, Kafka deletes what its settings don't keep ({some(deleted)})"
         )
     if trimmed := sorted(filter(None, (_trimmed(one) for one in objects if kafka_name(one) not in doomed))):
-        said.append(f"Sluice then deletes what untilConsumedBy doesn't keep ({some(trimmed)})")
+        sentences.append(f"Sluice then deletes what untilConsumedBy doesn't keep ({some(trimmed)})")
     nothing = "After a topic's last hold, Kafka deletes nothing, because the topic's own settings keep all records"
-    return ". ".join(said) or nothing
+    return ". ".join(sentences) or nothing
 
 
 def _trimmed(topic: Topic) -> str | None:

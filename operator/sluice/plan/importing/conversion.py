@@ -82,16 +82,16 @@ def object_names(names: Iterable[str], taken: Collection[str] = ()) -> dict[str,
     part of the digest of the name in Kafka.
     """
     wanted = sorted(set(names))
-    found = {name: name for name in wanted if is_object_name(name) and name not in taken}
-    used = {*found.values(), *taken}
-    likes = {name: _like(name) for name in wanted if name not in found}
+    by_name = {name: name for name in wanted if is_object_name(name) and name not in taken}
+    used = {*by_name.values(), *taken}
+    likes = {name: _like(name) for name in wanted if name not in by_name}
     counts = Counter(likes.values())
     for name, like in likes.items():
         if not like or like in used or counts[like] > 1:
             digest = hashlib.sha256(name.encode()).hexdigest()[:_DIGEST]
             like = f"{like[: _LONGEST - _DIGEST - 1].rstrip('.-')}-{digest}".lstrip("-")
-        found[name] = like
-    return found
+        by_name[name] = like
+    return by_name
 
 
 def is_object_name(name: str) -> bool:

@@ -103,15 +103,15 @@ class Importer:
 
     def _config(self, real: str, topic: TopicFacts) -> dict[str, str]:
         """Configuration that a Topic can set; the rest stays in Kafka as it is."""
-        found = {}
+        settings = {}
         for key, value in topic.config.items():
             if (why := _undeclarable(key, value, topic)) is None and value is not None:
-                found[key] = value
+                settings[key] = value
             else:
                 self.made.notes.append(
                     f"Topic {real}: the manifest leaves out config {key}, which stays in Kafka as it is: {why}"
                 )
-        return found
+        return settings
 
     # Users
 
@@ -204,7 +204,7 @@ def acls_of(bindings: Iterable[AclBinding]) -> tuple[list[dict[str, Any]], str |
         if acl.operation not in set(Operation) or acl.resource not in set(ResourceType):
             return [], f"it has an ACL that this release doesn't know: operation {acl.operation} on {acl.resource}"
         rules[acl._replace(operation="")].append(acl.operation)
-    found = []
+    entries = []
     for rule, operations in rules.items():
         fields: dict[str, Any] = {
             "resource": rule.resource,
@@ -214,9 +214,9 @@ def acls_of(bindings: Iterable[AclBinding]) -> tuple[list[dict[str, Any]], str |
             "permission": None if rule.permission == "Allow" else rule.permission,
             "host": None if rule.host == "*" else rule.host,
         }
-        found.append({key: value for key, value in fields.items() if value is not None})
-    problems = problems_of([Acl.model_validate(fields) for fields in found])
-    return found, problems[0] if problems else None
+        entries.append({key: value for key, value in fields.items() if value is not None})
+    problems = problems_of([Acl.model_validate(fields) for fields in entries])
+    return entries, problems[0] if problems else None
 
 
 def _undeclarable(key: str, value: str | None, topic: TopicFacts) -> str | None:

@@ -44,43 +44,43 @@ def convert(documents: Iterable[Any], cluster: str, namespace: str | None) -> Co
         cluster: name of the MessagingCluster.
         namespace: of the new objects; each keeps its own if None.
     """
-    made, bodies = Conversion(), list(_objects(documents))
+    conversion, bodies = Conversion(), list(_objects(documents))
     labels = [(body.get("metadata") or {}).get("labels") or {} for body in bodies]
-    if len(clusters := sorted({str(found[_CLUSTER]) for found in labels if _CLUSTER in found})) > 1:
-        made.left_out.append(
+    if len(clusters := sorted({str(mapping[_CLUSTER]) for mapping in labels if _CLUSTER in mapping})) > 1:
+        conversion.left_out.append(
             f"all objects: they are for several Kafka clusters ({', '.join(clusters)}). Convert one cluster at a time: "
             f"kubectl get kafkatopics,kafkausers -l {_CLUSTER}={clusters[0]} -o yaml"
         )
-        return made
+        return conversion
     for body in bodies:
         metadata = body.get("metadata") or {}
         kind, name = str(body.get("kind")), str(metadata.get("name"))
         called = f"{kind} {name}"
         if not str(body.get("apiVersion")).startswith(_GROUP) or kind not in _CONVERSIONS:
-            made.left_out.append(f"{called}: only Strimzi's KafkaTopics and KafkaUsers have a counterpart")
+            conversion.left_out.append(f"{called}: only Strimzi's KafkaTopics and KafkaUsers have a counterpart")
             continue
         rest = _Rest(body.get("spec") or {})
         try:
-            ours, real, spec = _CONVERSIONS[kind](name, rest, made)
+            ours, real, spec = _CONVERSIONS[kind](name, rest, conversion)
         except _UnconvertibleError as error:
-            made.left_out.append(f"{called}: {error}")
+            conversion.left_out.append(f"{called}: {error}")
             continue
         if ours == "Topic" and is_reserved(real):
-            made.skipped.append(f"{called}: reserved for Kafka or Sluice")
+            conversion.skipped.append(f"{called}: reserved for Kafka or Sluice")
             continue
-        made.left_out += [f"{called}: spec.{path} has no counterpart" for path in rest.paths()]
-        found = manifest(ours, name, namespace or metadata.get("namespace") or "", cluster, real, spec)
-        if not found["metadata"]["namespace"]:
-            del found["metadata"]["namespace"]
+        conversion.left_out += [f"{called}: spec.{path} has no counterpart" for path in rest.paths()]
+        mapping = manifest(ours, name, namespace or metadata.get("namespace") or "", cluster, real, spec)
+        if not mapping["metadata"]["namespace"]:
+            del mapping["metadata"]["namespace"]
         for part in ("labels", "annotations"):
             if kept := {key: value for key, value in (metadata.get(part) or {}).items() if not _is_others(key)}:
-                found["metadata"][part] = kept
+                mapping["metadata"][part] = kept
         annotations = metadata.get("annotations") or {}
         if str(annotations.get(_PAUSED)).lower() == "true" or str(annotations.get(_MANAGED)).lower() == "false":
-            found["metadata"].setdefault("annotations", {})[PAUSED_ANNOTATION] = "true"
-            made.notes.append(f"{called}: Strimzi doesn't reconcile it now, so the new object is paused")
-        made.add(called, found)
-    return made
+            mapping["metadata"].setdefault("annotations", {})[PAUSED_ANNOTATION] = "true"
+            conversion.notes.append(f"{called}: Strimzi doesn't reconcile it now, so the new object is paused")
+        conversion.add(called, mapping)
+    return conversion
 
 
 class _Rest:
@@ -147,7 +147,7 @@ def _user(name: str, rest: _Rest, made: Conversion) -> tuple[str, str, dict[str,
     authorization = rest.inside("authorization")
     if (how := authorization.take("type", "simple")) != "simple":
         raise _UnconvertibleError(f"spec.authorization.type {how} has no counterpart")
-    if acls := [acl for found in authorization.each("acls") if (acl := _effective(_acl(found), name, made))]:
+    if acls := [acl for rule in authorization.each("acls") if (acl := _effective(_acl(rule), name, made))]:
         spec["acls"] = acls
     quotas = rest.inside("quotas")
     if limits := {field: value for field in _QUOTAS if (value := quotas.take(field)) is not None}:
@@ -188,10 +188,10 @@ def _effective(acl: dict[str, Any], user: str, made: Conversion) -> dict[str, An
 
 
 def _word(words: Mapping[str, str], said: Any, what: str) -> str:
-    found = words.get(str(said).lower())
-    if found is None:
+    word = words.get(str(said).lower())
+    if word is None:
         raise _UnconvertibleError(f"an ACL has the {what} {said}, which has no counterpart")
-    return found
+    return word
 
 
 def _text(value: Any, what: str) -> str:

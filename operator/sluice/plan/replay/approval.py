@@ -92,9 +92,9 @@ class Ruling:
 def claims(annotations: Mapping[str, str], before: Mapping[str, str]) -> dict[Verb, str]:
     """The claims that a change of annotations makes, with their texts; removing an annotation makes none."""
     return {
-        verb: found
+        verb: value
         for verb in Verb
-        if (found := annotations.get(verb.annotation)) is not None and found != before.get(verb.annotation)
+        if (value := annotations.get(verb.annotation)) is not None and value != before.get(verb.annotation)
     }
 
 
@@ -164,9 +164,13 @@ def record(
     if verb is Verb.BREAK_GLASS:
         return GLASS_BROKEN_BY, _json(Broken(user=user, reason=text.strip(), at=at, plan_hash=plan_hash).manifest())
     # Those of other plans are of no use any more.
-    known = [found for found in approvals(annotations) if found.plan_hash == plan_hash]
-    mine = [] if any(found.user == user for found in known) else [Approved(user=user, plan_hash=plan_hash or "", at=at)]
-    return APPROVED_BY, _json([found.manifest() for found in (*known, *mine)])
+    known = [approval for approval in approvals(annotations) if approval.plan_hash == plan_hash]
+    mine = (
+        []
+        if any(approval.user == user for approval in known)
+        else [Approved(user=user, plan_hash=plan_hash or "", at=at)]
+    )
+    return APPROVED_BY, _json([approval.manifest() for approval in (*known, *mine)])
 
 
 # -- what the engine asks ----------------------------------------------------------------------------------------------
@@ -186,11 +190,11 @@ def broken_glass(annotations: Mapping[str, str], plan_hash: str, before: ReplayA
     One that was broken before there was any counts for the first: by ``before``, what let the replay begin so far, it
     is known whether another one was that.
     """
-    found = _recorded_glass(annotations)
-    if found is None:
+    glass = _recorded_glass(annotations)
+    if glass is None:
         return None
-    known = found.plan_hash or (before.plan_hash if before is not None else plan_hash)
-    return BrokenGlass(user=found.user, reason=found.reason, at=found.at) if known == plan_hash else None
+    known = glass.plan_hash or (before.plan_hash if before is not None else plan_hash)
+    return BrokenGlass(user=glass.user, reason=glass.reason, at=glass.at) if known == plan_hash else None
 
 
 def _recorded_glass(annotations: Mapping[str, str]) -> Broken | None:
@@ -208,11 +212,11 @@ def approvals_needed(cluster: Cluster, others: Iterable[Mapping[str, Any]]) -> i
 
 def approvals_by(body: Mapping[str, Any]) -> int:
     """The number of approvals that the policy of an object requires."""
-    said = (body.get("spec") or {}).get("replayPolicy")
-    if said is None:
+    raw_policy = (body.get("spec") or {}).get("replayPolicy")
+    if raw_policy is None:
         return 0
     try:
-        return ReplayPolicy.model_validate(said).approvals
+        return ReplayPolicy.model_validate(raw_policy).approvals
     except ValidationError:
         return STRICTEST  # another version's: who can't be understood may have meant the strictest
 
@@ -237,7 +241,7 @@ def rule(
         annotations: its annotations.
         needed: approvals that policies ask for.
         plan_hash: the plan that would be carried out.
-        before: what let it begin, if that was decided already: it isn't taken back.
+        before: what let it begin, if that was decided already: it isn't revoked.
         of: the object's kind.
     """
     if before is not None and before.plan_hash == plan_hash:
@@ -248,9 +252,9 @@ def rule(
     # Whoever made it may be among the approvers, if it was made while nobody recorded that.
     wanted = needed if requester else needed + 1
     by_user = {
-        found.user: Approver(user=found.user, at=found.at)
-        for found in approvals(annotations)
-        if found.plan_hash == plan_hash and found.user != requester
+        entry.user: Approver(user=entry.user, at=entry.at)
+        for entry in approvals(annotations)
+        if entry.plan_hash == plan_hash and entry.user != requester
     }
     approval = ReplayApproval(plan_hash=plan_hash, needed=wanted, approvers=list(by_user.values()))
     if len(by_user) >= wanted:

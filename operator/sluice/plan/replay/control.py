@@ -50,13 +50,13 @@ def heed(
     annotations: Mapping[str, str], before: ReplayControl | None, acts: Sequence[Act] = STEERING
 ) -> ReplayControl | None:
     """The desired state after handling every token of ``acts`` in the annotations; ``before`` if no token is new."""
-    present = {act: found for act in Act if (found := annotations.get(act.annotation))}
+    present = {act: value for act in Act if (value := annotations.get(act.annotation))}
     handled = before.handled if before else []
     new = {act: present[act] for act in acts if act in present and digest(act, present[act]) not in handled}
     if not new:
         return before
-    held = {digest(act, found) for act, found in present.items()}
-    known = [*handled, *(digest(act, found) for act, found in new.items())]
+    held = {digest(act, value) for act, value in present.items()}
+    known = [*handled, *(digest(act, value) for act, value in new.items())]
     return ReplayControl(wanted=_wanted(new, wanted(before)), handled=_remember(known, held))
 
 
@@ -65,8 +65,8 @@ def wanted(control: ReplayControl | None, *, paused: bool = False) -> Wanted:
 
     A ``paused`` replay is suspended as long as it is paused. Any other request takes precedence over the pause.
     """
-    asked = control.wanted if control else Wanted.RUN
-    return Wanted.SUSPEND if paused and asked is Wanted.RUN else asked
+    wish = control.wanted if control else Wanted.RUN
+    return Wanted.SUSPEND if paused and wish is Wanted.RUN else wish
 
 
 def _wanted(new: Mapping[Act, str], before: Wanted) -> Wanted:
@@ -89,9 +89,9 @@ def _later(one: str, other: str) -> bool:
 
 
 def _time(text: str) -> datetime | None:
-    found = _TIME.match(text)
+    match = _TIME.match(text)
     try:
-        return datetime.fromisoformat(found[0].upper()) if found else None
+        return datetime.fromisoformat(match[0].upper()) if match else None
     except ValueError:
         return None
 

@@ -84,8 +84,8 @@ def revoked(annotations: Mapping[str, str]) -> str:
     """The user and reason of a replay's revocation, in words. The first counts: it left no credentials to revoke."""
     acts = (one.act for one in steered(annotations))
     first = next((act for act in [*acts, *_asked(annotations)] if act.startswith(f"{Act.REVOKE}:")), "")
-    found = who(annotations, first)
-    return f"by {found.user or 'an unknown user'}: {found.reason or 'no reason was recorded'}"
+    revocation = who(annotations, first)
+    return f"by {revocation.user or 'an unknown user'}: {revocation.reason or 'no reason was recorded'}"
 
 
 def _asked(annotations: Mapping[str, str]) -> dict[str, str]:
@@ -96,11 +96,11 @@ def _asked(annotations: Mapping[str, str]) -> dict[str, str]:
 
 def _said(body: Mapping[str, Any]) -> str:
     """The pace that a body says."""
-    said = (body.get("spec") or {}).get("pace")
+    pace = (body.get("spec") or {}).get("pace")
     try:
-        return pace_act(Pace.model_validate(said) if said else None)
+        return pace_act(Pace.model_validate(pace) if pace else None)
     except ValidationError:  # the API server refuses it, or knows more than we do
-        return digest(_PACE, str(said))
+        return digest(_PACE, str(pace))
 
 
 def _annotations(body: Mapping[str, Any] | None) -> Mapping[str, str]:

@@ -39,12 +39,12 @@ def _identity(namespace: str, spec: ReplayJobSpec) -> str:
 
 def records_asked_for(spec: ReplayJobSpec) -> dict[str, Any]:
     """The per-record settings of a spec, as input of a hash; empty at their defaults, which keeps the hash."""
-    return {"records": asked} if (asked := selection.differing(spec)) else {}
+    return {"records": filters} if (filters := selection.differing(spec)) else {}
 
 
 def _source(spec: ReplayJobSpec) -> dict[str, Any]:
-    said: Model = spec.source.model_copy(update={"range": range.identity(spec.source.range)})
-    return said.model_dump(mode="json", by_alias=True, exclude_defaults=True, exclude={"on_expired"})
+    source: Model = spec.source.model_copy(update={"range": range.identity(spec.source.range)})
+    return source.model_dump(mode="json", by_alias=True, exclude_defaults=True, exclude={"on_expired"})
 
 
 def run_name(key: str) -> str:

@@ -40,7 +40,7 @@ _REASONS: Final = {
 class Committed:
     """A committed position, and what was written and left out until it.
 
-    ``hold`` is what its worker waits for, ``owner`` which worker that is, if partitions were shared out anew, and
+    ``hold`` is what its worker waits for, ``owner`` which worker that is, if partitions were reassigned, and
     ``transaction`` the one that committed it. ``leader_epoch`` is that of the source's last record before it, or -1.
     """
 
@@ -93,8 +93,8 @@ class Decision:
 def with_way_on(decision: Decision) -> str:
     """The message of a failure, and how the replay goes on if its cause is gone; some messages say it themselves."""
     resumes = decision.reason in (Reason.WORKER_FAILED, Reason.DEADLINE_EXCEEDED)
-    told = any(words in decision.message for words in _SAYS_HOW)
-    return f"{decision.message.rstrip('.')}. {_GO_ON}" if resumes and not told else decision.message
+    has_advice = any(words in decision.message for words in _SAYS_HOW)
+    return f"{decision.message.rstrip('.')}. {_GO_ON}" if resumes and not has_advice else decision.message
 
 
 def floor_of(plan: ReplayPlan, recorded: Sequence[int], seen: Mapping[Place, int]) -> dict[Place, int]:
@@ -191,7 +191,7 @@ def progress(
 
 
 def final_progress(plan: ReplayPlan, positions: Mapping[Place, Committed], now: datetime) -> ReplayProgress | None:
-    """The progress of a replay that has stopped for good; None if it never began, or its positions are unknown."""
+    """The progress of a replay that has stopped permanently; None if it never began, or its positions are unknown."""
     known = plan.partitions and all(p.place in positions for p in plan.partitions)
     return progress(plan, positions, None, now)[0] if known else None
 
@@ -201,7 +201,7 @@ def _invalid_records(plan: ReplayPlan, positions: Mapping[Place, Committed]) -> 
     of_each = [
         [(p.topic or "", p.partition, one) for one in positions[p.place].counts.samples] for p in plan.partitions
     ]
-    turns = (found for turn in zip_longest(*of_each) for found in turn if found is not None)
+    turns = (record for turn in zip_longest(*of_each) for record in turn if record is not None)
     return [
         InvalidRecord(
             topic=topic or None,
@@ -225,8 +225,8 @@ def worker_state(job: Mapping[str, Any] | None, pods: Sequence[Mapping[str, Any]
         return Workers(exist=True, suspended=bool((job.get("spec") or {}).get("suspend")))
     last = _last_words(pods, _harmless(job))
     if last is None:
-        said = failed.get("message") or failed.get("reason") or "it gives no reason"
-        return Workers(True, (Reason.WORKER_FAILED, f"the workers failed: {said}"))
+        cause = failed.get("message") or failed.get("reason") or "it gives no reason"
+        return Workers(True, (Reason.WORKER_FAILED, f"the workers failed: {cause}"))
     return Workers(True, last)
 
 
@@ -241,16 +241,16 @@ def _harmless(job: Mapping[str, Any]) -> Collection[int]:
 
 def _last_words(pods: Sequence[Mapping[str, Any]], harmless: Collection[int]) -> tuple[Reason, str] | None:
     """The termination message of the pod that failed last; ``harmless`` exit codes are no failures."""
-    found: list[tuple[str, str]] = []
+    terminations: list[tuple[str, str]] = []
     for pod in pods:
         for container in (pod.get("status") or {}).get("containerStatuses") or ():
             ended = (container.get("state") or {}).get("terminated") or {}
             if ended.get("exitCode", 0) not in (0, *harmless) and ended.get("message"):
-                found.append((ended.get("finishedAt") or "", ended["message"]))
-    for _, message in sorted(found, reverse=True):
+                terminations.append((ended.get("finishedAt") or "", ended["message"]))
+    for _, message in sorted(terminations, reverse=True):
         try:
-            said = json.loads(message)
-            return _REASONS.get(said["code"], Reason.WORKER_FAILED), str(said["error"])
+            payload = json.loads(message)
+            return _REASONS.get(payload["code"], Reason.WORKER_FAILED), str(payload["error"])
         except (ValueError, KeyError, TypeError):
             continue
     return None

@@ -17,8 +17,8 @@ _HOW: Final = "delete this ReplayJob and apply it with another spec.runId"
 
 def written_by(spec: ReplayJobSpec, plan: ReplayPlan) -> dict[str, str]:
     """The topics that a plan's records went to, and Kafka's ids of them."""
-    found = {one.target: one.target_id for one in plan.destinations or ()}
-    return found or {topic.target: topic.target_id for topic in topics_of(spec, plan)}
+    target_ids = {one.target: one.target_id for one in plan.destinations or ()}
+    return target_ids or {topic.target: topic.target_id for topic in topics_of(spec, plan)}
 
 
 def written_again(

@@ -22,7 +22,7 @@ Positions = Mapping[Place, Committed]
 
 
 def shared_anew(plan: ReplayPlan, parallelism: int, positions: Positions) -> ReplayPlan | None:
-    """The plan with what is left of its partitions shared out among so many workers; None if that is as it is."""
+    """The plan with what is left of its partitions reassigned to so many workers; None if nothing changes."""
     latest = max((at.owner.epoch for at in positions.values() if at.owner), default=0)
     # Positions are ahead only of an entry that the ledger has lost.
     if latest <= plan.epoch and _fits(plan, parallelism):
@@ -51,7 +51,7 @@ def _fits(plan: ReplayPlan, parallelism: int) -> bool:
 
 
 def shard_count(plan: ReplayPlan) -> int:
-    """Workers of a plan, as it is shared out now."""
+    """Workers of a plan, in its current assignment."""
     return 1 + max(plan.shards.values(), default=0)
 
 
@@ -62,11 +62,11 @@ def producer_count(plan: ReplayPlan) -> int:
 
 def holders(plan: ReplayPlan, positions: Positions) -> dict[int, list[PartitionRange]]:
     """The partitions that each worker has by what was committed, however far a change has come."""
-    found: dict[int, list[PartitionRange]] = defaultdict(list)
+    by_shard: dict[int, list[PartitionRange]] = defaultdict(list)
     for p in plan.partitions:
         owner = positions[p.place].owner
-        found[p.shard if owner is None else owner.shard].append(p)
-    return dict(found)
+        by_shard[p.shard if owner is None else owner.shard].append(p)
+    return dict(by_shard)
 
 
 def to_hand_over(plan: ReplayPlan, positions: Positions) -> dict[int, dict[Place, Owner]]:
@@ -90,7 +90,7 @@ def withdrawn(plan: ReplayPlan, positions: Positions) -> dict[int, dict[Place, O
 
 def _given(plan: ReplayPlan, positions: Positions, wanted: Mapping[Place, Owner]) -> dict[int, dict[Place, Owner]]:
     """Unfinished partitions that don't have their ``wanted`` owner yet, by their present worker."""
-    found = {
+    by_shard = {
         shard: {
             p.place: wanted[p.place]
             for p in partitions
@@ -98,7 +98,7 @@ def _given(plan: ReplayPlan, positions: Positions, wanted: Mapping[Place, Owner]
         }
         for shard, partitions in holders(plan, positions).items()
     }
-    return {shard: places for shard, places in found.items() if places}
+    return {shard: places for shard, places in by_shard.items() if places}
 
 
 def share_out(sizes: Mapping[Key, int], workers: int) -> dict[Key, int]:

@@ -95,10 +95,10 @@ def next_action(state: State, wish: Wish) -> Action:
     Raises:
         ValueError: the combination can't occur; the text says why.
     """
-    found = _ACTIONS[state][tuple(Wish).index(wish)]
-    if isinstance(found, str):
-        raise ValueError(f"a replay in state {state} can't get the wish {wish}: {found}")
-    return found
+    action = _ACTIONS[state][tuple(Wish).index(wish)]
+    if isinstance(action, str):
+        raise ValueError(f"a replay in state {state} can't get the wish {wish}: {action}")
+    return action
 
 
 def state_of(job: ReplayJob) -> State:

@@ -60,8 +60,8 @@ def generation_of(run: str, user: str) -> int | None:
 
 def run_of_user(user: str) -> str | None:
     """Run name of the replay whose workers come as ``user``; None if none's do."""
-    found = _USER.fullmatch(user)
-    return found[1] if found else None
+    match = _USER.fullmatch(user)
+    return match[1] if match else None
 
 
 def due(run: str, present: Login | None, lifetime: timedelta, now: datetime) -> bool:

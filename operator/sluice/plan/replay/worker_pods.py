@@ -38,7 +38,7 @@ class LastWords:
 
 def last_words(pods: Iterable[Pod]) -> list[LastWords]:
     """Termination messages of workers, the newest first."""
-    found = []
+    messages = []
     for pod in pods:
         for container in (pod.get("status") or {}).get("containerStatuses") or ():
             ended = (container.get("state") or {}).get("terminated")
@@ -46,11 +46,13 @@ def last_words(pods: Iterable[Pod]) -> list[LastWords]:
                 continue
             at = datetime.fromisoformat(ended["finishedAt"]) if ended.get("finishedAt") else None
             try:
-                said = json.loads(ended.get("message") or "")
-                found.append(LastWords(at, ended.get("exitCode", 0), str(said["code"]), str(said.get("error", ""))))
+                payload = json.loads(ended.get("message") or "")
+                messages.append(
+                    LastWords(at, ended.get("exitCode", 0), str(payload["code"]), str(payload.get("error", "")))
+                )
             except (ValueError, KeyError, TypeError):
-                found.append(LastWords(at, ended.get("exitCode", 0)))
-    return sorted(found, key=_time, reverse=True)
+                messages.append(LastWords(at, ended.get("exitCode", 0)))
+    return sorted(messages, key=_time, reverse=True)
 
 
 def _time(words: LastWords) -> float:
@@ -59,8 +61,8 @@ def _time(words: LastWords) -> float:
 
 def _index(pod: Pod) -> str | None:
     """Number of its worker."""
-    found: str | None = (pod["metadata"].get("annotations") or {}).get(_INDEX)
-    return found
+    index: str | None = (pod["metadata"].get("annotations") or {}).get(_INDEX)
+    return index
 
 
 def is_lost(pod: Pod, now: datetime) -> bool:
@@ -75,7 +77,7 @@ def is_lost(pod: Pod, now: datetime) -> bool:
 
 
 def failed(pod: Pod, now: datetime) -> dict[str, Any]:
-    """The status by which Kubernetes lets go of a lost pod, and counts no failure for it."""
+    """The status by which Kubernetes releases a lost pod, and counts no failure for it."""
     kept = [c for c in (pod.get("status") or {}).get("conditions") or () if c["type"] != "DisruptionTarget"]
     disrupted = {
         "type": "DisruptionTarget",

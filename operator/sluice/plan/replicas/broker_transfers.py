@@ -36,18 +36,18 @@ def transfers(
         balance: replicas are evened out over all brokers.
     """
     known = {node.id: node.transfer for node in before}
-    found = dict.fromkeys(leaving, Transfer.DRAINING)
+    by_broker = dict.fromkeys(leaving, Transfer.DRAINING)
     for broker in brokers:
         # Only brokers that join are filled: an older imbalance may be meant, and no new release may begin to move data.
         # One that was about to go, and stays after all, has given away what it had.
         joins = known and known.get(broker, Transfer.FILLING) in (Transfer.FILLING, Transfer.DRAINING)
         if broker in replaced:
-            found[broker] = Transfer.REPLACED
+            by_broker[broker] = Transfer.REPLACED
         elif joins and (policy or Rebalance()).new_brokers is NewBrokers.FILL:
-            found[broker] = Transfer.FILLING
+            by_broker[broker] = Transfer.FILLING
         elif known and balance:
-            found[broker] = Transfer.BALANCING
-    return found
+            by_broker[broker] = Transfer.BALANCING
+    return by_broker
 
 
 def balances(before: Iterable[NodeStatus], token: str | None, used: str | None) -> bool:

@@ -252,11 +252,11 @@ class _Board:
         takers = {one for one in set(new) & self._brokers.serving if self._load[one] < ceil(self._share(one))}
         while takers:
             taker = min(takers, key=lambda one: (self._level(one), one))
-            found = self._best_for(taker)
-            if found is None:
+            best = self._best_for(taker)
+            if best is None:
                 takers.remove(taker)
                 continue
-            partition, replicas = found
+            partition, replicas = best
             self.move(partition, replicas)
             yield partition.name, replicas
             if self._load[taker] >= ceil(self._share(taker)):

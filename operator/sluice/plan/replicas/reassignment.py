@@ -64,8 +64,8 @@ class Step:
         lists: throttles to be set, by topic.
         cancel: moves of ours to brokers that can't take them any more, or whose disks get too full by them.
         begin: new replicas of partitions.
-        unthrottle: topics whose throttles are to be removed, with the changes.
-        unrate: the rates are to be removed after that.
+        unthrottle: topics whose throttles must be removed, with the changes.
+        unrate: the rates must be removed after that.
         forget: brokers whose records nobody needs any more.
         moves: the planned moves.
         running: number of partitions that Sluice is moving.
@@ -128,7 +128,7 @@ def next_step(seen: Seen, rate: int) -> Step:
 def placed(seen: Seen) -> list[Placed]:
     """Partitions as they will be when all running moves are done."""
     foreign = {topic for topic, lists in seen.lists.items() if throttles.is_foreign(lists)}
-    found = []
+    placements = []
     for topic in seen.topics:
         for part in topic.partitions:
             name = TopicPartition(topic.name, part.id)
@@ -136,8 +136,8 @@ def placed(seen: Seen) -> list[Placed]:
             away = move.removing if move else ()
             replicas = tuple(replica for replica in part.replicas if replica not in away)
             free = part.leader is not None and topic.name not in foreign
-            found.append(Placed(name, replicas, moving=move is not None, free=free))
-    return found
+            placements.append(Placed(name, replicas, moving=move is not None, free=free))
+    return placements
 
 
 def _too_full(seen: Seen, partitions: Sequence[Placed]) -> Problem | None:

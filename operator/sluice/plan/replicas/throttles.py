@@ -34,9 +34,9 @@ def rates(bytes_per_second: int) -> dict[str, str]:
 def lists_in(configs: Mapping[str, Mapping[str, ConfigValue]]) -> dict[str, Lists]:
     """Lists of those topics that have any, by the values of `LISTS` for each."""
     return {
-        topic: found
+        topic: lists
         for topic, values in configs.items()
-        if (found := {key: value.value for key, value in values.items() if value.overridden and value.value})
+        if (lists := {key: value.value for key, value in values.items() if value.overridden and value.value})
     }
 
 
@@ -67,10 +67,10 @@ def lists_for(
     """
     wanted: dict[str, dict[str, set[str]]] = {}
     for name, (before, after) in moves.items():
-        found = present.get(name.topic, {})
-        if _EVERY_REPLICA in found.values():
+        topic_lists = present.get(name.topic, {})
+        if _EVERY_REPLICA in topic_lists.values():
             continue
-        lists = wanted.setdefault(name.topic, {key: _entries(found.get(key, "")) | {_OURS} for key in LISTS})
+        lists = wanted.setdefault(name.topic, {key: _entries(topic_lists.get(key, "")) | {_OURS} for key in LISTS})
         lists[LEADERS] |= {f"{name.partition}:{broker}" for broker in before}
         lists[FOLLOWERS] |= {f"{name.partition}:{broker}" for broker in set(after) - set(before)}
     texts = {topic: {key: ",".join(sorted(named)) for key, named in lists.items()} for topic, lists in wanted.items()}

@@ -38,10 +38,10 @@ class Avro:
         import orjson  # here, since few topics have a schema
 
         try:
-            said = orjson.loads(definition)
+            document = orjson.loads(definition)
         except orjson.JSONDecodeError as error:
             raise ValueError(f"it isn't JSON: {error}") from None
-        self._type = _Parser().type_of(said, _Place())
+        self._type = _Parser().type_of(document, _Place())
 
     def misfit(self, value: bytes) -> str | None:
         """The reason that a value doesn't match the schema, or None."""
@@ -112,10 +112,10 @@ class _Parser:
         if name in _PRIMITIVES:
             return _PRIMITIVES[name](name, _shown(place))
         full = f"{place.namespace}.{name}" if place.namespace and "." not in name else name
-        found = self._defined.get(full) or self._defined.get(name)
-        if found is None:
+        named_type = self._defined.get(full) or self._defined.get(name)
+        if named_type is None:
             raise place.fault(f"there is no type {full}; a type has to be defined before it is named")
-        return found
+        return named_type
 
     def _inner(self, said: dict[str, Any], name: str, place: _Place) -> AvroType:
         if name not in said:
@@ -138,15 +138,15 @@ class _Parser:
         fields = said.get("fields")
         if not isinstance(fields, list):
             raise place.fault('a record needs "fields", a list')
-        found = []
+        typed_fields = []
         for index, field in enumerate(fields):
             if not isinstance(field, dict) or not _is_word(field.get("name")) or "type" not in field:
                 raise place.fault(f'field {index} needs a "name" of letters, digits and _, and a "type"')
             inner = place.within(f"{name.rpartition('.')[2]}.{field['name']}")
-            found.append((field["name"], self.type_of(field["type"], inner)))
-        if twice := _twice([field for field, _ in found]):
+            typed_fields.append((field["name"], self.type_of(field["type"], inner)))
+        if twice := _twice([field for field, _ in typed_fields]):
             raise place.fault(f"there are two fields {twice}")
-        itself.whole = self._defined[name] = types.record(name, found)
+        itself.whole = self._defined[name] = types.record(name, typed_fields)
         return itself.whole
 
     def _enum(self, said: dict[str, Any], place: _Place) -> AvroType:

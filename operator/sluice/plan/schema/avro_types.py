@@ -159,9 +159,9 @@ def text(name: str, where: str) -> AvroType:
             if size < 0:
                 raise MisfitError(f"{where}: a length is negative")
             end = begin + size
-        if is_string and not (found := data[begin:end]).isascii():
+        if is_string and not (raw := data[begin:end]).isascii():
             try:
-                found.decode()
+                raw.decode()
             except UnicodeDecodeError:
                 if end <= len(data):
                     raise MisfitError(f"{where}: a string isn't UTF-8") from None
@@ -169,8 +169,8 @@ def text(name: str, where: str) -> AvroType:
 
     def read(data: bytes, at: int, parts: Parts) -> tuple[Any, int]:
         size, begin = _number(data, at, where)
-        found = data[begin : begin + size]
-        return found.decode() if is_string else found, begin + size
+        raw = data[begin : begin + size]
+        return raw.decode() if is_string else raw, begin + size
 
     return AvroType(name, skip, read)
 
@@ -213,9 +213,9 @@ def union(where: str, branches: Sequence[AvroType]) -> AvroType:
     def read(data: bytes, at: int, parts: Parts) -> tuple[Any, int]:
         index, at = _number(data, at, where)
         parts.enter()
-        found = branches[index].read(data, at, parts)
+        result = branches[index].read(data, at, parts)
         parts.leave()
-        return found
+        return result
 
     return AvroType("union", skip, read)
 
@@ -268,19 +268,19 @@ def _skip_blocks(where: str, items: AvroType) -> Skip:
 
 def _read_blocks(where: str, items: AvroType) -> Read:
     def read(data: bytes, at: int, parts: Parts) -> tuple[Any, int]:
-        found: list[Any] = []
+        values: list[Any] = []
         parts.enter(_ENTRY)
         while True:
             count, at = _number(data, at, where)
             if not count:
                 parts.leave()
-                return found, at
+                return values, at
             if count < 0:
                 count, (_, at) = -count, _number(data, at, where)
             parts.take(count)
             for _ in range(count):
                 item, at = items.read(data, at, parts)
-                found.append(item)
+                values.append(item)
 
     return read
 
@@ -290,11 +290,11 @@ def record(name: str, fields: Sequence[tuple[str, AvroType]]) -> AvroType:
 
     def read(data: bytes, at: int, parts: Parts) -> tuple[Any, int]:
         parts.enter(_ENTRY + len(fields))
-        found: dict[str, Any] = {}
+        values: dict[str, Any] = {}
         for field, of in fields:
-            found[field], at = of.read(data, at, parts)
+            values[field], at = of.read(data, at, parts)
         parts.leave()
-        return found, at
+        return values, at
 
     steps = _steps([of for _, of in fields]) or [sized("", 0)]
     if len(steps) == 1:  # what only wraps another takes no time
@@ -314,14 +314,14 @@ def record(name: str, fields: Sequence[tuple[str, AvroType]]) -> AvroType:
 
 def _steps(types: Sequence[AvroType]) -> list[AvroType]:
     """Steps for skipping fields: consecutive fields of known size are one step, and fields without bytes need none."""
-    found: list[AvroType] = []
+    steps: list[AvroType] = []
     for one in types:
-        before = found[-1].size if found else None
+        before = steps[-1].size if steps else None
         if one.size is not None and before is not None:
-            found[-1] = sized("", before + one.size)
+            steps[-1] = sized("", before + one.size)
         elif one.size != 0:
-            found.append(one)
-    return found
+            steps.append(one)
+    return steps
 
 
 class Recursion:
@@ -338,9 +338,9 @@ class Recursion:
 
     def _read(self, data: bytes, at: int, parts: Parts) -> tuple[Any, int]:
         parts.enter()
-        found = self.whole.read(data, at, parts)
+        result = self.whole.read(data, at, parts)
         parts.leave()
-        return found
+        return result
 
 
 def logical(base: AvroType, where: str, holds: Callable[[Any], bool] | None, shown: Callable[[Any], Any]) -> AvroType:

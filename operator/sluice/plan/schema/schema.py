@@ -49,8 +49,8 @@ class Schema:
     @property
     def hash(self) -> str:
         """Stands for it in a plan."""
-        said = [self.format, self.definition, self.framing]
-        return content_hash(said if self.schema_id is None else [*said, self.schema_id])
+        parts = [self.format, self.definition, self.framing]
+        return content_hash(parts if self.schema_id is None else [*parts, self.schema_id])
 
 
 ByTarget = tuple[tuple[str, Schema], ...]
@@ -89,10 +89,10 @@ class Schemas:
 
     def as_json(self) -> dict[str, Any]:
         """As it stands in the ledger and in a worker's plan: what isn't there isn't said."""
-        said = dict(zip(_SAID, (self.held_to, self.read_by, self.read_there), strict=True))
-        found = {name: asdict(one, dict_factory=as_said) for name, one in said.items() if one is not None}
+        by_role = dict(zip(_SAID, (self.held_to, self.read_by, self.read_there), strict=True))
+        fields = {name: asdict(one, dict_factory=as_said) for name, one in by_role.items() if one is not None}
         each = {topic: asdict(one, dict_factory=as_said) for topic, one in self.by_target}
-        return found | ({_EACH: each} if each else {})
+        return fields | ({_EACH: each} if each else {})
 
     @classmethod
     def read(cls, value: Mapping[str, Any]) -> Schemas:
@@ -131,11 +131,11 @@ def _framed(of_value: Judge, schema_id: int | None) -> Judge:
             return _both("it doesn't begin with a zero byte and a schema's id (framing: Confluent)")
         if schema_id is not None and (other := int.from_bytes(value[1:PREFIX])) != schema_id:
             return _both(f"it was written with schema id {other}, and the topic's schema has {schema_id}")
-        found = of_value(value[PREFIX:])
-        if found is None:
+        misfit = of_value(value[PREFIX:])
+        if misfit is None:
             return None
         written = f" (written with schema id {int.from_bytes(value[1:PREFIX])})"
-        return found[0] + written, found[1] + written
+        return misfit[0] + written, misfit[1] + written
 
     return framed
 
@@ -187,7 +187,7 @@ def _avro(definition: str) -> Judge:
     misfit = Avro(definition).misfit
 
     def of_value(value: bytes) -> Finding | None:
-        return None if (found := misfit(value)) is None else _both(found)
+        return None if (problem := misfit(value)) is None else _both(problem)
 
     return of_value
 
@@ -202,8 +202,8 @@ def avro_reader(schema: Schema) -> Callable[[bytes], Any]:
     begin = PREFIX if schema.framing == Framing.CONFLUENT else 0
 
     def reader(value: bytes) -> Any:
-        if (found := judged(value)) is not None:
-            raise MisfitError(found[0])
+        if (misfit := judged(value)) is not None:
+            raise MisfitError(misfit[0])
         return read(value, begin)
 
     return reader

@@ -43,8 +43,8 @@ def own_namespace_refused(body: Body, old: Body | None, spec: MessagingClusterSp
 
 def effects(body: Body, old: Body | None, objects: Iterable[Body]) -> list[str]:
     """Warnings for a MessagingCluster whose tenants change: what doesn't fit them among the ``objects`` that use it."""
-    said = (body.get("spec") or {}).get("tenants")
-    if not said or said == ((old or {}).get("spec") or {}).get("tenants"):
+    tenants = (body.get("spec") or {}).get("tenants")
+    if not tenants or tenants == ((old or {}).get("spec") or {}).get("tenants"):
         return []
     # (An object that is yet to be stored may have neither.)
     metadata = {"uid": "", **body["metadata"], "creationTimestamp": "1970-01-01T00:00:00Z"}
@@ -65,20 +65,20 @@ def _not_allowed(cluster: Cluster) -> Iterator[str]:
 
 def _outside(cluster: Cluster, objects: Iterable[Body]) -> Iterator[str]:
     tenancy = Tenancy(cluster)
-    found = [
+    offenders = [
         (key_of(body), names)
         for body in objects
         if allows_namespace(cluster, namespace := body["metadata"]["namespace"])
         and (limits := tenancy.of(namespace)) is not None
         and (names := limits.outside(body))
     ]
-    found.sort(key=lambda one: not any(name.operation for name in one[1]))  # first those whose clients would notice
-    for key, names in found[:_NAMED]:
+    offenders.sort(key=lambda one: not any(name.operation for name in one[1]))  # first those whose clients would notice
+    for key, names in offenders[:_NAMED]:
         used = some(list(dict.fromkeys(map(str, names))))
         yield f"{key} uses {used}, which spec.tenants doesn't give to its namespace"
-    if found:
+    if offenders:
         yield (
-            f"{count(len(found), 'object', 'use')} names outside of spec.tenants. Users lose their rights on these"
+            f"{count(len(offenders), 'object', 'use')} names outside of spec.tenants. Users lose their rights on these"
             " names, replays stop, and Sluice no longer applies such Topics and ConsumerGroups. Their records stay"
         )
 

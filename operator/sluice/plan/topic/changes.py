@@ -81,7 +81,7 @@ class TopicPlan:
 
     @property
     def due(self) -> bool:
-        """Whether anything is to be done."""
+        """Whether any action is needed."""
         return bool(self.reasons or self.placements)
 
     @property
@@ -154,8 +154,8 @@ def depends_on_records(
     """
     grows = (spec.partitions or 0) > len(topic.partitions) and not _may_grow(spec)
     trims = spec.retention is not None and spec.retention.until_consumed_by is not None
-    found = cuts(config_changes(spec, managed, config), config)
-    return grows or trims or bool(without_consent(found, {} if had_class else spec.allow_shorter_retention))
+    retention_cuts = cuts(config_changes(spec, managed, config), config)
+    return grows or trims or bool(without_consent(retention_cuts, {} if had_class else spec.allow_shorter_retention))
 
 
 def plan_topic(
@@ -195,7 +195,7 @@ def plan_topic(
     problem = problem or _ignored_problem(name, unchanged, observed.config)
     if partitions is not None:
         reasons.append(f"partitions: {len(observed.topic.partitions)} → {partitions}")
-    settled = [found for found in observed.topic.partitions if found.id not in observed.reassigning]
+    settled = [partition for partition in observed.topic.partitions if partition.id not in observed.reassigning]
     placements: Mapping[int, Placement] = {}
     waits = False
     if spec.replicas is not None and _is_resized(spec, settled):
@@ -247,10 +247,10 @@ def _spec_problem(spec: TopicSpec) -> Problem | None:
             Reason.UNCLEAN_ELECTION_REFUSED,
             f"spec.{NO_UNCLEAN_ELECTION}. Until then the topic uses its cluster's default",
         )
-    if spec.schema_ is None or (found := schema.problem(spec.schema_)) is None:
+    if spec.schema_ is None or (problem := schema.problem(spec.schema_)) is None:
         return None
     return Problem(
-        Reason.SCHEMA_INVALID, f"{found}. Until it is corrected, replays that ask for validation are refused"
+        Reason.SCHEMA_INVALID, f"{problem}. Until it is corrected, replays that ask for validation are refused"
     )
 
 

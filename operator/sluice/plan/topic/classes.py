@@ -42,28 +42,28 @@ def settings(of: RetentionClass, brokers: Brokers, cap: str | None = None) -> di
     ``cap`` is the topic's ``untilConsumedBy.atMost``: Kafka keeps records for that long, and Sluice deletes earlier.
     """
     keep = milliseconds(of.keep)
-    found = {
+    by_key = {
         CLEANUP_POLICY: Setting("delete", "a class deletes records by their age"),
         RETENTION_MS: Setting(str(keep), f"it is keep: {of.keep}"),
     }
     if cap is not None:
-        found[RETENTION_MS] = Setting(str(milliseconds(cap)), f"it is untilConsumedBy.atMost: {cap}")
-        found[RETENTION_BYTES] = Setting("-1", "a limit by size could delete unconsumed records")
+        by_key[RETENTION_MS] = Setting(str(milliseconds(cap)), f"it is untilConsumedBy.atMost: {cap}")
+        by_key[RETENTION_BYTES] = Setting("-1", "a limit by size could delete unconsumed records")
     if of.at_least is not None:
-        found[RETENTION_BYTES] = Setting("-1", f"a limit by size could delete records before atLeast: {of.at_least}")
+        by_key[RETENTION_BYTES] = Setting("-1", f"a limit by size could delete records before atLeast: {of.at_least}")
         if of.late_records is not LateRecords.ACCEPT:
             why = f"Kafka would delete older records before atLeast: {of.at_least}"
-            found[BEFORE_MAX_MS] = Setting(str(keep - milliseconds(of.at_least)), why)
+            by_key[BEFORE_MAX_MS] = Setting(str(keep - milliseconds(of.at_least)), why)
     if of.at_most is not None:
         why = f"records have to be gone after atMost: {of.at_most}"
         spare = _spare(of, brokers, cap)
         ahead = min(_HOUR, spare // 4)
-        found |= {
+        by_key |= {
             AFTER_MAX_MS: Setting(str(ahead), why),
             SEGMENT_MS: Setting(str(min(_WEEK, spare - ahead)), why),
             DELETE_DELAY_MS: Setting(str(brokers.delete_ms), why),
         }
-    return found
+    return by_key
 
 
 def _spare(of: RetentionClass, brokers: Brokers, cap: str | None = None) -> int:
@@ -202,7 +202,7 @@ def _contradicted(
     old: RetentionClass, new: RetentionClass, brokers: Brokers | None, topics: Iterable[Body]
 ) -> Iterator[str]:
     """A sentence if Topics that fit a class don't fit it after a change: they wouldn't get its new promises."""
-    found = {}
+    conflicts = {}
     for body in topics:
         if _class_name(body) != new.name or "deletionTimestamp" in body["metadata"]:
             continue
@@ -210,12 +210,12 @@ def _contradicted(
             continue  # reading thousands of specs would take longer than admission may
         spec = read_what_is_known(TopicSpec, body["spec"])
         if spec is not None and (why := _conflict(spec, new, brokers)) and _conflict(spec, old, brokers) is None:
-            found["/".join(key_of(body)[1:])] = why
-    if found:
-        names = sorted(found)
+            conflicts["/".join(key_of(body)[1:])] = why
+    if conflicts:
+        names = sorted(conflicts)
         yield (
             f"retention class {new.name} can't be changed like this before {named('Topic', names, 'are')} changed. In "
-            f"{names[0]}, {found[names[0]]}"
+            f"{names[0]}, {conflicts[names[0]]}"
         )
 
 
@@ -230,13 +230,13 @@ def _known_times(spec: MessagingClusterSpec) -> Brokers | None:
 def keeping_longer(retention: Retention, topics: Iterable[Body]) -> list[str]:
     """Sentences about topics that keep records for longer than their class says, until somebody consents."""
     waiting = [body for body in topics if is_refused(body.get("status") or {})]
-    found = []
+    warnings = []
     for of in sorted(retention.classes, key=lambda one: one.name):
         bodies = [body for body in waiting if _is_lowered(body, of)]
         if not (having := _by_class(bodies, [of.name]).get(of.name)):
             continue
         again = any(is_spent(body["status"]["retention"], of.keep) for body in bodies)
-        found.append(
+        warnings.append(
             f"{named('Topic', having, 'keep')} records for longer than {of.keep}, because the lower keep of retention "
             f"class {of.name} needs consent. {in_all(bodies)}. "
             + (
@@ -245,7 +245,7 @@ def keeping_longer(retention: Retention, topics: Iterable[Body]) -> list[str]:
                 else f"To consent, set allowShorterKeep: {of.keep} in the class"
             )
         )
-    return found
+    return warnings
 
 
 def _is_lowered(body: Body, of: RetentionClass) -> bool:
@@ -256,11 +256,11 @@ def _is_lowered(body: Body, of: RetentionClass) -> bool:
 
 def _by_class(topics: Iterable[Body], classes: Iterable[str | None]) -> dict[str, list[str]]:
     """Names of Topics that aren't being deleted, by those of these classes that they name."""
-    wanted, found = set(classes), dict[str, list[str]]()
+    wanted, by_class = set(classes), dict[str, list[str]]()
     for body in topics if wanted else ():
         if (name := _class_name(body)) in wanted and "deletionTimestamp" not in body["metadata"]:
-            found.setdefault(name, []).append("/".join(key_of(body)[1:]))
-    return {name: sorted(having) for name, having in sorted(found.items())}
+            by_class.setdefault(name, []).append("/".join(key_of(body)[1:]))
+    return {name: sorted(having) for name, having in sorted(by_class.items())}
 
 
 def _class_name(body: Body) -> str:

@@ -1,4 +1,4 @@
-"""Configuration of a topic: what is to be changed, and which of it would have Kafka remove records."""
+"""Configuration of a topic: what must be changed, and which of it would have Kafka remove records."""
 
 from __future__ import annotations
 

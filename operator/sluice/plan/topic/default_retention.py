@@ -50,13 +50,13 @@ def topic_defaults(config: Mapping[str, str | None]) -> dict[str, str]:
 
     Kafka takes the finest unit that is set, and reports no default for a topic's key if it is in another unit.
     """
-    found = {key: config.get(name) for key, name in DEFAULTS.items()}
+    defaults = {key: config.get(name) for key, name in DEFAULTS.items()}
     for name, unit in RETENTION_TIMES.items():
         if (value := config.get(name)) is not None:
             # What is no number stays as it is: Kafka says so.
-            found[RETENTION_MS] = str(max(int(value) * unit, -1)) if _NUMBER.fullmatch(value.strip()) else value
+            defaults[RETENTION_MS] = str(max(int(value) * unit, -1)) if _NUMBER.fullmatch(value.strip()) else value
             break
-    return {key: value for key, value in found.items() if value is not None}
+    return {key: value for key, value in defaults.items() if value is not None}
 
 
 def in_milliseconds(config: Mapping[str, str]) -> dict[str, str]:
@@ -81,12 +81,12 @@ def losses(changes: Mapping[str, str | None], topics: Mapping[str, Mapping[str, 
         for key, name in DEFAULTS.items()
         if name in changes
     }
-    found = {}
+    by_topic = {}
     for topic, config in topics.items():
         own = {key: value for key, value in after.items() if key in config and not config[key].overridden}
         if topic != PROBE_TOPIC and (lost := cuts(own, config)):
-            found[topic] = lost
-    return found
+            by_topic[topic] = lost
+    return by_topic
 
 
 def unallowed(spec: MessagingClusterSpec, found: Losses) -> Losses:
@@ -113,8 +113,8 @@ def judge(spec: MessagingClusterSpec, found: Losses, written: Mapping[str, bool 
 
 
 def _problem(spec: MessagingClusterSpec, refused: Losses, held: Mapping[str, Cut], *, known: bool) -> Problem:
-    said = [_as_said(cut, spec.config) for cut in held.values()]
-    topics, changes = some(sorted(refused)), ", ".join(map(str, said))
+    shown_cuts = [_as_said(cut, spec.config) for cut in held.values()]
+    topics, changes = some(sorted(refused)), ", ".join(map(str, shown_cuts))
     if not known:
         return Problem(
             Reason.SHORTER_RETENTION_REFUSED,
@@ -126,7 +126,7 @@ def _problem(spec: MessagingClusterSpec, refused: Losses, held: Mapping[str, Cut
     return Problem(
         Reason.SHORTER_RETENTION_REFUSED,
         "the cluster's default retention isn't shortened, because Kafka would delete records permanently: "
-        f"{changes}. Topics that use the default and have records: {topics}. {choice(said)}",
+        f"{changes}. Topics that use the default and have records: {topics}. {choice(shown_cuts)}",
     )
 
 

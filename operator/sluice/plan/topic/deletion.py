@@ -36,15 +36,15 @@ def why_kept(topic: Topic, *, allowed: bool, successor: Key | None, seen: InKafk
         return ""
     if seen is None:
         return None
-    found = seen.topic
-    if found is None:
+    description = seen.topic
+    if description is None:
         return ""
-    if found.internal or is_reserved(found.name):
+    if description.internal or is_reserved(description.name):
         return "it belongs to Kafka or Sluice itself"
     if seen.other_manager is not None:
         return f"{seen.other_manager} manages it, too, through another MessagingCluster for the same Kafka"
-    if (protected := protection(topic, found)) is not None:
-        return f"{protected}. To delete it with all its records: {how_to_delete(topic, found)}"
+    if (protected := protection(topic, description)) is not None:
+        return f"{protected}. To delete it with all its records: {how_to_delete(topic, description)}"
     return None
 
 

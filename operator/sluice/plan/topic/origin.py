@@ -57,8 +57,8 @@ def origin_of(topic: Topic, found: TopicDescription) -> TopicOrigin | None:
     if status.topic_name is not None and (status.topic_id or "") == found.id:
         return status.origin
     size = TopicSize(len(found.partitions), found.replication_factor)
-    asked = topic.annotations.get(CREATING) == request_of(topic, size)
-    return TopicOrigin.CREATED if asked else TopicOrigin.ADOPTED
+    is_requested = topic.annotations.get(CREATING) == request_of(topic, size)
+    return TopicOrigin.CREATED if is_requested else TopicOrigin.ADOPTED
 
 
 def protection(topic: Topic, found: TopicDescription) -> str | None:
@@ -95,5 +95,5 @@ def how_to_delete(topic: Topic, found: TopicDescription) -> str:
     }
     metadata = {"name": topic.name, "namespace": topic.namespace, "finalizers": [f"{GROUP}/topic"]}
     manifest = {"apiVersion": API_VERSION, "kind": topic.key.kind, "metadata": metadata, "spec": spec}
-    said = shlex.quote(json.dumps(manifest, separators=(",", ":")))
-    return f"echo {said} | kubectl create -f - && kubectl delete -n {topic.namespace} {name}"
+    quoted = shlex.quote(json.dumps(manifest, separators=(",", ":")))
+    return f"echo {quoted} | kubectl create -f - && kubectl delete -n {topic.namespace} {name}"

@@ -74,7 +74,9 @@ def cuts(changes: Mapping[str, str | None], current: Mapping[str, ConfigValue]) 
 def _before_and_after(
     changes: Mapping[str, str | None], current: Mapping[str, ConfigValue]
 ) -> tuple[dict[str, str], dict[str, str | None]]:
-    before = {key: found.value for key in RETENTION_KEYS if (found := current.get(key)) and found.value is not None}
+    before = {
+        key: setting.value for key in RETENTION_KEYS if (setting := current.get(key)) and setting.value is not None
+    }
     after: dict[str, str | None] = dict(before)
     for key in before.keys() & changes.keys():
         after[key] = changes[key] if changes[key] is not None else current[key].default

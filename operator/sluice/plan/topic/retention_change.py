@@ -71,8 +71,8 @@ class RetentionChange:
         if self.had is None and self.wanted is None:
             return seen
         kept = seen.config.get(RETENTION_MS)
-        found = tuple(self._trimming(int(kept.value) if kept and kept.value else None))
-        return dataclasses.replace(seen, classed=True, trimming=found)
+        trimming = tuple(self._trimming(int(kept.value) if kept and kept.value else None))
+        return dataclasses.replace(seen, classed=True, trimming=trimming)
 
     def explained(self, plan: TopicPlan, seen: ObservedTopic) -> TopicPlan:
         """The plan with the retention that is wanted, and with all that there is to know of a refusal."""

@@ -81,14 +81,14 @@ def in_words(records: int, size: int | None, groups: Iterable[str], replays: Ite
 
 def in_all(topics: Iterable[Mapping[str, Any]]) -> str:
     """The effects that the bodies of Topics have in their statuses, as one sentence."""
-    found = [(body.get("status") or {}).get("shortening") or {} for body in topics]
-    if any("records" not in one for one in found):
+    shortenings = [(body.get("status") or {}).get("shortening") or {} for body in topics]
+    if any("records" not in one for one in shortenings):
         return "Sluice hasn't counted the records of all these Topics"
     return in_words(
-        sum(one["records"] for one in found),
-        sum(one["bytes"] for one in found) if all("bytes" in one for one in found) else None,
-        {name for one in found for name in one.get("groups") or ()},
-        {name for one in found for name in one.get("replays") or ()},
+        sum(one["records"] for one in shortenings),
+        sum(one["bytes"] for one in shortenings) if all("bytes" in one for one in shortenings) else None,
+        {name for one in shortenings for name in one.get("groups") or ()},
+        {name for one in shortenings for name in one.get("replays") or ()},
     )
 
 
@@ -106,15 +106,15 @@ class ChangeRow(Model):
 
 def change_rows(cluster: Key, topics: Iterable[Mapping[str, Any]]) -> list[ChangeRow]:
     """Lines for the Topics of a cluster whose shorter retention waits, by the bodies of Topics of all clusters."""
-    found = []
+    rows = []
     for body in topics:
         status = body.get("status") or {}
         if cluster in clusters_of(body) and (status.get("shortening") or is_refused(status)):
             known = {
                 key: value for key, value in (status.get("shortening") or {}).items() if key in ChangeRow.model_fields
             }
-            found.append(ChangeRow(topic=name_in_kafka(body), object="/".join(key_of(body)[1:]), **known))
-    return sorted(found, key=lambda row: (row.topic, row.object))
+            rows.append(ChangeRow(topic=name_in_kafka(body), object="/".join(key_of(body)[1:]), **known))
+    return sorted(rows, key=lambda row: (row.topic, row.object))
 
 
 def is_refused(status: Mapping[str, Any]) -> bool:

@@ -18,7 +18,7 @@ Readers = Mapping[str, Positions]
 
 def replays_of(topic: TopicDescription, jobs: Iterable[Mapping[str, Any]]) -> Readers:
     """Replays that have a plan to copy from a topic and haven't ended, by the bodies of ReplayJobs."""
-    found: dict[str, dict[TopicPartition, int]] = {}
+    by_replay: dict[str, dict[TopicPartition, int]] = {}
     for body in jobs:
         status = body.get("status") or {}
         plan = status.get("plan")
@@ -30,8 +30,8 @@ def replays_of(topic: TopicDescription, jobs: Iterable[Mapping[str, Any]]) -> Re
             position = max(part["start"], done.get(number, 0))
             if ids.get(part.get("topic"), plan["sourceTopicId"]) == topic.id and position < part["end"]:
                 name = "/".join(key_of(body)[1:])
-                found.setdefault(name, {})[TopicPartition(topic.name, part["partition"])] = position
-    return found
+                by_replay.setdefault(name, {})[TopicPartition(topic.name, part["partition"])] = position
+    return by_replay
 
 
 def needing(readers: Readers, ends: Mapping[TopicPartition, Ends], before: Positions) -> list[str]:

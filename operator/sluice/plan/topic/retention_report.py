@@ -44,11 +44,11 @@ class KeptTopic(_Part):
     @classmethod
     def of(cls, config: Mapping[str, str | None], brokers: Brokers, oldest_ms: int | None) -> KeptTopic:
         """By the settings that the topic has in Kafka."""
-        found = lifetime(config, brokers)
+        span = lifetime(config, brokers)
         return cls(
             keeps=_in_words(config),
-            shortest_ms=None if found.shortest == math.inf else int(found.shortest),
-            longest_ms=None if found.longest == math.inf else int(found.longest),
+            shortest_ms=None if span.shortest == math.inf else int(span.shortest),
+            longest_ms=None if span.longest == math.inf else int(span.longest),
             oldest_ms=oldest_ms,
         )
 
@@ -77,15 +77,15 @@ class Row(Model):
 
 def with_trimming(facts: RetentionFacts, topics: Iterable[Mapping[str, Any]]) -> RetentionFacts:
     """The facts with what Sluice deletes earlier than Kafka (``untilConsumedBy``), by the bodies of Topics."""
-    found = dict(facts.topics)
+    by_name = dict(facts.topics)
     for body in topics:
-        has, kept = (body.get("status") or {}).get("retention") or {}, found.get(name := name_in_kafka(body))
+        has, kept = (body.get("status") or {}).get("retention") or {}, by_name.get(name := name_in_kafka(body))
         if kept is None or kept.shortest_ms is None or (rule := has.get("untilConsumedBy")) is None:
             continue
         earlier = milliseconds(rule["atMost"]) - milliseconds(has["keep"])
         keeps = f"{has['keep']}, unconsumed {kept.keeps}"
-        found[name] = kept.model_copy(update={"keeps": keeps, "shortest_ms": max(0, kept.shortest_ms - earlier)})
-    return RetentionFacts(topics=found)
+        by_name[name] = kept.model_copy(update={"keeps": keeps, "shortest_ms": max(0, kept.shortest_ms - earlier)})
+    return RetentionFacts(topics=by_name)
 
 
 def with_holds(facts: RetentionFacts, cluster: Key, holds: Iterable[Mapping[str, Any]]) -> RetentionFacts:
@@ -93,27 +93,29 @@ def with_holds(facts: RetentionFacts, cluster: Key, holds: Iterable[Mapping[str,
     topics = dict(facts.topics)
     for body in sorted(holds, key=key_of):
         until = body["spec"].get("until")
-        said = "/".join(key_of(body)[1:]) + (f" until {until}" if until else "")
+        label = "/".join(key_of(body)[1:]) + (f" until {until}" if until else "")
         held = {topic["name"] for topic in (body.get("status") or {}).get("topics") or ()}
         for name in held & topics.keys() if cluster in clusters_of(body) else ():
-            topics[name] = topics[name].model_copy(update={"holds": (*topics[name].holds, said)})
+            topics[name] = topics[name].model_copy(update={"holds": (*topics[name].holds, label)})
     return RetentionFacts(topics=topics)
 
 
 def with_window_ends(facts: RetentionFacts, ends: Mapping[str, str]) -> RetentionFacts:
     """The facts with the ends of deletion windows, which are given by the names of topics."""
-    found = {name: facts.topics[name].model_copy(update={"window": ends[name]}) for name in ends.keys() & facts.topics}
-    return RetentionFacts(topics=facts.topics | found)
+    updated = {
+        name: facts.topics[name].model_copy(update={"window": ends[name]}) for name in ends.keys() & facts.topics
+    }
+    return RetentionFacts(topics=facts.topics | updated)
 
 
 def without_extras(facts: RetentionFacts, extras_ms: Mapping[str, int]) -> RetentionFacts:
     """The facts without the time that restored topics keep in addition: it ends before a new record needs it."""
-    found = {
+    updated = {
         name: kept.model_copy(update={"shortest_ms": max(0, kept.shortest_ms - extra)})
         for name, extra in extras_ms.items()
         if (kept := facts.topics.get(name)) is not None and kept.shortest_ms is not None
     }
-    return RetentionFacts(topics=facts.topics | found)
+    return RetentionFacts(topics=facts.topics | updated)
 
 
 def rows(

@@ -153,12 +153,12 @@ def judge(
     records, why = _lost(backlog, deleted, last, now)
     lost = found(last.lost if last else None, records, why, now)
     reason, state = _state(backlog, kept, due_at, now)
-    said = [state, *_notes(backlog), *([note] if note else [])]
+    sentences = [state, *_notes(backlog), *([note] if note else [])]
     if lost is not None:
         reason = Reason.UNCONSUMED_DELETED
         loss = f"up to {count(lost.records, 'unconsumed record', 'were')} deleted, last before {stamp(lost.at)}"
-        said = [f"{loss}: {lost.message}", f"Now {state}", *said[1:]]
-    verdict = Verdict(ConditionType.KEPT_UNTIL_CONSUMED, lost is None, reason, ". ".join(said), news=records > 0)
+        sentences = [f"{loss}: {lost.message}", f"Now {state}", *sentences[1:]]
+    verdict = Verdict(ConditionType.KEPT_UNTIL_CONSUMED, lost is None, reason, ". ".join(sentences), news=records > 0)
     return Judged(verdict, list(needed.values()), due_at, lost)
 
 

@@ -30,10 +30,10 @@ def name_problem(resource: str, name: str | None, pattern: str) -> str | None:
         )
     if _EVERYTHING.fullmatch(name):
         return f"{rule} matches nothing, because names aren't regular expressions: for every {resource}, set name: '*'"
-    if found := _PREFIX.fullmatch(name):
+    if match := _PREFIX.fullmatch(name):
         return (
             f"{rule} matches nothing, because * isn't a wildcard there: for all names that begin with "
-            f"{found['prefix']}, set name: {found['prefix']} and pattern: Prefixed"
+            f"{match['prefix']}, set name: {match['prefix']} and pattern: Prefixed"
         )
     if resource == ResourceType.TOPIC.value and not _TOPIC.fullmatch(name):
         return (
@@ -45,11 +45,11 @@ def name_problem(resource: str, name: str | None, pattern: str) -> str | None:
 
 def problems_of(acls: list[Acl]) -> list[str]:
     """Names and operations in a User's ACLs that have no effect."""
-    found: list[str | None] = []
+    problems: list[str | None] = []
     for acl in acls:
-        found.append(name_problem(acl.resource.value, acl.name, acl.pattern.value))
-        found.append(operations_problem(acl.resource.value, acl.name, acl.operations))
-    return [problem for problem in dict.fromkeys(found) if problem is not None]
+        problems.append(name_problem(acl.resource.value, acl.name, acl.pattern.value))
+        problems.append(operations_problem(acl.resource.value, acl.name, acl.operations))
+    return [problem for problem in dict.fromkeys(problems) if problem is not None]
 
 
 def judge_acls(body: Mapping[str, Any], old: Mapping[str, Any] | None) -> tuple[list[str], list[str]]:

@@ -47,13 +47,13 @@ class ObservedUser:
     @property
     def traces(self) -> list[str]:
         """Evidence that the principal exists, in words."""
-        found = (
+        kinds = (
             ("passwords (SCRAM)", self.scram),
             ("ACLs", self.acls),
             ("quotas", self.quotas),
             ("logins", self.logins),
         )
-        return [what for what, there in found if there]
+        return [what for what, there in kinds if there]
 
 
 def user_name(user: User) -> str:

@@ -79,9 +79,9 @@ def logins_in(user: str, acls: Iterable[AclBinding]) -> list[str]:
 
 def uses_in(answer: Iterable[AclBinding]) -> dict[str, Use]:
     """Use by login, from a broker's answer about `use_principal`."""
-    found = {}
+    uses = {}
     for acl in answer:
         idle, _, client = acl.host.partition(" ")
         if idle.isdigit() and not acl.name.endswith(_REVOKED):
-            found[acl.name] = Use(timedelta(milliseconds=int(idle)), client or None)
-    return found
+            uses[acl.name] = Use(timedelta(milliseconds=int(idle)), client or None)
+    return uses

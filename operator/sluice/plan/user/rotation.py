@@ -203,12 +203,12 @@ def unsupported(user: User, cluster: Cluster) -> str | None:
 
 def not_done(user: User, cluster: Cluster) -> str:
     """The condition's message about a User's requests that have no effect; empty if there are none."""
-    asked = [
+    fields = [
         *(["spec.keys"] if user.spec.keys is not None else []),
         *(f"the annotation {name}" for name in ASKED_BY if user.annotations.get(name)),
     ]
     if (why := unsupported(user, cluster)) is not None:
-        return f"no effect of {' and '.join(asked)}: {why}" if asked else ""
+        return f"no effect of {' and '.join(fields)}: {why}" if fields else ""
     if policy_of(user, cluster).in_maintenance_windows and not cluster.spec.maintenance_windows:
         return (
             f"credentials aren't rotated by their lifetime: MessagingCluster {cluster.name} has no maintenanceWindows."

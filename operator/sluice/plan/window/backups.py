@@ -19,8 +19,8 @@ _FIELDS: Final = ("deniesWrites", "settings", "retentionPausedAt", "restored")
 
 def note_of(status: DeletedTopicStatus) -> str:
     """Text of the annotation `BEFORE_WINDOW`."""
-    said = status.manifest()
-    return json.dumps({name: said[name] for name in _FIELDS if said.get(name)}, sort_keys=True)
+    fields = status.manifest()
+    return json.dumps({name: fields[name] for name in _FIELDS if fields.get(name)}, sort_keys=True)
 
 
 def recalled(window: DeletedTopic, config: Config, rules: Rules) -> DeletedTopicStatus:

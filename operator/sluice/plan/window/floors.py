@@ -1,6 +1,6 @@
 """Floors of a topic: records that were written under ``atLeast`` stay, whatever becomes of the Topic or its class.
 
-A floor goes by the present ``atLeast`` of its class, so the cluster's owner can lower it, and nobody else.
+A floor uses the present ``atLeast`` of its class, so the cluster's owner can lower it, and nobody else.
 """
 
 from __future__ import annotations
@@ -44,15 +44,15 @@ def left(floors: Iterable[Floor], at: datetime) -> list[Floor]:
 def floors_of(topic: Topic, cluster: MessagingClusterSpec, known: Iterable[Floor], now: datetime) -> list[Floor]:
     """The floor of the Topic's class, and those of the ``known`` ones that aren't over."""
     classes = {of.name: of for of in cluster.retention.classes} if cluster.retention else {}
-    found: dict[str, Floor] = {}
+    by_class: dict[str, Floor] = {}
     for floor in sorted(left(known, now), key=lambda one: one.left_at or now):
         if (of := classes.get(floor.class_)) is None:
-            found[floor.class_] = floor
+            by_class[floor.class_] = floor
         elif of.at_least is not None:
-            found[floor.class_] = floor.model_copy(update={"at_least": of.at_least, "keep": of.keep})
+            by_class[floor.class_] = floor.model_copy(update={"at_least": of.at_least, "keep": of.keep})
     if (of := class_of(topic.spec, cluster)) is not None and of.at_least is not None:
-        found[of.name] = Floor(class_=of.name, at_least=of.at_least, keep=of.keep)
-    return [floor for _, floor in sorted(found.items()) if end_of(floor, now) > now]
+        by_class[of.name] = Floor(class_=of.name, at_least=of.at_least, keep=of.keep)
+    return [floor for _, floor in sorted(by_class.items()) if end_of(floor, now) > now]
 
 
 def bound(spec: TopicSpec, floors: Iterable[Floor]) -> TopicSpec:
@@ -72,17 +72,17 @@ def explained(topic: Topic, plan: TopicPlan) -> TopicPlan:
     """The plan of a `bound` spec, which asks for no consent where a floor is in the way."""
     if plan.shorter is None or plan.problem is None or plan.problem.reason is not Reason.SHORTER_RETENTION_REFUSED:
         return plan
-    found = plan.shorter.refused
+    cuts = plan.shorter.refused
     broken = [
         (after(floor.left_at, floor.at_least), floor)
         for floor in topic.status.floors
-        if floor.left_at is not None and any(_breaks(cut.key, cut.new, floor) for cut in found)
+        if floor.left_at is not None and any(_breaks(cut.key, cut.new, floor) for cut in cuts)
     ]
     if not broken:
         return plan
     until, floor = max(broken, key=lambda pair: pair[0])
     message = (
-        f"the retention of topic {kafka_name(topic)} isn't shortened ({', '.join(map(str, found))}), because retention"
+        f"the retention of topic {kafka_name(topic)} isn't shortened ({', '.join(map(str, cuts))}), because retention"
         f" class {floor.class_} has promised its records until {stamp(until)} (atLeast: {floor.at_least}). Set that"
         " class in spec.retention, or ask the cluster's owner to lower atLeast"
     )

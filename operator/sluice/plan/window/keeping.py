@@ -148,15 +148,15 @@ def raised_since(own: FormerSetting, longer: int, topic: Topic, cluster: Messagi
     Kafka could delete records in the moment between the former value and the Topic's.
     """
     of = class_of(topic.spec, cluster)
-    said = (topic if of is None else with_class(topic, of, Brokers())).spec.config.get(RETENTION_MS, "")
+    setting = (topic if of is None else with_class(topic, of, Brokers())).spec.config.get(RETENTION_MS, "")
     try:
-        asked = int(said)
+        retention_ms = int(setting)
     except ValueError:
         return None
-    if asked < 0:
+    if retention_ms < 0:
         return longer
-    asked = max(asked, promised_ms(topic))  # a lower one waits for consent
-    return min(asked, longer) if asked > int(own.value) else None
+    retention_ms = max(retention_ms, promised_ms(topic))  # a lower one waits for consent
+    return min(retention_ms, longer) if retention_ms > int(own.value) else None
 
 
 def former_settings(settings: Iterable[FormerSetting], retention_ms: int | None = None) -> dict[str, str | None]:

@@ -57,7 +57,7 @@ def deleted_topic(
         cluster: its cluster, in whose namespace the DeletedTopic outlives the Topic's.
         floors: its floors.
         now: the time.
-        retained: whether the topic stays for good, so that only its floors are remembered.
+        retained: whether the topic stays permanently, so that only its floors are remembered.
     """
     of = class_of(topic.spec, cluster.spec) or topic.status.retention  # the class may have gone with the Topic
     said = DeletedTopicSpec(

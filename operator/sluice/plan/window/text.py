@@ -63,15 +63,17 @@ def retained(window: DeletedTopic, until: datetime) -> str:
 
 def restored(window: DeletedTopic, how: Restoration) -> str:
     """The message for a restored topic: the parts that are back, and those that are missing."""
-    said = [
+    sentences = [
         f"topic {window.spec.topic_name} is restored as Topic {window.spec.former.namespace}/{how.name}, with its"
         f" records, its settings and the offsets of {count((window.status.groups or 0) - len(how.missed), 'group')}"
     ]
     if how.retention_ms is not None:
-        said.append(
+        sentences.append(
             f"Until {stamp(how.until)} its retention is {in_short(how.retention_ms)}, so that consumers can catch up."
             " Then Kafka deletes the records that are older than the topic's own retention"
         )
     if how.missed:
-        said.append(f"Offsets of {count(len(how.missed), 'other group')} are missing: status.restored.missed has them")
-    return ". ".join(said)
+        sentences.append(
+            f"Offsets of {count(len(how.missed), 'other group')} are missing: status.restored.missed has them"
+        )
+    return ". ".join(sentences)

@@ -35,11 +35,11 @@ def is_open(window: DeletedTopic) -> bool:
 
 def readable_ones(bodies: Iterable[Body]) -> list[DeletedTopic]:
     """Those DeletedTopics that this release can read, the oldest first."""
-    found: list[DeletedTopic] = []
+    windows: list[DeletedTopic] = []
     for body in bodies:
         with suppress(InvalidSpecError):  # the object's own condition says so
-            found.append(parse(body))
-    return sorted(found, key=lambda one: (one.spec.deleted_at, one.key))
+            windows.append(parse(body))
+    return sorted(windows, key=lambda one: (one.spec.deleted_at, one.key))
 
 
 class Windows:
@@ -151,13 +151,15 @@ def promised_ms(topic: Topic) -> int:
 
 def after_restore(topic: Topic, observed: ObservedTopic, windows: Iterable[DeletedTopic]) -> ObservedTopic:
     """A restored topic as if it had its own ``retention.ms`` already, or a longer one that it gets later."""
-    found = observed.config.get(RETENTION_MS)
-    own = next(filter(None, (own_retention(window, found) for window in windows)), None)
-    if own is None or found is None:
+    setting = observed.config.get(RETENTION_MS)
+    own = next(filter(None, (own_retention(window, setting) for window in windows)), None)
+    if own is None or setting is None:
         return observed
-    asked = topic.spec.config.get(RETENTION_MS, "").strip()
-    is_raised = asked.isdecimal() and max(int(own.value) + 1, promised_ms(topic)) <= int(asked) <= int(found.value or 0)
-    seen = ConfigValue(asked, True) if is_raised else ConfigValue(own.value, own.overridden)
+    requested = topic.spec.config.get(RETENTION_MS, "").strip()
+    is_raised = requested.isdecimal() and max(int(own.value) + 1, promised_ms(topic)) <= int(requested) <= int(
+        setting.value or 0
+    )
+    seen = ConfigValue(requested, True) if is_raised else ConfigValue(own.value, own.overridden)
     config = {**observed.config, RETENTION_MS: seen}
     if RETENTION_MS in config_changes(topic.spec, topic.status.config_keys, config):
         return observed
@@ -177,5 +179,5 @@ def catch_up_extras(bodies: Iterable[Body]) -> dict[str, int]:
 
 def ends(bodies: Iterable[Body]) -> dict[str, str]:
     """Ends of the open ones among a cluster's windows, by topic; ``unknown`` until the operator has seen Kafka."""
-    found = (one for one in readable_ones(bodies) if is_original(one) and is_open(one))
-    return {one.spec.topic_name: stamp(one.status.until) if one.status.until else "unknown" for one in found}
+    open_windows = (one for one in readable_ones(bodies) if is_original(one) and is_open(one))
+    return {one.spec.topic_name: stamp(one.status.until) if one.status.until else "unknown" for one in open_windows}

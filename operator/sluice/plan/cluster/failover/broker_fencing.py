@@ -1,4 +1,4 @@
-"""The last will of a node whose container died whole: what is to be said in its name, and when nothing is.
+"""Fencing a dead broker whose whole container died: what must be sent in its name, and when nothing is.
 
 While a node lives, its supervisor keeps word of it where the kubelet looks when the container ends (``brokerEpoch``,
 ``quorumEpoch``; broker_image/README.md). So the status of a pod whose container was killed names the very registration
@@ -43,7 +43,7 @@ class Will:
 
 @dataclass(frozen=True)
 class NoWill:
-    """Nothing is to be sent, and why."""
+    """Nothing will be sent, and why."""
 
     why: str
 
@@ -84,12 +84,12 @@ def _epochs(message: object) -> tuple[int | None, int | None] | None:
     """Epochs of broker and quorum, if a message is one of a supervisor's that was killed, and has at least one."""
     try:
         # (A second line tells of the disk.)
-        said = json.loads(message.partition("\n")[0]) if isinstance(message, str) else None
+        payload = json.loads(message.partition("\n")[0]) if isinstance(message, str) else None
     except (ValueError, RecursionError):
         return None
-    if not isinstance(said, dict):
+    if not isinstance(payload, dict):
         return None
-    broker, quorum = (said.get(key) for key in ("brokerEpoch", "quorumEpoch"))
+    broker, quorum = (payload.get(key) for key in ("brokerEpoch", "quorumEpoch"))
     # (true is a number to Python.)
     if any(epoch is not None and (type(epoch) is not int or epoch < 0) for epoch in (broker, quorum)):
         return None

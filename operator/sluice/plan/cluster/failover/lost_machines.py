@@ -58,7 +58,7 @@ def release(pod: Body, machine: Body | None, now: datetime) -> Release | None:
 def homes(volume: Body) -> frozenset[Label]:
     """Labels of the machines that a PersistentVolume is on; none if others can reach it, too, or might."""
     required = ((volume.get("spec") or {}).get("nodeAffinity") or {}).get("required") or {}
-    found: set[Label] = set()
+    home_labels: set[Label] = set()
     for term in required.get("nodeSelectorTerms") or ():  # one of them is enough to reach it
         names = [
             {(one["key"], value) for value in one.get("values") or ()}
@@ -67,8 +67,8 @@ def homes(volume: Body) -> frozenset[Label]:
         ]
         if not names:
             return frozenset()
-        found |= names[0]
-    return frozenset(found)
+        home_labels |= names[0]
+    return frozenset(home_labels)
 
 
 def lost(on: Collection[Label], machines: Iterable[Body]) -> str | None:

@@ -47,14 +47,14 @@ class Keep:
 
 @dataclass(frozen=True)
 class Wait:
-    """The volume is given up as soon as something else is so."""
+    """The volume is replaced as soon as another condition is met."""
 
     why: str
 
 
 @dataclass(frozen=True)
 class Replace:
-    """The volume is given up now."""
+    """The volume is replaced now."""
 
     why: str
 
@@ -68,15 +68,15 @@ def judge(lost: Lost, policy: LostVolume, coming: Sequence[str], kafka: KafkaSta
         coming: names of other nodes that are on their way, perhaps with an empty volume.
         kafka: Kafka's state; None if it can't be asked, or its first quorum isn't complete.
     """
-    name, told = lost.node.name, f"volume {lost.claim} is on {lost.where}"
+    name, location = lost.node.name, f"volume {lost.claim} is on {lost.where}"
     kubectl = f"kubectl -n {lost.namespace}"
     if policy is LostVolume.RETAIN:
         patch = f"""patch messagingcluster {lost.cluster} --type=merge -p '{_REPLACE}'"""
         return Keep(
-            f"{told}. It is kept, in case the machine returns. To give {name} an empty volume on another "
+            f"{location}. It is kept, in case the machine returns. To give {name} an empty volume on another "
             f"machine as soon as other brokers have all of its data: {kubectl} {patch}"
         )
-    soon = f"{told}. {name} gets an empty volume on another machine as soon as that loses no data. Waiting: "
+    soon = f"{location}. {name} gets an empty volume on another machine as soon as that loses no data. Waiting: "
     if kafka is None:
         return Wait(
             f"{soon}Kafka doesn't answer, or its first quorum was never complete. If several machines are "
@@ -89,7 +89,7 @@ def judge(lost: Lost, policy: LostVolume, coming: Sequence[str], kafka: KafkaSta
             f"{soon}{'; '.join(missed)}. To go on at once and lose what only this volume has: {kubectl} "
             f"delete persistentvolumeclaim {lost.claim}"
         )
-    return Replace(f"{told}. {name} gets an empty volume on another machine, and copies its data from other nodes")
+    return Replace(f"{location}. {name} gets an empty volume on another machine, and copies its data from other nodes")
 
 
 def _danger(node: NodeState, kafka: KafkaState) -> str | None:

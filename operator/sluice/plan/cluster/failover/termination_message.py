@@ -100,10 +100,10 @@ def latest_end(container: Mapping[str, Any]) -> Mapping[str, Any]:
 
 def _read(message: str) -> LastWords:
     first = message.partition("\n")[0].strip()
-    said = "" if first.startswith("{") else first
+    first_line = "" if first.startswith("{") else first
     fatal = _FATAL.search(message)
     error = fatal[1] if fatal else ""
-    found = _DISK.search(message)
-    if found is None or found[1] not in set(DiskTrouble):
-        return LastWords(said, error=error)
-    return LastWords(said, DiskTrouble(found[1]), found[2], error)
+    match = _DISK.search(message)
+    if match is None or match[1] not in set(DiskTrouble):
+        return LastWords(first_line, error=error)
+    return LastWords(first_line, DiskTrouble(match[1]), match[2], error)

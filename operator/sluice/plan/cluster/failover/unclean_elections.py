@@ -1,7 +1,7 @@
 """Unclean elections: whether a consent holds for a partition as it is, and what it lacks.
 
 The controllers elect a clean leader if they can, also when they are asked for an unclean one. What must not happen is
-that somebody gives up records that would have come back: a consent names the topic, by its id, the epoch in which there
+that somebody discards records that would have come back: a consent names the topic, by its id, the epoch in which there
 is no leader, and each broker that has every record and may return. It is used up with that epoch.
 """
 

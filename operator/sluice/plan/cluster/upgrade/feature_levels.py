@@ -9,7 +9,7 @@ from sluice.versions import KAFKA_VERSIONS, METADATA_LEVELS
 
 METADATA_VERSION: Final = "metadata.version"
 NEVER: Final = frozenset({"kraft.version"})
-"""Its level is decided when a cluster is made: raising it can't be taken back, and no upgrade needs it."""
+"""Its level is decided when a cluster is created: raising it can't be undone, and no upgrade needs it."""
 
 
 class Feature(NamedTuple):

@@ -107,11 +107,11 @@ def _unread(peers: Mapping[int, Collection[int]], loads: Loads) -> Verdict:
             Judgement.UNKNOWN,
             [f"metrics of node {listed([str(n) for n in unread])} haven't been measured for long enough"],
         )
-    told = (
+    message = (
         f"metrics can't be read: {listed(trouble, 2)} (to upgrade without them, set "
         "upgrade.analysis.load.enabled: false)"
     )
-    return Verdict(Judgement.UNKNOWN, [told])
+    return Verdict(Judgement.UNKNOWN, [message])
 
 
 def _busy(node: int, load: Load, beside: Sequence[Load], limits: LoadLimits) -> list[str]:

@@ -29,7 +29,7 @@ def followed(
     """The record of upgraded nodes (in the order in which they were), after what has become of them since."""
     before = {(node.id, node.since): node for node in known}
     behind = _behind(upgraded, kafka)
-    found = []
+    followed_nodes = []
     for member in upgraded:
         if member.since is None:
             continue
@@ -48,12 +48,12 @@ def followed(
                     "caught_up": caught_up,
                 }
             )
-        found.append(node)
-    return found
+        followed_nodes.append(node)
+    return followed_nodes
 
 
 def steady(nodes: Iterable[UpgradedNode]) -> list[UpgradedNode]:
-    """The same after a soak that has passed: interruptions are counted anew."""
+    """The same after a soak that has passed: interruptions are counted from zero again."""
     return [node.model_copy(update={"interruptions": 0}) for node in nodes]
 
 

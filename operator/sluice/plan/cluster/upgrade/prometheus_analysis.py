@@ -63,12 +63,12 @@ class Answers:
         if any(math.isnan(value) for value in values):
             return self.without("the result isn't a number (NaN)")
         if query.max is not None and max(values) > query.max:
-            told = f"{max(values):g}, above the maximum of {query.max:g}"
+            violation = f"{max(values):g}, above the maximum of {query.max:g}"
         elif query.min is not None and min(values) < query.min:
-            told = f"{min(values):g}, below the minimum of {query.min:g}"
+            violation = f"{min(values):g}, below the minimum of {query.min:g}"
         else:
             return dataclasses.replace(self, good=self.good + 1, silent=0, latest=f"{max(values):g}")
-        return dataclasses.replace(self, good=0, beyond=self.beyond + 1, silent=0, latest=told)
+        return dataclasses.replace(self, good=0, beyond=self.beyond + 1, silent=0, latest=violation)
 
     def without(self, why: str) -> Answers:
         """Asked once more, without an answer."""
@@ -87,7 +87,7 @@ def questions(
         names: values of the placeholders ``namespace`` and ``cluster``.
     """
     beside = "|".join(sorted(others))
-    asked = []
+    all_questions = []
     for query in queries:
         named = set(_PLACEHOLDER.findall(query.query))
         if "others" in named and not beside:
@@ -95,8 +95,8 @@ def questions(
         each = sorted(upgraded.items()) if named & {"pod", "node"} else [(-1, "")]
         for node, pod in each:
             values = {**names, "others": beside, "pod": pod, "node": str(node)}
-            asked.append(Question(query, _filled(query.query, values), pod))
-    return asked
+            all_questions.append(Question(query, _filled(query.query, values), pod))
+    return all_questions
 
 
 def _filled(template: str, values: Mapping[str, str]) -> str:

@@ -93,7 +93,7 @@ def as_target(asked: str, release: str) -> str:
 
 
 def goes_back(record: UpgradeStatus | None, target: str) -> bool:
-    """Whether nodes that run ``target`` by this upgrade are to be put back.
+    """Whether nodes that run ``target`` by this upgrade must be rolled back.
 
     What the spec asks for and has failed isn't tried again because another release of Sluice would make it. Where only
     a release was to blame, the next one is another target.
@@ -111,7 +111,7 @@ def begun(record: UpgradeStatus | None, target: str) -> bool:
 
 
 def under_way(record: UpgradeStatus | None) -> bool:
-    """Whether an upgrade has begun and neither completed nor been taken back."""
+    """Whether an upgrade has begun and neither completed nor been rolled back."""
     return record is not None and record.phase in (UpgradePhase.PROGRESSING, UpgradePhase.ROLLING_BACK)
 
 
@@ -196,12 +196,12 @@ def _go_on(record: UpgradeStatus, upgraded: Sequence[Member], seen: Seen, policy
 
 def _next(record: UpgradeStatus, seen: Seen, now: datetime) -> Decision:
     """The gate's choice among nodes that aren't upgraded; nobody is left at the end."""
-    asked = [
+    candidates = [
         dataclasses.replace(member.node, why_stale=member.why_target, lacks=member.target_lacks)
         for member in seen.members
     ]
     permitted = record.cause is not UpgradeCause.RELEASE or record.at_once or seen.permission.open
-    chosen = decide(asked, seen.kafka, vetoes=seen.vetoes if permitted else {})
+    chosen = decide(candidates, seen.kafka, vetoes=seen.vetoes if permitted else {})
     if isinstance(chosen, Restart):
         if not permitted:
             if seen.permission.word:
@@ -271,7 +271,7 @@ def _put_back(record: UpgradeStatus, seen: Seen, now: datetime) -> Decision:
     waiting = _restarts(seen)
     if not isinstance(waiting, Done):
         return waiting
-    # The spec may ask for it again meanwhile: what was taken back by a word may be tried again by one.
+    # The spec may ask for it again meanwhile: what a spec change reverted, another may retry.
     phase = UpgradePhase.REVERTED if record.evidence == [_NO_LONGER] else UpgradePhase.ROLLED_BACK
     ended = record.model_copy(update={"phase": phase, "ended_at": stamp(now), "nodes": []})
     return Record(ended, f"the upgrade has been rolled back: {record.what}", warning=True)

@@ -37,8 +37,8 @@ def expression(text: str) -> Expression:
     try:
         program = cel.compile(text)
     except ValueError as error:
-        found = _WHERE.search(str(error))
-        raise ValueError(f"line {found[1]}, column {found[2]}: {found[3]}" if found else str(error)) from None
+        result = _WHERE.search(str(error))
+        raise ValueError(f"line {result[1]}, column {result[2]}: {result[3]}" if result else str(error)) from None
     names = set(program.variables()) - set(_COMPREHENSION.findall(text))
     if unknown := sorted(names - set(VARIABLES)):
         raise ValueError(f"{', '.join(unknown)} doesn't exist here: the expression can use {', '.join(VARIABLES)}")
@@ -46,7 +46,7 @@ def expression(text: str) -> Expression:
 
     def holds(of: dict[str, Any]) -> bool:
         try:
-            found = execute(of)
+            result = execute(of)
         except KeyError as error:
             # A name that isn't the expression's is of the record.
             name = str(error.args[0]) if error.args else ""
@@ -55,10 +55,10 @@ def expression(text: str) -> Expression:
             raise NotEvaluatedError(f"it can't be evaluated ({type(error).__name__})") from None
         except RuntimeError as error:
             function = _UNDEFINED.match(str(error))
-            said = f"{function[1]} can't be applied to a value of this type" if function else "it can't be evaluated"
-            raise NotEvaluatedError(said) from None
-        if not isinstance(found, bool):
-            raise NotEvaluatedError(f"its result is {type(found).__name__}, not true or false")
-        return found
+            message = f"{function[1]} can't be applied to a value of this type" if function else "it can't be evaluated"
+            raise NotEvaluatedError(message) from None
+        if not isinstance(result, bool):
+            raise NotEvaluatedError(f"its result is {type(result).__name__}, not true or false")
+        return result
 
     return Expression(frozenset(names), holds)

@@ -96,8 +96,8 @@ def _alike(own: Likeness, one: Earlier) -> bool:
 
 def _stopped(own: Likeness, earlier: Sequence[Earlier]) -> Earlier | None:
     """The replay that was asked for the same range and stopped before its end: its range is the one that counts."""
-    found = [one for one in earlier if one.likeness == own and not one.finished and one.done]
-    return max(found, key=lambda one: one.plan.planned_at, default=None)
+    unfinished = [one for one in earlier if one.likeness == own and not one.finished and one.done]
+    return max(unfinished, key=lambda one: one.plan.planned_at, default=None)
 
 
 def _topics(spec: ReplayJobSpec, plan: ReplayPlan) -> list[tuple[str | None, str]]:
@@ -156,8 +156,8 @@ def _warnings(whole: ReplayPlan, base: ReplayPlan) -> list[str]:
     """Those of the range are of the time when it was frozen, as its offsets are; all others are of now."""
     if base is whole:
         return whole.warnings
-    frozen = [said for said in base.warnings if of_the_range(said)]
-    return [*frozen, *(said for said in whole.warnings if not of_the_range(said))]
+    frozen = [warning for warning in base.warnings if of_the_range(warning)]
+    return [*frozen, *(warning for warning in whole.warnings if not of_the_range(warning))]
 
 
 def _size(sizes: dict[Place, int], source: str) -> int:
@@ -174,14 +174,14 @@ def _told(own: Likeness, done: int, offsets: int, met: Sequence[Earlier]) -> str
 def _left_out(own: Likeness, met: Sequence[Earlier]) -> str:
     """A note on records that earlier replays left out, and that the present spec might treat differently."""
     excluded = [one for one in met if one.likeness and one.likeness.on_error is OnError.EXCLUDE]
-    found = {
+    counts = {
         "invalid": sum(one.counts.invalid for one in met),
         "replayed too often": sum(one.counts.exhausted for one in met),
         "impossible to send back": sum(one.counts.unroutable for one in met),
         "excluded by spec.select": sum(one.counts.filtered for one in excluded) * (own.on_error is OnError.INCLUDE),
     }
-    told = ", ".join(f"{count:,} {why}" for why, count in found.items() if count)
-    return f"records that the earlier spec left out aren't copied now ({told})" if told else ""
+    summary = ", ".join(f"{count:,} {why}" for why, count in counts.items() if count)
+    return f"records that the earlier spec left out aren't copied now ({summary})" if summary else ""
 
 
 def _nothing_left(own: Likeness, plan: ReplayPlan, met: Sequence[Earlier]) -> Done:
@@ -233,13 +233,13 @@ def _unlike(wanted: Sequence[Stretch], last: Earlier) -> str:
 
 def _stands(earlier: Earlier) -> str:
     """The positions at which a replay stopped, in words; the object whose status showed them may be gone."""
-    found = [
+    positions = [
         f"{p.topic or 'partition'}{'-' if p.topic else ' '}{p.partition} up to {earlier.copied[p.place]}"
         for p in earlier.plan.partitions
         if earlier.copied[p.place] > p.start
     ]
-    more = f" and {len(found) - _MOST_NAMED} more" if len(found) > _MOST_NAMED else ""
-    return ", ".join(found[:_MOST_NAMED]) + more
+    more = f" and {len(positions) - _MOST_NAMED} more" if len(positions) > _MOST_NAMED else ""
+    return ", ".join(positions[:_MOST_NAMED]) + more
 
 
 def _untouched(wanted: Sequence[Stretch], last: Earlier) -> list[str]:
@@ -273,8 +273,8 @@ def _copied_between(wanted: Sequence[Stretch], met: Sequence[Earlier]) -> tuple[
     if any(not (one.finished or (one.open and one is _last(met))) for one in met):
         return None
     done = [stretch for one in met for stretch in stretches(one.plan)]
-    found = {_between(one, [other for other in done if other.place == one.place]) for one in wanted}
-    return found.pop() if len(found) == 1 else None
+    spans = {_between(one, [other for other in done if other.place == one.place]) for one in wanted}
+    return spans.pop() if len(spans) == 1 else None
 
 
 def _between(one: Stretch, done: Sequence[Stretch]) -> tuple[datetime | None, datetime] | None:

@@ -23,7 +23,7 @@ def present_warnings(spec: ReplayJobSpec, plan: ReplayPlan, observed: Sequence[O
     parts = list(zip(spec.parts, observed, strict=True))
     several = len(parts) > 1
     shards = plan.shards
-    found, remembered = selection.warnings(spec), []
+    messages, remembered = selection.warnings(spec), []
     for part, seen in parts:
         own = [p for p in plan.partitions if p.topic in (None, seen.source.name)]
         ranges = {p.partition: (p.start, p.end) for p in own if p.partition in seen.partitions}
@@ -32,9 +32,9 @@ def present_warnings(spec: ReplayJobSpec, plan: ReplayPlan, observed: Sequence[O
             remembered.append((shards[p.place], selection.to_remember(part, p.end - p.start, there)))
         for look in seen.looks():
             of = f"{look.source.name}: " if several else ""
-            found += warnings.age_warnings(look, ranges, now)
-            found += [f"{of}{text}" for text in warnings.future_warnings(look, ranges)]
-            found += warnings.config_warnings(look)
-            found += redrive.warnings(part, list(ranges), look.target)
-            found += look.notes
-    return list(dict.fromkeys([*found, *key_memory.warnings(remembered)]))
+            messages += warnings.age_warnings(look, ranges, now)
+            messages += [f"{of}{text}" for text in warnings.future_warnings(look, ranges)]
+            messages += warnings.config_warnings(look)
+            messages += redrive.warnings(part, list(ranges), look.target)
+            messages += look.notes
+    return list(dict.fromkeys([*messages, *key_memory.warnings(remembered)]))

@@ -74,12 +74,12 @@ def estimate(
 
     records = expected(lambda look: look.taken)
     size = expected(lambda look: look.bytes * look.taken / max(1, look.records))
-    found = expected(lambda look: look.records)
+    source_records = expected(lambda look: look.records)
     return ReplayEstimate(
         records=records,
         bytes=size,
         invalid=expected(lambda look: look.invalid),
-        seconds=_seconds(spec, found, records, size, workers, [look.time_ms for look in looks]),
+        seconds=_seconds(spec, source_records, records, size, workers, [look.time_ms for look in looks]),
         looked_at=sum(look.records for look in looks),
         problem=problem,
         samples=list(samples[:MOST_SAMPLES]),

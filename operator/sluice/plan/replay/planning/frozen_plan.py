@@ -101,16 +101,16 @@ class _Frozen:
 
     def warnings(self, now: datetime) -> list[str]:
         """Warnings about the topic's replay."""
-        return [said for look in self.observed.looks() for said in self._warnings(look, now)]
+        return [warning for look in self.observed.looks() for warning in self._warnings(look, now)]
 
     def _warnings(self, look: Observed, now: datetime) -> list[str]:
         of = f"{look.source.name}: " if self.several else ""
         return [
-            *(f"{of}{said}" for said in replay_warnings.range_warnings(self.asked, look, now)),
-            *(f"{of}{said}" for said in shortfalls(self.asked, look, self.ranges)),
-            *(f"{of}{said}" for said in replay_warnings.transaction_warnings(self.asked, look, self.ranges, now)),
+            *(f"{of}{warning}" for warning in replay_warnings.range_warnings(self.asked, look, now)),
+            *(f"{of}{warning}" for warning in shortfalls(self.asked, look, self.ranges)),
+            *(f"{of}{warning}" for warning in replay_warnings.transaction_warnings(self.asked, look, self.ranges, now)),
             *replay_warnings.age_warnings(look, self.ranges, now),
-            *(f"{of}{said}" for said in replay_warnings.future_warnings(look, self.ranges)),
+            *(f"{of}{warning}" for warning in replay_warnings.future_warnings(look, self.ranges)),
             *replay_warnings.key_warnings(self.spec, look),
             *replay_warnings.config_warnings(look),
             *redrive.warnings(self.spec, list(self.ranges), look.target),
@@ -191,12 +191,12 @@ def with_schemas_of(spec: ReplayJobSpec, plan: ReplayPlan, later: ReplayPlan) ->
     Its range stays. By other schemas it is another plan, which needs approvals of its own.
     """
     before, now = topics_of(spec, plan), topics_of(spec, later)
-    said = [{name: getattr(topic, name) for name in _SCHEMAS} for topic in now]
-    topics = [topic.model_copy(update=schemas) for topic, schemas in zip(before, said, strict=True)]
+    topic_schemas = [{name: getattr(topic, name) for name in _SCHEMAS} for topic in now]
+    topics = [topic.model_copy(update=schemas) for topic, schemas in zip(before, topic_schemas, strict=True)]
     if topics == before:
         return plan
     warning = f"the schemas of topics have changed since plan {plan.hash} was made: this plan uses the new ones"
-    changed = said[0] if plan.topics is None else {"topics": topics}
+    changed = topic_schemas[0] if plan.topics is None else {"topics": topics}
     anew = plan.model_copy(update={**changed, "warnings": [*plan.warnings, warning]})
     return hashed(spec, anew)
 
@@ -207,28 +207,28 @@ def hashed(spec: ReplayJobSpec, plan: ReplayPlan) -> ReplayPlan:
 
 
 def _freeze(spec: ReplayJobSpec, observed: Observed, now: datetime, *, several: bool) -> _Frozen:
-    asked = {number: asked_for(spec, number, now, observed.snapshots) for number in observed.partitions}
-    ranges = {number: _bounds(asked[number], partition) for number, partition in observed.partitions.items()}
-    return _Frozen(spec, observed, asked, ranges, several)
+    requested = {number: asked_for(spec, number, now, observed.snapshots) for number in observed.partitions}
+    ranges = {number: _bounds(requested[number], partition) for number, partition in observed.partitions.items()}
+    return _Frozen(spec, observed, requested, ranges, several)
 
 
 def _partitions(frozen: Sequence[_Frozen], workers: int) -> tuple[list[PartitionRange], Asked]:
-    """Partitions of all topics, shared out to workers; and the times that are common to them."""
-    found = [
+    """Partitions of all topics, assigned to workers; and the times that are common to them."""
+    rows = [
         (
             one.spec.source.topic if one.several else None,
             number,
-            asked,
+            requested,
             one.unread_from(number),
             one.ranges[number],
         )
         for one in frozen
-        for number, asked in sorted(one.asked.items())
+        for number, requested in sorted(one.asked.items())
     ]
-    sizes = {(topic or "", number): end - start for topic, number, _, _, (start, end) in found}
+    sizes = {(topic or "", number): end - start for topic, number, _, _, (start, end) in rows}
     shards = share_out(sizes, workers)
-    own = range.own_times(frozen[0].spec.source.range, [asked for _, _, asked, _, _ in found])
-    common = found[0][2] if found and not own else Asked()
+    own = range.own_times(frozen[0].spec.source.range, [requested for _, _, requested, _, _ in rows])
+    common = rows[0][2] if rows and not own else Asked()
     partitions = [
         PartitionRange(
             topic=topic,
@@ -236,11 +236,11 @@ def _partitions(frozen: Sequence[_Frozen], workers: int) -> tuple[list[Partition
             start=start,
             end=end,
             shard=shards[topic or "", number],
-            from_time=asked.from_time if own else None,
-            to_time=asked.to_time if own else None,
+            from_time=requested.from_time if own else None,
+            to_time=requested.to_time if own else None,
             unread_from=unread,
         )
-        for topic, number, asked, unread, (start, end) in found
+        for topic, number, requested, unread, (start, end) in rows
     ]
     return partitions, common
 
@@ -269,12 +269,12 @@ def _hashed(partition: PartitionRange) -> dict[str, Any]:
 
     ``unread_from`` says nothing about the records that are copied.
     """
-    said = partition.model_dump(mode="json", exclude={"unread_from"})
-    return {key: value for key, value in said.items() if value is not None}
+    fields = partition.model_dump(mode="json", exclude={"unread_from"})
+    return {key: value for key, value in fields.items() if value is not None}
 
 
 def nothing(now: datetime) -> ReplayPlan:
-    """The plan of a replay that is given up before there was one."""
+    """The plan of a replay that is cancelled before it had a plan."""
     return ReplayPlan(hash="", planned_at=now.replace(microsecond=0), source_topic_id="", target_topic_id="", offsets=0)
 
 

@@ -38,17 +38,17 @@ class Look:
 def written_between(before: Look, after: Look) -> tuple[str, ...]:
     """Producers other than replays that wrote between two looks, in words."""
     when = f"between {_clock(before.at)} and {_clock(after.at)} UTC"
-    found: list[str] = []
+    writes: list[str] = []
     for place in moved(before, after.ends):
         changed: set[int] = set()
         if before.producers is not None and after.producers is not None:
             known = before.producers.get(place, {})
             changed = {id_ for id_, now in after.producers.get(place, {}).items() if known.get(id_) != now}
         if others := changed - after.replays:
-            found += [f"producer {id_} wrote to partition {place.partition} {when}" for id_ in sorted(others)]
+            writes += [f"producer {id_} wrote to partition {place.partition} {when}" for id_ in sorted(others)]
         elif not changed:
-            found.append(f"the end of partition {place.partition} moved {when}")
-    return tuple(found)
+            writes.append(f"the end of partition {place.partition} moved {when}")
+    return tuple(writes)
 
 
 def moved(before: Look, ends: Mapping[TopicPartition, int]) -> list[TopicPartition]:
@@ -58,7 +58,7 @@ def moved(before: Look, ends: Mapping[TopicPartition, int]) -> list[TopicPartiti
 
 def dated_now(look: Look) -> dict[TopicPartition, list[ProducerState]]:
     """Producers without transactions whose last records have about the present time, by partition."""
-    found = {
+    by_partition = {
         place: [
             producer
             for id_, producer in producers.items()
@@ -66,7 +66,7 @@ def dated_now(look: Look) -> dict[TopicPartition, list[ProducerState]]:
         ]
         for place, producers in (look.producers or {}).items()
     }
-    return {place: producers for place, producers in found.items() if producers}
+    return {place: producers for place, producers in by_partition.items() if producers}
 
 
 def written_lately(look: Look, newest: Mapping[TopicPartition, int]) -> tuple[str, ...]:
@@ -77,31 +77,31 @@ def written_lately(look: Look, newest: Mapping[TopicPartition, int]) -> tuple[st
         newest: time of the newest record of each partition, in Unix milliseconds, as far as it is known.
     """
     dated = dated_now(look)
-    found: list[str] = []
+    writes: list[str] = []
     for place, producers in sorted((look.producers or {}).items()):
         in_time = dated.get(place, []) if _near(look.at, newest.get(place, _ms(look.at))) else []
         for id_, producer in sorted(producers.items()):
             if id_ in look.replays:
                 continue
             if producer.transaction_start is not None:
-                found.append(f"producer {id_} has an open transaction in partition {place.partition}")
+                writes.append(f"producer {id_} has an open transaction in partition {place.partition}")
             elif producer in in_time or (id_ in look.transactional and _near(look.at, producer.last_timestamp_ms)):
                 last = datetime.fromtimestamp(producer.last_timestamp_ms / 1000, UTC)
-                found.append(f"producer {id_} last wrote to partition {place.partition} at {_clock(last)} UTC")
-    return tuple(found)
+                writes.append(f"producer {id_} last wrote to partition {place.partition} at {_clock(last)} UTC")
+    return tuple(writes)
 
 
 def undated(look: Look) -> dict[TopicPartition, ProducerState]:
     """A producer of each partition that may have written just now, though its records have quite another time."""
-    found: dict[TopicPartition, ProducerState] = {}
+    by_partition: dict[TopicPartition, ProducerState] = {}
     for place, producers in (look.producers or {}).items():
         for id_, producer in producers.items():
             behind_ms = _ms(look.at) - producer.last_timestamp_ms
             if id_ in look.replays | look.transactional or producer.last_timestamp_ms < 0:
                 continue
             if behind_ms > _FORGOTTEN_AFTER.total_seconds() * 1000 or behind_ms < -LIVE_WITHIN.total_seconds() * 1000:
-                found[place] = producer
-    return found
+                by_partition[place] = producer
+    return by_partition
 
 
 def undated_warning(topic: str, found: Mapping[TopicPartition, ProducerState], seconds: float) -> str | None:

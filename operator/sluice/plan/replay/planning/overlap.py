@@ -51,15 +51,15 @@ def stretches(plan: ReplayPlan) -> list[Stretch]:
     """The partitions of a plan; none of topics that Kafka gives no ids."""
     topics = {topic.source: topic for topic in plan.topics or ()}
     sent_to = {destination.target_id for destination in plan.destinations or ()}
-    found = []
+    all_stretches = []
     for p in plan.partitions:
         topic = topics.get(p.topic or "")
         source, target = (topic.source_id, topic.target_id) if topic else (plan.source_topic_id, plan.target_topic_id)
         targets = (sent_to | {target}) - NO_ID
         if source not in NO_ID and targets:
             since, until = p.from_time or plan.from_time, p.to_time or plan.to_time
-            found.append(Stretch(p.place, source, frozenset(targets), p.start, p.end, since, until))
-    return found
+            all_stretches.append(Stretch(p.place, source, frozenset(targets), p.start, p.end, since, until))
+    return all_stretches
 
 
 def target_ids(plan: ReplayPlan) -> frozenset[str]:

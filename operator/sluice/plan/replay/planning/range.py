@@ -58,15 +58,15 @@ def disorder(chosen: Range) -> str | None:
     """
     for override in chosen.overrides:
         start, end = _said(chosen, override.partition)
-        found = (
+        problem = (
             _later(start.offset, end.offset, "offset")
             or _later(start.time, end.time, "time")
             or _later(_length(end), _length(start), "ago")
         )
-        if found is not None:
+        if problem is not None:
             return (
                 f"the range of partition {override.partition} ends before it starts, because its override sets "
-                f"only one of from.{found} and to.{found}: set both in spec.source.range.overrides"
+                f"only one of from.{problem} and to.{problem}: set both in spec.source.range.overrides"
             )
     return None
 
@@ -171,8 +171,8 @@ def _plain(bound: Start | End) -> Start | End:
 
 
 def _plain_override(override: RangeOverride) -> RangeOverride:
-    said = {name: bound for name in _BOUNDS if (bound := getattr(override, name)) is not None}
-    return override.model_copy(update={name: _plain(bound) for name, bound in said.items()})
+    bounds = {name: bound for name in _BOUNDS if (bound := getattr(override, name)) is not None}
+    return override.model_copy(update={name: _plain(bound) for name, bound in bounds.items()})
 
 
 def own_times(chosen: Range, each: Sequence[Asked]) -> bool:

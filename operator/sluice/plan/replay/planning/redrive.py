@@ -47,8 +47,8 @@ def differing(spec: ReplayJobSpec) -> dict[str, Any]:
 
 def _said(spec: ReplayJobSpec, without: set[str] | None = None) -> dict[str, Any]:
     left_out = {"topics", *(without or ())}
-    said = spec.redrive.model_dump(mode="json", by_alias=True, exclude_defaults=True, exclude=left_out)
-    return said | {"topics": sorted([topic.origin, topic.goes_to] for topic in spec.redrive.topics)}
+    fields = spec.redrive.model_dump(mode="json", by_alias=True, exclude_defaults=True, exclude=left_out)
+    return fields | {"topics": sorted([topic.origin, topic.goes_to] for topic in spec.redrive.topics)}
 
 
 def follows_pointers(spec: ReplayJobSpec) -> bool:
@@ -113,15 +113,15 @@ def warnings(spec: ReplayJobSpec, wanted: Sequence[int], target: TopicDescriptio
     """Warnings about the routing of records to the target."""
     if spec.mode is not Mode.REDRIVE:
         return replay_target.warnings(spec.target, wanted, target)
-    found = [
+    messages = [
         (
             "every consumer group of the target topic receives the redriven records, not only the group that "
             "failed to process them (spec.redrive)"
         )
     ]
     if spec.redrive.on_unroutable is OnUnroutable.FAIL:
-        found.append(
+        messages.append(
             "the replay fails at the first dead letter whose headers don't name an allowed origin; records committed "
             "before it stay in the target (spec.redrive.onUnroutable)"
         )
-    return found
+    return messages

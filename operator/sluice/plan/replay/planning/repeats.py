@@ -22,19 +22,19 @@ def warnings(
     """Warnings about records that the plan would copy twice, the latest first; ``unreadable`` are ledger keys."""
     wanted = stretches(plan)
     latest_first = sorted(others, key=lambda other: (other.at, other.key), reverse=True)
-    found = [text for one in latest_first if (text := _told(spec, plan, wanted, one)) is not None]
+    repeats = [text for one in latest_first if (text := _told(spec, plan, wanted, one)) is not None]
     but = _BUT_PRESENT if spec.skip_present else ""
-    told = [f"{text}{_AGAIN}{but}" for text in found[:_MOST_NAMED]]
-    if more := len(found) - len(told):
+    messages = [f"{text}{_AGAIN}{but}" for text in repeats[:_MOST_NAMED]]
+    if more := len(repeats) - len(messages):
         jobs = "ReplayJob" if more == 1 else "ReplayJobs"
-        told.append(f"{more} more {jobs} copied some of these offsets to {goal(spec)}")
+        messages.append(f"{more} more {jobs} copied some of these offsets to {goal(spec)}")
     if unreadable:
         names = ", ".join("/".join(key.split("/")[:2]) for key in unreadable[:_MOST_NAMED])
-        told.append(
+        messages.append(
             f"some of these records may already be in {goal(spec)}: ReplayJob {names} copied to it, and this release of"
             " Sluice can't read in the ledger which records. A later release wrote that entry"
         )
-    return told
+    return messages
 
 
 def _told(spec: ReplayJobSpec, plan: ReplayPlan, wanted: Sequence[Stretch], one: Earlier) -> str | None:
@@ -62,7 +62,7 @@ def repeated(plan: ReplayPlan, present: int) -> str | None:
 
     ``present`` is how many records spec.skipPresent found in the target: if it found none, it kept nothing out.
     """
-    told = [text if present else text.removesuffix(_BUT_PRESENT) for text in plan.warnings]
-    found = [text.removesuffix(_AGAIN) for text in told if text.endswith(_AGAIN)]
-    more = f" (and {len(found) - 1} more: status.plan.warnings)" if len(found) > 1 else ""
-    return f"some records may be in the target twice: {found[0]}{more}" if found else None
+    messages = [text if present else text.removesuffix(_BUT_PRESENT) for text in plan.warnings]
+    repeats = [text.removesuffix(_AGAIN) for text in messages if text.endswith(_AGAIN)]
+    more = f" (and {len(repeats) - 1} more: status.plan.warnings)" if len(repeats) > 1 else ""
+    return f"some records may be in the target twice: {repeats[0]}{more}" if repeats else None

@@ -31,21 +31,21 @@ def differing(spec: ReplayJobSpec) -> dict[str, Any]:
 
     Specs that mean the same give the same result.
     """
-    said = spec.model_dump(mode="json", by_alias=True, exclude_defaults=True, include=_FIELDS)
+    fields = spec.model_dump(mode="json", by_alias=True, exclude_defaults=True, include=_FIELDS)
     if spec.ordering is Ordering.SKIP_SUPERSEDED:  # to accept another order is a consent, by which no record differs
-        said["ordering"] = spec.ordering.value
+        fields["ordering"] = spec.ordering.value
     if spec.validation is not None:
-        said["validation"].pop("samples", None)  # of what is told; the same records are copied
-    found: dict[str, Any] = _sorted(said)
-    return found
+        fields["validation"].pop("samples", None)  # of what is told; the same records are copied
+    normalized: dict[str, Any] = _sorted(fields)
+    return normalized
 
 
 def _sorted(value: Any, name: str = "") -> Any:
     if isinstance(value, dict):
         return {key: _sorted(inner, key) for key, inner in value.items()}
     if isinstance(value, list) and name in _ORDERLESS:
-        found = {json.dumps(_sorted(inner), sort_keys=True): _sorted(inner) for inner in value}
-        return [found[key] for key in sorted(found)]
+        by_json = {json.dumps(_sorted(inner), sort_keys=True): _sorted(inner) for inner in value}
+        return [by_json[key] for key in sorted(by_json)]
     return value
 
 
@@ -130,8 +130,8 @@ def no_schema(spec: ReplayJobSpec, target: str, schemas: Schemas) -> str | None:
 def unreadable(spec: ReplayJobSpec, schemas: Schemas) -> str | None:
     """The reason that values can't be decoded, if the replay needs that and Topics declare them as Avro; else None."""
     source, read_by = spec.source.topic, schemas.read_by
-    asked = spec.select.value if spec.select else None
-    if asked and asked.framing is Framing.CONFLUENT and read_by and read_by.framing != Framing.CONFLUENT:
+    value_filter = spec.select.value if spec.select else None
+    if value_filter and value_filter.framing is Framing.CONFLUENT and read_by and read_by.framing != Framing.CONFLUENT:
         return (
             f"spec.select.value.framing is Confluent, but according to the schema of topic {source} its Avro "
             "values have no framing: correct spec.schema of its Topic, or create another ReplayJob without "
@@ -142,7 +142,7 @@ def unreadable(spec: ReplayJobSpec, schemas: Schemas) -> str | None:
             judge(schema)
         except ValueError as error:
             return (
-                f"{'spec.select.value' if asked else 'spec.skipPresent'} needs the schema of topic {topic} to "
+                f"{'spec.select.value' if value_filter else 'spec.skipPresent'} needs the schema of topic {topic} to "
                 f"read Avro values, but the schema is invalid: {error}; correct spec.schema of its Topic"
             )
     return None
@@ -158,12 +158,12 @@ def _looked_into(spec: ReplayJobSpec, schemas: Schemas) -> Iterator[tuple[str, S
 
 def too_long(planned: Sequence[tuple[ReplayJobSpec, Schemas]]) -> str | None:
     """The reason that the topics' schemas together are too large for a replay, or None; one schema always fits."""
-    found = [one for part, schemas in planned for one in _looked_into(part, schemas)]
-    found += [(part.target.topic, schemas.held_to) for part, schemas in planned if schemas.held_to]
-    found += [each for _, schemas in planned for each in schemas.by_target]
-    if len(found) < 2 or sum(len(json.dumps(one.definition)) for _, one in found) <= _MOST_SCHEMAS:
+    topic_schemas = [one for part, schemas in planned for one in _looked_into(part, schemas)]
+    topic_schemas += [(part.target.topic, schemas.held_to) for part, schemas in planned if schemas.held_to]
+    topic_schemas += [each for _, schemas in planned for each in schemas.by_target]
+    if len(topic_schemas) < 2 or sum(len(json.dumps(one.definition)) for _, one in topic_schemas) <= _MOST_SCHEMAS:
         return None
-    topics = list(dict.fromkeys(topic for topic, _ in found))
+    topics = list(dict.fromkeys(topic for topic, _ in topic_schemas))
     return (
         f"the schemas of topics {some(topics)} are too large together for one replay: shorten their "
         "doc attributes, above all those that aren't ASCII"
@@ -182,28 +182,28 @@ def _expressions(spec: ReplayJobSpec) -> Iterator[tuple[str, str]]:
 
 def warnings(spec: ReplayJobSpec) -> list[str]:
     """Warnings about the selection."""
-    found = []
+    messages = []
     if spec.select is not None and spec.select.key is not None:
-        found.append("records without a key are left out (spec.select.key)")
+        messages.append("records without a key are left out (spec.select.key)")
     if spec.select is not None and spec.select.latest_per_key:
-        found.append("the range is read twice, and records without a key are left out (spec.select.latestPerKey)")
+        messages.append("the range is read twice, and records without a key are left out (spec.select.latestPerKey)")
     if spec.ordering is Ordering.SKIP_SUPERSEDED:
-        found.append(
+        messages.append(
             "records without a key are always copied. Records that other producers write to the target "
             "during a transaction of the replay, about a second, aren't compared with it (spec.ordering: "
             "SkipSuperseded)"
         )
     if spec.skip_present is not None and spec.skip_present.field is not None:
-        found.append(f"records without {spec.skip_present.field} are always copied (spec.skipPresent)")
+        messages.append(f"records without {spec.skip_present.field} are always copied (spec.skipPresent)")
     if reads_target(spec):
-        found.append("each worker reads its partitions of the target before it copies anything")
+        messages.append("each worker reads its partitions of the target before it copies anything")
     if spec.provenance is Provenance.HEADERS:
-        found.append(
+        messages.append(
             f"headers (spec.provenance) make each record up to {_growth(spec)} bytes larger, plus the length of the "
             "ReplayJob's namespace, name and runId. The replay fails at a record that then exceeds the target's "
             "max.message.bytes"
         )
-    return found
+    return messages
 
 
 def _growth(spec: ReplayJobSpec) -> int:

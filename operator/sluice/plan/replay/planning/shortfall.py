@@ -32,15 +32,17 @@ def shortfalls(asked: Mapping[int, Asked], observed: Observed, ranges: Mapping[i
     partitions = observed.partitions
     filled = [number for number, partition in partitions.items() if partition.earliest < partition.stable]
     empty = [number for number in filled if ranges[number][0] == ranges[number][1]]
-    found = []
+    messages = []
     if not filled and partitions:
-        found.append(f"{NOTHING}: topic {observed.source.name} has no records there")
+        messages.append(f"{NOTHING}: topic {observed.source.name} has no records there")
     elif len(empty) == len(filled):
-        found.extend(f"{NOTHING}: {_why(asked[number], partitions[number])}" for number in empty[:1])
+        messages.extend(f"{NOTHING}: {_why(asked[number], partitions[number])}" for number in empty[:1])
     elif empty:
-        found.append(f"{named('partition', [*map(str, empty)], 'have')} {_NONE}")
-    found += dict.fromkeys(said for number, one in asked.items() for said in _taken_for_times(one, partitions[number]))
-    return found + _ends(asked, observed, ranges)
+        messages.append(f"{named('partition', [*map(str, empty)], 'have')} {_NONE}")
+    messages += dict.fromkeys(
+        message for number, one in asked.items() for message in _taken_for_times(one, partitions[number])
+    )
+    return messages + _ends(asked, observed, ranges)
 
 
 def of_the_range(warning: str) -> bool:
@@ -50,14 +52,14 @@ def of_the_range(warning: str) -> bool:
 
 def emptiness(plan: ReplayPlan) -> str | None:
     """The warning that says why a plan has nothing to copy; None if it has something, or has no such warning."""
-    return next((said for said in plan.warnings if NOTHING in said), None) if not plan.offsets else None
+    return next((warning for warning in plan.warnings if NOTHING in warning), None) if not plan.offsets else None
 
 
 def empty_topics(plan: ReplayPlan) -> str | None:
     """A clause on those of several topics that have nothing in the range; None if all of them have, or none has."""
-    found = [said for said in plan.warnings if NOTHING in said] if plan.offsets else []
-    more = f" (and {len(found) - 1} more: status.plan.warnings)" if len(found) > 1 else ""
-    return f"{found[0]}{more}" if found else None
+    messages = [warning for warning in plan.warnings if NOTHING in warning] if plan.offsets else []
+    more = f" (and {len(messages) - 1} more: status.plan.warnings)" if len(messages) > 1 else ""
+    return f"{messages[0]}{more}" if messages else None
 
 
 def unread(plan: ReplayPlan) -> str | None:
@@ -123,18 +125,18 @@ def _ends(asked: Mapping[int, Asked], observed: Observed, ranges: Mapping[int, t
         if tail.early is not None and end - start > _MANY:
             offset, time_ms = tail.early
             long.append(f"partition {number} ({end - start:,} offsets; offset {offset} is of {day(time_ms)})")
-    found = []
+    messages = []
     if far:
-        found.append(
+        messages.append(
             f"{_UNREAD} {far[0]}{_more(far)}: set spec.source.range.readToEnd to read on, in case earlier "
             "records follow"
         )
     if long:
-        found.append(
+        messages.append(
             f"{_DISORDER}, so everything after the start is read in {long[0]}{_more(long)}; set an end by "
             "offset to read less"
         )
-    return found
+    return messages
 
 
 def _more(places: Sequence[str]) -> str:

@@ -56,22 +56,22 @@ def identity(target: Target, namespace: str = "") -> dict[str, Any]:
 
     ``namespace`` is the job's, in which its cluster is unless it says another.
     """
-    said = target.model_dump(mode="json", by_alias=True, exclude_defaults=True)
+    fields = target.model_dump(mode="json", by_alias=True, exclude_defaults=True)
     if target.cluster_ref is not None:
-        said["clusterRef"] = [target.cluster_ref.namespace or namespace, target.cluster_ref.name]
+        fields["clusterRef"] = [target.cluster_ref.namespace or namespace, target.cluster_ref.name]
     if target.partitions is not None:
-        said["partitions"] = sorted([pair.source, pair.target] for pair in target.partitions)
-    return said
+        fields["partitions"] = sorted([pair.source, pair.target] for pair in target.partitions)
+    return fields
 
 
 def differing(target: Target) -> dict[str, Any]:
     """The target settings that a plan's hash covers; no partitioning if partitions are preserved."""
-    said = identity(target)
-    cluster = {"cluster": said["clusterRef"]} if "clusterRef" in said else {}
+    fields = identity(target)
+    cluster = {"cluster": fields["clusterRef"]} if "clusterRef" in fields else {}
     if target.partitioning is TargetPartitioning.PRESERVE:
         return cluster
     place = ("topic", "topics", "clusterRef")
-    return cluster | {"partitioning": {name: value for name, value in said.items() if name not in place}}
+    return cluster | {"partitioning": {name: value for name, value in fields.items() if name not in place}}
 
 
 def chosen(target: Target, partitions: Sequence[int]) -> Mapping[int, int]:

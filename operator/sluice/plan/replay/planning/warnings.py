@@ -32,30 +32,30 @@ CURTAILED: Final = {
 
 def range_warnings(asked: Mapping[int, Asked], observed: Observed, now: datetime) -> list[str]:
     """Warnings that the range is shorter than requested."""
-    found = []
+    messages = []
     starts = {n: start for n, one in asked.items() if (start := one.from_offset)}
     gone = [n for n, start in starts.items() if start < observed.partitions[n].earliest]
     if gone:
         least = min(starts[n] for n in gone)
-        found.append(
+        messages.append(
             f"the range begins at offset {least}, but {_numbers(gone)} {_verb(gone, 'begin')} later: what was"
             f" before {_DELETED}"
         )
     since = {n: time for n, one in asked.items() if (time := one.from_time) and _begins_later(observed.partitions[n])}
     if since:
         oldest = _second(min(since.values()))
-        found.append(f"the range begins at {oldest}, but the beginning of {_numbers(list(since))} {_DELETED}")
+        messages.append(f"the range begins at {oldest}, but the beginning of {_numbers(list(since))} {_DELETED}")
     ends = {n: end for n, one in asked.items() if (end := one.to_offset) is not None}
     short = [n for n, end in ends.items() if observed.partitions[n].stable < end]
     if short:
         most = max(ends[n] for n in short)
-        found.append(
+        messages.append(
             f"{_numbers(short)} {_verb(short, 'end')} before offset {most}: {_ENDS}"
             f" {'it' if len(short) == 1 else 'they'} ended at planning"
         )
     if (latest := max((one.to_time for one in asked.values() if one.to_time), default=now)) > now:
-        found.append(f"{_second(latest)} is in the future: {_ENDS} its partitions end now")
-    return found
+        messages.append(f"{_second(latest)} is in the future: {_ENDS} its partitions end now")
+    return messages
 
 
 def _begins_later(partition: SourcePartition) -> bool:
@@ -65,15 +65,15 @@ def _begins_later(partition: SourcePartition) -> bool:
 
 def curtailed(plan: ReplayPlan) -> str | None:
     """A clause on what of the range that was asked for isn't in the plan; None if it has all of that."""
-    found = [said for part, said in CURTAILED.items() if any(part in warning for warning in plan.warnings)]
-    return f"{', and '.join(found)} (status.plan.warnings)" if found else None
+    summaries = [summary for part, summary in CURTAILED.items() if any(part in warning for warning in plan.warnings)]
+    return f"{', and '.join(summaries)} (status.plan.warnings)" if summaries else None
 
 
 def short_lived(plan: ReplayPlan) -> str | None:
     """A clause on a target that deletes what was copied to it; None if a plan didn't warn of that."""
-    found = [warning for warning in plan.warnings if _VANISHES in warning]
-    more = f" (and {len(found) - 1} more: status.plan.warnings)" if len(found) > 1 else ""
-    return f"the plan warned: {found[0]}{more}" if found else None
+    messages = [warning for warning in plan.warnings if _VANISHES in warning]
+    more = f" (and {len(messages) - 1} more: status.plan.warnings)" if len(messages) > 1 else ""
+    return f"the plan warned: {messages[0]}{more}" if messages else None
 
 
 def transaction_warnings(asked: Mapping[int, Asked], observed: Observed, ranges: Ranges, now: datetime) -> list[str]:
@@ -119,26 +119,26 @@ def age_warnings(observed: Observed, ranges: Ranges, now: datetime) -> list[str]
     # The day alone doesn't tell why an hour's retention is too short.
     recent = 0 <= age <= _A_DAY // _MILLISECOND
     when = _second(datetime.fromtimestamp(oldest / 1000, UTC)) if recent else day(oldest)
-    found = []
+    messages = []
     config = observed.target_config
     retention = int(config.get("retention.ms", -1))
     if 0 <= retention < age and "delete" in config.get("cleanup.policy", "delete"):
-        found.append(
+        messages.append(
             f"records are as old as {when}, but topic {observed.target.name} keeps records for "
             f"{in_words(timedelta(milliseconds=retention))}: {_VANISHES}; raise its retention"
         )
     elif observed.target_keep_ms is not None and observed.target_keep_ms < age:
-        found.append(
+        messages.append(
             f"records are as old as {when}, but topic {observed.target.name} keeps consumed records for "
             f"{in_words(timedelta(milliseconds=observed.target_keep_ms))}: Sluice deletes them as soon as the groups "
             "in its untilConsumedBy have committed them; set a longer retention class"
         )
     if age > int(config.get("message.timestamp.before.max.ms", NO_LIMIT)):
-        found.append(
+        messages.append(
             f"records are as old as {when}, but topic {observed.target.name} refuses such timestamps: raise "
             "its message.timestamp.before.max.ms"
         )
-    return found
+    return messages
 
 
 def future_warnings(observed: Observed, ranges: Ranges) -> list[str]:
@@ -173,14 +173,14 @@ def key_warnings(spec: ReplayJobSpec, observed: Observed) -> list[str]:
 def config_warnings(observed: Observed) -> list[str]:
     """Warnings about target configuration that affects every copied record."""
     name, config = observed.target.name, observed.target_config
-    found = []
+    messages = []
     if (codec := config.get("compression.type", "producer")) != "producer":
-        found.append(
+        messages.append(
             f"topic {name} has compression.type {codec}: its brokers recompress records that arrive in another codec"
         )
     if config.get("message.timestamp.type", "CreateTime") != "CreateTime":
-        found.append(f"topic {name} has message.timestamp.type LogAppendTime: records get the time of the replay")
-    return found
+        messages.append(f"topic {name} has message.timestamp.type LogAppendTime: records get the time of the replay")
+    return messages
 
 
 def _second(time: datetime) -> str:

@@ -56,14 +56,14 @@ def holding(pace: Pace | None, holds: Iterable[Hold | None]) -> str | None:
 
     A hold that ``pace`` no longer asks for is ignored, even if its worker hasn't cleared it yet.
     """
-    asked = pace.hold_while if pace else None
-    if asked is None:
+    hold_while = pace.hold_while if pace else None
+    if hold_while is None:
         return None
-    group = asked.consumer_group
+    group = hold_while.consumer_group
     fit = [
         hold
         for hold in holds
-        if hold is not None and (asked.throttled if hold.why is Why.THROTTLED else group is not None)
+        if hold is not None and (hold_while.throttled if hold.why is Why.THROTTLED else group is not None)
     ]
     if not fit:
         return None

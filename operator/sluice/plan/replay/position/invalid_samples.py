@@ -29,14 +29,14 @@ def sample(offset: int, reason: str, key: bytes | None = None, value: bytes | No
 
 def few(samples: Iterable[Invalid], most_bytes: int = _MOST_BYTES) -> tuple[Invalid, ...]:
     """The first ones, as many as can be committed with a position, in ``most_bytes``."""
-    found: list[Invalid] = []
+    kept: list[Invalid] = []
     size = 0
     for one in samples:
         size += len(as_json([one]).encode())
-        if len(found) == MOST_SAMPLES or size > most_bytes:
+        if len(kept) == MOST_SAMPLES or size > most_bytes:
             break
-        found.append(one)
-    return tuple(found)
+        kept.append(one)
+    return tuple(kept)
 
 
 def as_json(samples: Iterable[Invalid]) -> str:

@@ -54,7 +54,7 @@ def snapshot_name(job: str, plan: RewindPlan) -> str:
 def identity(rewind: Rewind) -> dict[str, Any]:
     """The settings that make two Rewinds the same; the time to wait for an inactive group isn't among them."""
     to = rewind.to
-    said = rewind.model_copy(
+    normalized = rewind.model_copy(
         update={
             "to": to if to.time is None else to.model_copy(update={"time": utc(to.time)}),
             "topics": sorted(
@@ -63,7 +63,7 @@ def identity(rewind: Rewind) -> dict[str, Any]:
             ),
         }
     )
-    return said.model_dump(
+    return normalized.model_dump(
         mode="json", by_alias=True, exclude_defaults=True, exclude={"wait_for_inactive_seconds": True}
     )
 
@@ -103,12 +103,12 @@ def refusal(rewind: Rewind, observed: Observed) -> str | None:
         )
     places = wanted(rewind, observed.positions, snapshot, topics)
     for named in rewind.topics:
-        found = topics.get(named.topic)
-        if found is None:
+        description = topics.get(named.topic)
+        if description is None:
             return f"topic {named.topic} doesn't exist: correct spec.rewind.topics"
-        if missing := sorted(n for n in named.partitions if n >= len(found.partitions)):
+        if missing := sorted(n for n in named.partitions if n >= len(description.partitions)):
             return (
-                f"topic {named.topic} has {count(len(found.partitions), 'partition')}, so there is no partition"
+                f"topic {named.topic} has {count(len(description.partitions), 'partition')}, so there is no partition"
                 f" {missing[0]}: correct spec.rewind.topics"
             )
         if all(place.topic != named.topic for place in places):
@@ -171,20 +171,20 @@ def undo(done: RewindPlan, observed: Observed, now: datetime) -> RewindPlan:
             moves.append(Move(place, at, after))
             if at is not None and at > max(after, move.after):
                 again.append(at - max(after, move.after))
-    found = []
+    messages = []
     if gone:
-        found.append(f"{places_of(gone)} were deleted, or created again, since then: their positions aren't moved")
+        messages.append(f"{places_of(gone)} were deleted, or created again, since then: their positions aren't moved")
     if none:
-        found.append(f"the group had no position in {places_of(none)} before the Rewind: it keeps its present one")
+        messages.append(f"the group had no position in {places_of(none)} before the Rewind: it keeps its present one")
     if cut:
-        found.append(f"the former offsets in {places_of(cut)} no longer exist: the nearest ones are used")
+        messages.append(f"the former offsets in {places_of(cut)} no longer exist: the nearest ones are used")
     if again:
-        found.append(
+        messages.append(
             f"the group has consumed more records since then: {count(sum(again), 'offset')} will be consumed again"
         )
     ids = _ids(observed.topics, (move.place for move in moves))
     return replace(
-        done, planned_at=now.replace(microsecond=0), moves=tuple(moves), topic_ids=ids, warnings=tuple(found)
+        done, planned_at=now.replace(microsecond=0), moves=tuple(moves), topic_ids=ids, warnings=tuple(messages)
     )
 
 
