@@ -38,8 +38,8 @@ class Model(BaseModel):
 def problems(error: ValidationError) -> list[str]:
     """Validation errors of a spec, field by field."""
     return [
-        f"{'.'.join(map(str, ('spec', *found['loc'])))}: {found['msg'].removeprefix('Value error, ')}"
-        for found in error.errors()
+        f"{'.'.join(map(str, ('spec', *problem['loc'])))}: {problem['msg'].removeprefix('Value error, ')}"
+        for problem in error.errors()
     ]
 
 

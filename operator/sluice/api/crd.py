@@ -197,16 +197,16 @@ def _appliable(schema: Schema, *, in_list: bool = False) -> Schema:
     A list without keys belongs to one field manager as a whole. A default that the API server writes into one of its
     items differs from what the user applies, which is a conflict. So the models alone have the defaults of items.
     """
-    made = {name: value for name, value in schema.items() if not in_list or name != "default"}
-    if "items" in made:
-        keyed = made.get("x-kubernetes-list-type") == "map"
-        made["items"] = _appliable(made["items"], in_list=in_list or not keyed)
-    if "properties" in made:
-        made["properties"] = {
-            name: value if name == "status" and "spec" in made["properties"] else _appliable(value, in_list=in_list)
-            for name, value in made["properties"].items()
+    copy = {name: value for name, value in schema.items() if not in_list or name != "default"}
+    if "items" in copy:
+        keyed = copy.get("x-kubernetes-list-type") == "map"
+        copy["items"] = _appliable(copy["items"], in_list=in_list or not keyed)
+    if "properties" in copy:
+        copy["properties"] = {
+            name: value if name == "status" and "spec" in copy["properties"] else _appliable(value, in_list=in_list)
+            for name, value in copy["properties"].items()
         }
-    return made
+    return copy
 
 
 def crds() -> dict[str, Schema]:

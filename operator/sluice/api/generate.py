@@ -49,7 +49,7 @@ def chart_template(body: dict[str, Any]) -> str:
     """A CRD as a template of the chart: upgraded with it, kept when it is uninstalled.
 
     Helm's own ``crds/`` folder is never upgraded, hence ``templates/``. Deleting a CRD deletes every object of its
-    kind, hence the policy; Argo CD goes by it when an Application is deleted, but not when it prunes.
+    kind, hence the policy; Argo CD honors it when an Application is deleted, but not when it prunes.
     """
     kept = {"argocd.argoproj.io/sync-options": "Prune=false", "helm.sh/resource-policy": "keep"}
     body = body | {"metadata": body["metadata"] | {"annotations": kept}}
@@ -64,10 +64,10 @@ def stale(root: Path) -> list[Path]:
     differing = [path for path, text in files.items() if not _has(root / path, text)]
     folders = {path.parent for path in files}
     left_over = [
-        found.relative_to(root)
+        file.relative_to(root)
         for folder in folders
-        for found in sorted((root / folder).glob("*"))
-        if found.relative_to(root) not in files
+        for file in sorted((root / folder).glob("*"))
+        if file.relative_to(root) not in files
     ]
     return sorted([*differing, *left_over])
 

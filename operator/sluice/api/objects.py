@@ -139,8 +139,8 @@ def cluster_key(reference: ClusterReference, namespace: str) -> Key:
 def clusters_of(body: Mapping[str, Any]) -> Iterator[Key]:
     """Keys of the cluster that an object belongs to, and of the one that a replay copies into."""
     spec = body.get("spec") or {}
-    for said in (spec, spec.get("target") or {}):
-        reference = said.get("clusterRef") or {}
+    for section in (spec, spec.get("target") or {}):
+        reference = section.get("clusterRef") or {}
         if reference.get("name"):
             yield Key(
                 "MessagingCluster", reference.get("namespace") or body["metadata"]["namespace"], reference["name"]
@@ -150,7 +150,7 @@ def clusters_of(body: Mapping[str, Any]) -> Iterator[Key]:
 def parse(body: Mapping[str, Any], *, to_act: bool = True, to_stop: bool = False) -> Resource[Any, Any]:
     """Read an object as it comes from the API server, whichever release of Sluice its CRD and its status are from.
 
-    ``to_act``: its spec is to be carried out, and not only shown. ``to_stop``: what was begun for it is to be stopped,
+    ``to_act``: its spec will be carried out, and not only shown. ``to_stop``: what was begun for it will be stopped,
     for which as much of the spec is read as can be.
 
     Raises:
@@ -188,7 +188,7 @@ def known_status(kind: Kind, body: Mapping[str, Any]) -> Status:
 def _spec(kind: Kind, said: Mapping[str, Any], *, to_act: bool, to_stop: bool) -> tuple[Model, tuple[str, ...]]:
     """A spec, and the paths of fields that this release doesn't know.
 
-    What an object has outside of Kubernetes is taken back when it is deleted, so then as much is read as can be.
+    What an object has outside of Kubernetes is removed when it is deleted, so then as much is read as can be.
     """
     try:
         spec, unknown = read(kind.spec, said)

@@ -145,8 +145,8 @@ class PodTemplate(WorkerPodTemplate):
 
 def _user(of: str, pool: str) -> str:
     """CEL expression for the user that runs Kafka in a pool; a pool's template replaces that of the cluster."""
-    found = "?securityContext.?runAsUser.orValue(1001)"
-    return f"(has({pool}.template) ? {pool}.template.{found} : {of}.?template.{found})"
+    user_path = "?securityContext.?runAsUser.orValue(1001)"
+    return f"(has({pool}.template) ? {pool}.template.{user_path} : {of}.?template.{user_path})"
 
 
 def _port_is_free(template: str) -> str:

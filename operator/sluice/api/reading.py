@@ -54,12 +54,12 @@ def read_what_is_known(model: type[ModelT], part: Mapping[str, Any]) -> ModelT |
 
 def unknown_fields(error: ValidationError) -> tuple[str, ...]:
     """Paths of fields that a model doesn't have."""
-    return tuple(".".join(map(str, found["loc"])) for found in error.errors() if found["type"] == _UNKNOWN)
+    return tuple(".".join(map(str, problem["loc"])) for problem in error.errors() if problem["type"] == _UNKNOWN)
 
 
 def breaks_own_rules(error: ValidationError) -> bool:
     """Whether all that is wrong is what the models' own validators say, which the API server may not have judged."""
-    return all(found["type"] == _OWN for found in error.errors())
+    return all(problem["type"] == _OWN for problem in error.errors())
 
 
 def keep_unknown(model: type[Model], old: Mapping[str, Any], new: Mapping[str, Any]) -> dict[str, Any]:
@@ -73,8 +73,8 @@ def keep_unknown(model: type[Model], old: Mapping[str, Any], new: Mapping[str, A
         after = new.get(name)
         if before == after or _knows(model, {name: before}):
             continue
-        found = read_what_is_known(model, {name: before})
-        known = None if found is None else found.manifest().get(name)
+        parsed = read_what_is_known(model, {name: before})
+        known = None if parsed is None else parsed.manifest().get(name)
         if known == after or (after is None and known in ([], {})):
             kept[name] = before
         elif isinstance(before, list) and isinstance(after, list) and isinstance(known, list):
@@ -105,7 +105,7 @@ def _text(entry: Any) -> str:
 
 def _remove(part: dict[str, Any], error: ValidationError) -> bool:
     """Take out of a part what is wrong in it; False if nothing can be taken out."""
-    places = {found["loc"][:-1] if found["type"] == "missing" else found["loc"] for found in error.errors()}
+    places = {problem["loc"][:-1] if problem["type"] == "missing" else problem["loc"] for problem in error.errors()}
     removed = False
     # The last entries of a list first: those before them keep their places.
     for place in sorted(places, key=_order, reverse=True):
@@ -119,16 +119,16 @@ def _order(place: Sequence[int | str]) -> list[tuple[str, int]]:
 
 def _remove_at(part: Any, place: Sequence[int | str]) -> bool:
     """Take out the innermost value on the way to a place, which may go on with names of types."""
-    found: list[tuple[Any, int | str]] = []
+    ancestors: list[tuple[Any, int | str]] = []
     for step in place:
         try:
             inner = part[step]
         except (LookupError, TypeError):
             continue
-        found.append((part, step))
+        ancestors.append((part, step))
         part = inner
-    if not found:
+    if not ancestors:
         return False
-    holder, last = found[-1]
+    holder, last = ancestors[-1]
     del holder[last]
     return True

@@ -29,13 +29,13 @@ def record_texts(model: type[Model]) -> frozenset[str]:
 
 def holders(model: type[Model]) -> dict[str, frozenset[str]]:
     """The fields below a model whose objects hold record texts: each field's name, with its `record_texts`."""
-    found: dict[str, frozenset[str]] = {}
+    by_field: dict[str, frozenset[str]] = {}
     for name, field in model.model_fields.items():
         for inner in _models(field.annotation):
             if texts := record_texts(inner):
-                found[field.alias or name] = texts
-            found |= holders(inner)
-    return found
+                by_field[field.alias or name] = texts
+            by_field |= holders(inner)
+    return by_field
 
 
 def _marked(annotation: Any) -> Iterator[bool]:

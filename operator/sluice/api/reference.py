@@ -23,9 +23,9 @@ _LIMITS: Final = (
 
 def pages() -> dict[str, str]:
     """Markdown pages by file name, with an index."""
-    made = {f"{kind.kind.lower()}.md": page(kind) for kind in KINDS.values()}
-    made["README.md"] = _index()
-    return made
+    by_file = {f"{kind.kind.lower()}.md": page(kind) for kind in KINDS.values()}
+    by_file["README.md"] = _index()
+    return by_file
 
 
 def page(kind: Kind) -> str:
@@ -114,13 +114,13 @@ def _description(field: Mapping[str, Any]) -> str:
 
 def _rules(schema: Mapping[str, Any], spec: Mapping[str, Any]) -> list[str]:
     """The section on admission rules, with the messages that users get; empty without rules."""
-    found = list(_messages(spec, "spec"))
+    rules = list(_messages(spec, "spec"))
     for rule in schema.get("x-kubernetes-validations", ()):  # about the object as a whole: its name, unless said
         about = "spec" if rule.get("fieldPath", "").startswith(".spec") else "metadata"
-        found.append((about, rule["message"]))
-    if not found:
+        rules.append((about, rule["message"]))
+    if not rules:
         return []
-    return ["## Refused at admission", "", *(f"- `{path}`: {message}" for path, message in found), ""]
+    return ["## Refused at admission", "", *(f"- `{path}`: {message}" for path, message in rules), ""]
 
 
 def _messages(schema: Mapping[str, Any], path: str) -> Iterator[tuple[str, str]]:

@@ -188,7 +188,7 @@ class ReplayJobSpec(Model):
     @model_validator(mode="after")
     def _fits_its_mode(self) -> ReplayJobSpec:
         parts = {"source": self.source_, "target": self.target_, "redrive": self.redrive_, "rewind": self.rewind_}
-        said = {name for name, part in parts.items() if part is not None}
+        present = {name for name, part in parts.items() if part is not None}
         unused = (self.ordering, self.parallelism, self.backoff_limit) == (Ordering.REFUSE, 1, 6)
         unused = unused and not (
             self.select
@@ -200,13 +200,13 @@ class ReplayJobSpec(Model):
             or self.skip_present
             or self.provenance is not Provenance.NONE
         )
-        if self.mode is Mode.COPY and said != {"source", "target"}:
+        if self.mode is Mode.COPY and present != {"source", "target"}:
             raise ValueError(needs.COPY_NEEDS)
-        if self.mode is Mode.REWIND and not (said == {"rewind"} and unused):
+        if self.mode is Mode.REWIND and not (present == {"rewind"} and unused):
             raise ValueError(needs.REWIND_NEEDS)
-        if self.mode is Mode.REDRIVE and not (said == {"source", "redrive"} and self._redrives):
+        if self.mode is Mode.REDRIVE and not (present == {"source", "redrive"} and self._redrives):
             raise ValueError(needs.REDRIVE_NEEDS)
-        if said >= {"source"} and (problem := self._topics_fit()):
+        if present >= {"source"} and (problem := self._topics_fit()):
             raise ValueError(problem)
         if self.redrive_ and self.source_ and self.source_.topic in self.redrive_.targets:
             raise ValueError(needs.ONTO_ITSELF)
@@ -326,7 +326,7 @@ class Wanted(StrEnum):
 
     @property
     def gives_up(self) -> bool:
-        """Whether the replay is to end before it is done, for good."""
+        """Whether the replay must end permanently before it is done."""
         return self in (Wanted.CANCEL, Wanted.REVOKE)
 
 
@@ -366,5 +366,5 @@ class ReplayJobStatus(Status):
     @property
     def plan_hash(self) -> str | None:
         """Hash of the plan, whatever the mode."""
-        found = self.plan or self.rewind
-        return found.hash if found else None
+        plan = self.plan or self.rewind
+        return plan.hash if plan else None

@@ -67,13 +67,13 @@ class HoldWhile(Model):
     )
 
     def __str__(self) -> str:
-        said = []
+        conditions = []
         if self.consumer_group is not None:
             group = self.consumer_group
-            said.append(f"group {group.group} is more than {group.lag_above:,} records behind")
+            conditions.append(f"group {group.group} is more than {group.lag_above:,} records behind")
         if self.throttled:
-            said.append("brokers throttle it")
-        return f"it holds while {' or '.join(said)}"
+            conditions.append("brokers throttle it")
+        return f"it holds while {' or '.join(conditions)}"
 
 
 class Original(Model):
@@ -130,9 +130,9 @@ class Pace(Model):
             for limit, unit in ((self.records_per_second, "records"), (self.bytes_per_second, "bytes"))
             if limit is not None
         ]
-        said = [f"at most {' and '.join(limits)}"] if limits else []
-        said += [str(self.original)] if self.original else []
-        return "; ".join([*said, *([str(self.hold_while)] if self.hold_while else [])])
+        parts = [f"at most {' and '.join(limits)}"] if limits else []
+        parts += [str(self.original)] if self.original else []
+        return "; ".join([*parts, *([str(self.hold_while)] if self.hold_while else [])])
 
 
 def in_words(pace: Pace | None) -> str:

@@ -133,6 +133,6 @@ class ReplayPlan(Model):
 
     @property
     def shards(self) -> dict[Place, int]:
-        """Worker of each partition, as it is shared out now."""
+        """Worker of each partition, as currently assigned."""
         now = self.sharing.shards if self.sharing else [p.shard for p in self.partitions]
         return {p.place: shard for p, shard in zip(self.partitions, now, strict=True)}

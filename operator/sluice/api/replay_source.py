@@ -41,7 +41,7 @@ class SourceTopic(Model):
     def within(self, common: Range) -> Range:
         """The range to replay of this topic: ``common``, overridden by the topic's own settings."""
         own = {"from_": self.from_, "to": self.to, "partitions": self.partitions}
-        return common.model_copy(update={name: said for name, said in own.items() if said})
+        return common.model_copy(update={name: value for name, value in own.items() if value})
 
 
 class Source(Model):

@@ -117,8 +117,8 @@ class Target(Model):
     def _said(self) -> Target:
         if (self.topic_ is None) == (self.topics is None):
             raise ValueError(_ONE_OR_SEVERAL)
-        said = [self.partition is not None, self.partitions is not None]
-        if sum(said) != (self.partitioning is TargetPartitioning.EXPLICIT):
+        is_set = [self.partition is not None, self.partitions is not None]
+        if sum(is_set) != (self.partitioning is TargetPartitioning.EXPLICIT):
             raise ValueError(_PARTITIONS_SAID)
         return self
 

@@ -42,7 +42,7 @@ RETENTION_BYTES: Final = "retention.bytes"
 RETENTION_KEYS: Final = frozenset({CLEANUP_POLICY, RETENTION_MS, RETENTION_BYTES})
 """Configuration that says which records Kafka removes by itself."""
 UNCLEAN_ELECTION: Final = "unclean.leader.election.enable"
-"""Configuration by which Kafka gives up acknowledged records by itself, as soon as nobody is left who has them."""
+"""Configuration by which Kafka discards acknowledged records by itself, as soon as nobody is left who has them."""
 NO_UNCLEAN_ELECTION: Final = (
     f"config {UNCLEAN_ELECTION} can only be false: with true, Kafka would lose acknowledged records without anybody's"
     " decision. Remove it. To accept the loss for one partition, name the partition in spec.failover.uncleanElection of"

@@ -114,13 +114,13 @@ def run_approve(name: str, plan: str | None, reason: str | None, namespace: str 
     async def approve(space: str) -> int:
         async with kubernetes(context) as kube:
             erasure: Erasure = await one(kube, KIND, space, name)
-            found = erasure.status.plan
-            if found is None or erasure.status.phase is not ErasurePhase.AWAITING_APPROVAL:
+            current_plan = erasure.status.plan
+            if current_plan is None or erasure.status.phase is not ErasurePhase.AWAITING_APPROVAL:
                 _fail(f"{name} doesn't wait for approval. {_state(erasure)}")
-            if plan is not None and plan != found.hash:
-                _fail(f"you named plan {plan}, but the plan of {name} is {found.hash}. {_state(erasure)}")
-            await annotate(kube, erasure, approving(erasure.annotations, found.hash, reason))
-        did = f"plan {found.hash} is approved" if reason is None else "the glass is broken"
+            if plan is not None and plan != current_plan.hash:
+                _fail(f"you named plan {plan}, but the plan of {name} is {current_plan.hash}. {_state(erasure)}")
+            await annotate(kube, erasure, approving(erasure.annotations, current_plan.hash, reason))
+        did = f"plan {current_plan.hash} is approved" if reason is None else "the glass is broken"
         typer.echo(f"{name}: {did}; kubectl sluice erasure watch {name} -n {space} follows it")
         return 0
 
@@ -157,22 +157,22 @@ async def create(kube: Kube, namespace: str, request: Request) -> str:
 
 async def _topic(kube: Kube, namespace: str, name: str) -> Mapping[str, Any]:
     """The Topic that is meant; where a name could mean two, neither is guessed."""
-    found = [
+    topics = [
         body
         for body in await kube.list(API_VERSION, "Topic", namespace)
         if name in (body["metadata"]["name"], name_in_kafka(body))
     ]
-    if not found:
+    if not topics:
         _fail(
             f"namespace {namespace} has no Topic {name}: name another namespace with -n (kubectl get"
             " topics.sluice.dev -A lists them). If the topic is in its deletion window, restore it first"
         )
-    if len(found) > 1:
-        names = ", ".join(sorted(body["metadata"]["name"] for body in found))
+    if len(topics) > 1:
+        names = ", ".join(sorted(body["metadata"]["name"] for body in topics))
         _fail(
             f"{name} can mean each of the Topics {names}: create the Erasure from a manifest, which names the cluster"
         )
-    return found[0]
+    return topics[0]
 
 
 async def follow(kube: Kube, namespace: str, name: str, seconds: float) -> int:
@@ -201,11 +201,11 @@ async def follow(kube: Kube, namespace: str, name: str, seconds: float) -> int:
 
 
 def _has(erasure: Erasure, type_: ConditionType) -> bool:
-    return any(found.type == type_ and found.status == "True" for found in erasure.status.conditions)
+    return any(condition.type == type_ and condition.status == "True" for condition in erasure.status.conditions)
 
 
 def _state(erasure: Erasure) -> str:
-    for found in erasure.status.conditions:
-        if found.type == ConditionType.READY:
-            return f"{found.reason}: {found.message}"
+    for condition in erasure.status.conditions:
+        if condition.type == ConditionType.READY:
+            return f"{condition.reason}: {condition.message}"
     return "Pending: the operator hasn't reported on it yet"

@@ -53,8 +53,8 @@ async def _release(name: str, reason: str, yes: bool, namespace: str, context: s
 
 def pointless(hold: RetentionHold) -> str | None:
     """The reason that there is nothing to release, or None."""
-    if (found := released(hold.annotations)) is not None:
-        return f"{hold.name} was released already, by {found.user} at {found.at}"
+    if (release := released(hold.annotations)) is not None:
+        return f"{hold.name} was released already, by {release.user} at {release.at}"
     if not hold.status.topics:
         return f"{hold.name} keeps no topics, so there is nothing to release"
     return None
@@ -62,7 +62,9 @@ def pointless(hold: RetentionHold) -> str | None:
 
 def effect(hold: RetentionHold) -> str:
     """The effect of the hold and of its end, according to its condition."""
-    ready = next((found for found in hold.status.conditions if found.type == ConditionType.READY.value), None)
+    ready = next(
+        (condition for condition in hold.status.conditions if condition.type == ConditionType.READY.value), None
+    )
     if ready is not None and ready.reason in _IN_PLACE:
         return f"{hold.name}: {ready.message}"
     return (

@@ -24,19 +24,19 @@ from sluice.plan.text import named
 
 def run_import(name: str, folder: Path | None, namespace: str | None, context: str | None) -> int:
     """Write manifests of what a MessagingCluster's Kafka has; the exit code says whether of all that can have one."""
-    made = asyncio.run(_import(name, namespace or current_namespace(context), context))
-    return _write(made, folder)
+    imported = asyncio.run(_import(name, namespace or current_namespace(context), context))
+    return _write(imported, folder)
 
 
 def run_strimzi(cluster: str, file: str, folder: Path | None, namespace: str | None) -> int:
     """Write manifests of what Strimzi's declare; the exit code says whether all of it has a counterpart."""
     try:
         text = sys.stdin.read() if file == "-" else Path(file).read_text(encoding="utf-8")
-        found = list(yaml.safe_load_all(text))
+        resources = list(yaml.safe_load_all(text))
     except (OSError, UnicodeDecodeError, yaml.YAMLError) as error:
         typer.echo(f"{file} can't be read: {error}", err=True)
         return 1
-    return _write(convert(found, cluster, namespace), folder)
+    return _write(convert(resources, cluster, namespace), folder)
 
 
 async def _import(name: str, namespace: str, context: str | None) -> Conversion:
@@ -75,7 +75,7 @@ def _write_files(manifests: Sequence[Mapping[str, Any]], folder: Path) -> None:
         OSError: one exists, or can't be written.
     """
     by_kind = {kind: [body for body in manifests if body["kind"] == kind] for kind in NAMED_BY}
-    files = {folder / f"{KINDS[kind].plural}.yaml": documents(found) for kind, found in by_kind.items() if found}
+    files = {folder / f"{KINDS[kind].plural}.yaml": documents(bodies) for kind, bodies in by_kind.items() if bodies}
     if there := [str(file) for file in files if file.exists()]:
         raise FileExistsError(f"{named('file', there, 'exist')} already. Name another folder, or delete what is there")
     folder.mkdir(parents=True, exist_ok=True)
@@ -87,12 +87,12 @@ def report(made: Conversion, where: str) -> list[str]:
     """Report of an import: objects written, objects left out and why, and resources that no object declares."""
     counts = [(kind, sum(body["kind"] == kind for body in made.manifests)) for kind in NAMED_BY]
     lines = [f"written{where}: " + ", ".join(f"{count} {KINDS[kind].plural}" for kind, count in counts)]
-    for title, found in (
+    for title, entries in (
         ("not written", made.left_out),
         ("differs in its manifest", made.notes),
         ("declared by no object, and left as it is", made.undeclared),
         ("needs no new object", made.skipped),
     ):
-        if found:
-            lines += [f"{title}:", *(f"  {line}" for line in found)]
+        if entries:
+            lines += [f"{title}:", *(f"  {line}" for line in entries)]
     return lines

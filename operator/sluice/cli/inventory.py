@@ -31,10 +31,10 @@ async def inventory_of(kube: Kube, cluster: Cluster, what: str = "") -> Inventor
     Raises:
         typer.Exit: there is none, or the operator can't read that Kafka.
     """
-    asked = what + token(datetime.now(UTC), secrets.token_hex(4))
-    await annotate(kube, cluster, {IMPORT_ANNOTATION: asked})
+    request_token = what + token(datetime.now(UTC), secrets.token_hex(4))
+    await annotate(kube, cluster, {IMPORT_ANNOTATION: request_token})
     try:
-        answer = await _answer(kube, cluster, asked)
+        answer = await _answer(kube, cluster, request_token)
     finally:
         patch = {"metadata": {"annotations": {IMPORT_ANNOTATION: None}}}
         await kube.patch(API_VERSION, cluster.key.kind, cluster.namespace, cluster.name, patch)
@@ -55,8 +55,8 @@ async def inventory_of(kube: Kube, cluster: Cluster, what: str = "") -> Inventor
 async def _answer(kube: Kube, cluster: Cluster, asked: str) -> Mapping[str, Any] | None:
     latest = time.monotonic() + ANSWER_SECONDS
     while time.monotonic() < latest:
-        found = await kube.get("v1", "ConfigMap", cluster.namespace, inventory_name(cluster.name))
-        if found is not None and (found["metadata"].get("annotations") or {}).get(IMPORT_ANNOTATION) == asked:
-            return found
+        config_map = await kube.get("v1", "ConfigMap", cluster.namespace, inventory_name(cluster.name))
+        if config_map is not None and (config_map["metadata"].get("annotations") or {}).get(IMPORT_ANNOTATION) == asked:
+            return config_map
         await asyncio.sleep(_LOOK_SECONDS)
     return None

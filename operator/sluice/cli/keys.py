@@ -16,11 +16,11 @@ Seconds = Annotated[int, typer.Option("--timeout", min=1, metavar="SECONDS", hel
 
 def register(app: typer.Typer) -> None:
     """Add the commands to ``app``."""
-    for name, command, said in (
+    for name, command, help_text in (
         ("rotate", rotate, "Replace credentials while clients keep working."),
         ("revoke", revoke, "Take credentials away at once."),
     ):
-        group = typer.Typer(cls=Group, no_args_is_help=True, help=said)
+        group = typer.Typer(cls=Group, no_args_is_help=True, help=help_text)
         group.command("user", cls=Command)(with_kubeconfig(command))
         group.callback()(lambda: None)  # a group, though it has one command only
         app.add_typer(group, name=name)

@@ -93,7 +93,9 @@ def outcome(user: User, cluster: Cluster | None, *, revoke: bool) -> str:
             else ""
         )
         return f"{user.name}: {new}.{stay}"
-    said = f"{user.name}: every broker that serves refuses its former logins. {new}: restart clients with it."
+    message = f"{user.name}: every broker that serves refuses its former logins. {new}: restart clients with it."
     if away := [node.name for node in (cluster.status.nodes if cluster else ()) if not node.ready]:
-        said += f"\nWarning: {named('node', away, 'are')} not ready. Such a node learns of this from the controllers."
-    return said
+        message += (
+            f"\nWarning: {named('node', away, 'are')} not ready. Such a node learns of this from the controllers."
+        )
+    return message

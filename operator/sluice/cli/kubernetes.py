@@ -89,17 +89,17 @@ async def one(kube: Kube, kind: str, namespace: str, name: str) -> Resource[Any,
         typer.echo(f"{kind} {namespace}/{name} doesn't exist: {remedy}", err=True)
         raise typer.Exit(1)
     try:
-        found = parse(body, to_act=False)
+        parsed = parse(body, to_act=False)
     except InvalidSpecError as error:
         typer.echo(f"{kind} {namespace}/{name} can't be read by this version: {error}", err=True)
         raise typer.Exit(1) from error
-    if found.unknown:
-        fields = ", ".join(f"spec.{field}" for field in found.unknown)
+    if parsed.unknown:
+        fields = ", ".join(f"spec.{field}" for field in parsed.unknown)
         typer.echo(
             f"this version of the command doesn't know {fields}, so its output lacks them: upgrade the command",
             err=True,
         )
-    return found
+    return parsed
 
 
 async def annotate(kube: Kube, found: Resource[Any, Any], annotations: Mapping[str, str]) -> None:

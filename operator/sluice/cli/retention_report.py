@@ -28,8 +28,8 @@ _FORMULA: Final = ("=", "+", "-", "@", "\t", "\r")
 
 def run_report(name: str, output: str | None, namespace: str | None, context: str | None) -> int:
     """Print how long the topics of a MessagingCluster keep records."""
-    found = asyncio.run(_rows(name, namespace or current_namespace(context), context))
-    _print(Row, found, output, f"{name} has no topics")
+    rows = asyncio.run(_rows(name, namespace or current_namespace(context), context))
+    _print(Row, rows, output, f"{name} has no topics")
     return 0
 
 
@@ -49,9 +49,9 @@ async def _rows(name: str, namespace: str, context: str | None) -> list[Row]:
 
 def run_changes(name: str, output: str | None, namespace: str | None, context: str | None) -> int:
     """Print what the shorter retentions would delete that wait for consent."""
-    found = asyncio.run(_changes(name, namespace or current_namespace(context), context))
-    _print(ChangeRow, found, output, f"no Topic of {name} waits for consent to a shorter retention")
-    if any(row.records is None for row in found):
+    rows = asyncio.run(_changes(name, namespace or current_namespace(context), context))
+    _print(ChangeRow, rows, output, f"no Topic of {name} waits for consent to a shorter retention")
+    if any(row.records is None for row in rows):
         typer.echo("Sluice couldn't count the records of some Topics: their condition Ready says why", err=True)
         return 1
     return 0
@@ -77,12 +77,12 @@ def _print(kind: type[Model], found: Sequence[Model], output: str | None, if_non
 
 def table(kind: type[Model], found: Sequence[Model]) -> Table:
     """A report for people, with a column for each field of its rows."""
-    made = Table(*(name.replace("_", " ").strip().upper() for name in kind.model_fields), box=None, pad_edge=False)
-    for column in made.columns:
+    grid = Table(*(name.replace("_", " ").strip().upper() for name in kind.model_fields), box=None, pad_edge=False)
+    for column in grid.columns:
         column.overflow = "fold"
     for row in found:
-        made.add_row(*map(Text, _cells(row)))
-    return made
+        grid.add_row(*map(Text, _cells(row)))
+    return grid
 
 
 def as_csv(kind: type[Model], found: Sequence[Model]) -> str:

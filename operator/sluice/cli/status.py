@@ -19,14 +19,14 @@ Body = Mapping[str, Any]
 def run(namespace: str | None, everywhere: bool, context: str | None, output: str | None = None) -> int:
     """Show the objects of a namespace, or of all; the exit code says whether all are ready."""
     scope = None if everywhere else namespace or current_namespace(context)
-    found = asyncio.run(_objects(scope, context))
+    bodies = asyncio.run(_objects(scope, context))
     if output is not None:
-        print(printed({"apiVersion": "v1", "kind": "List", "items": [_for_programs(body) for body in found]}, output))
-    elif not found:
+        print(printed({"apiVersion": "v1", "kind": "List", "items": [_for_programs(body) for body in bodies]}, output))
+    elif not bodies:
         print("no object of Sluice " + ("anywhere" if scope is None else f"in namespace {scope}"))
     else:
-        show(overview(found, with_namespace=everywhere))
-    return 0 if all(ready(body).get("status") == "True" for body in found) else 1
+        show(overview(bodies, with_namespace=everywhere))
+    return 0 if all(ready(body).get("status") == "True" for body in bodies) else 1
 
 
 def ready(body: Body) -> Mapping[str, Any]:

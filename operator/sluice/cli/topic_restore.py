@@ -47,21 +47,21 @@ async def _restore(name: str, output: str | None, seconds: float, namespace: str
 
 
 async def _find(kube: Kube, name: str, namespace: str) -> DeletedTopic:
-    found = matching(readable_ones(await kube.list(API_VERSION, KIND, namespace)), name)
-    if not found:  # a namespace that was created again gets its copies within a minute
+    matches = matching(readable_ones(await kube.list(API_VERSION, KIND, namespace)), name)
+    if not matches:  # a namespace that was created again gets its copies within a minute
         with suppress(ForbiddenError):
             everywhere = readable_ones(await kube.list(API_VERSION, KIND, None))
             ours = (one for one in everywhere if is_original(one) and one.spec.former.namespace == namespace)
-            found = matching(ours, name)
-    if not found:
+            matches = matching(ours, name)
+    if not matches:
         _fail(
             f"namespace {namespace} has no topic {name} in a deletion window: kubectl get deletedtopics.sluice.dev -n"
             f" {namespace} lists those that it has. If the namespace was just created again, try again in a minute"
         )
-    if len(found) > 1:
-        names = ", ".join(f"{one.name} (topic {one.spec.topic_name} of {one.spec.cluster_ref.name})" for one in found)
+    if len(matches) > 1:
+        names = ", ".join(f"{one.name} (topic {one.spec.topic_name} of {one.spec.cluster_ref.name})" for one in matches)
         _fail(f"{name} can mean several deleted topics. Name one of these instead: {names}")
-    return found[0]
+    return matches[0]
 
 
 def matching(windows: Iterable[DeletedTopic], name: str) -> list[DeletedTopic]:

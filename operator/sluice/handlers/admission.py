@@ -65,7 +65,7 @@ def judged(
     if dryrun and refusals:
         alone = edge.refusals(seen, before, alone=True)
         if warnings is not None:
-            warnings += [said for said in refusals if said not in alone]
+            warnings += [refusal for refusal in refusals if refusal not in alone]
         refusals = alone
     if refusals:
         raise kopf.AdmissionError("; ".join(refusals), code=INVALID)
@@ -131,8 +131,8 @@ async def approver(
         await insist_on_verb(kube, userinfo, verb.value, of.plural, body["metadata"])
         name, value = record(verb, text, user, _now(), planned, before)
         known[name] = value
-    for name, found in known.items():
-        keep_annotation(body, patch, name, found)
+    for name, annotation in known.items():
+        keep_annotation(body, patch, name, annotation)
 
 
 async def insist_on_verb(

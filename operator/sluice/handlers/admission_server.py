@@ -71,16 +71,16 @@ def answering(memo: Any, others: Answer) -> Answer:
 
 async def _judged(memo: Any, review: Mapping[str, Any]) -> dict[str, Any]:
     """The AdmissionReview that answers one."""
-    asked = review["request"]
+    request = review["request"]
     warnings: list[str] = []
-    response: dict[str, Any] = {"uid": asked["uid"], "allowed": True}
+    response: dict[str, Any] = {"uid": request["uid"], "allowed": True}
     try:
         await validate(
-            body=asked["object"],
-            old=asked.get("oldObject"),
-            operation=asked.get("operation"),
-            userinfo=asked.get("userInfo"),
-            dryrun=bool(asked.get("dryRun")),
+            body=request["object"],
+            old=request.get("oldObject"),
+            operation=request.get("operation"),
+            userinfo=request.get("userInfo"),
+            dryrun=bool(request.get("dryRun")),
             warnings=warnings,
             memo=memo,
         )

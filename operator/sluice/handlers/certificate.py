@@ -91,7 +91,7 @@ class WebhookCertificate:
             secret = await self._kube.get("v1", "Secret", self._namespace, self._secret)
             if secret is None:
                 metadata = {"name": self._secret, "namespace": self._namespace}
-                secret, made = await self._kube.create_if_absent(
+                secret, created = await self._kube.create_if_absent(
                     {
                         "apiVersion": "v1",
                         "kind": "Secret",
@@ -100,7 +100,7 @@ class WebhookCertificate:
                         "data": make(names, _now()),
                     }
                 )
-                if made:
+                if created:
                     _LOG.info("webhook certificate made")
             data: dict[str, str] = secret.get("data") or {}
             if not due(data, names, _now()):
@@ -126,17 +126,17 @@ class WebhookCertificate:
         if not self._configuration:
             return True
         for kind in _CONFIGURATIONS:
-            found = await self._kube.get("admissionregistration.k8s.io/v1", kind, None, self._configuration)
-            if found is None:
+            configuration = await self._kube.get("admissionregistration.k8s.io/v1", kind, None, self._configuration)
+            if configuration is None:
                 _LOG.warning("%s %s doesn't exist: nothing calls the webhook", kind, self._configuration)
                 continue
-            webhooks: list[dict[str, Any]] = found.get("webhooks") or []
+            webhooks: list[dict[str, Any]] = configuration.get("webhooks") or []
             # More may be trusted than we know of: another replica may have renewed the certificate just now.
             if all(trusts(webhook["clientConfig"], data["tls.crt"]) for webhook in webhooks):
                 continue
             bundle = data["ca.crt"]
             trusting = [{**w, "clientConfig": {**w["clientConfig"], "caBundle": bundle}} for w in webhooks]
-            version = found["metadata"]["resourceVersion"]
+            version = configuration["metadata"]["resourceVersion"]
             patch = {"metadata": {"resourceVersion": version}, "webhooks": trusting}
             try:
                 await self._kube.patch("admissionregistration.k8s.io/v1", kind, None, self._configuration, patch)

@@ -147,10 +147,10 @@ def _reachability(body: Mapping[str, Any] | None) -> object:
     status = body.get("status") or {}
     ready = [c.get("status") for c in status.get("conditions") or () if c.get("type") == ConditionType.READY.value]
     nodes = [(n.get("name"), n.get("ready")) for n in status.get("nodes") or ()]
-    said = [
+    settings = [
         (body.get("spec") or {}).get(name)
         for name in ("external", "allowedNamespaces", "tenants", "replayPolicy", "retention")
     ]
     spec = body.get("spec") or {}
     logins = spec.get("keys"), status.get("logins") and [spec.get("maintenanceWindows")]
-    return ready, nodes, said, logins, "deletionTimestamp" in body["metadata"]
+    return ready, nodes, settings, logins, "deletionTimestamp" in body["metadata"]

@@ -29,7 +29,7 @@ async def validate(body: kopf.Body, memo: Any, **kwargs: Any) -> None:
             raise
         judged(memo.edge, body, **kwargs)
     about_tenants = memo.edge.tenant_warnings(body, kwargs.get("old"))
-    kwargs["warnings"] += [said for said in about_tenants if said not in kwargs["warnings"]]
+    kwargs["warnings"] += [warning for warning in about_tenants if warning not in kwargs["warnings"]]
     refused: list[str] = []
     if body["kind"] == "User":
         refused, warnings = judge_acls(body, kwargs.get("old"))

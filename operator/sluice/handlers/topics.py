@@ -22,6 +22,6 @@ def restorer(
     body: Mapping[str, Any], old: Mapping[str, Any] | None, userinfo: Mapping[str, Any], patch: MutableMapping[str, Any]
 ) -> None:
     """Make the annotation say who asked for the restore, whatever the object itself says."""
-    before, asked = annotations_of(old), annotations_of(body).get(RESTORE_ANNOTATION)
-    by = before.get(RESTORED_BY) if asked == before.get(RESTORE_ANNOTATION) else userinfo.get("username", "")
-    keep_annotation(body, patch, RESTORED_BY, None if asked is None else by)
+    before, request = annotations_of(old), annotations_of(body).get(RESTORE_ANNOTATION)
+    by = before.get(RESTORED_BY) if request == before.get(RESTORE_ANNOTATION) else userinfo.get("username", "")
+    keep_annotation(body, patch, RESTORED_BY, None if request is None else by)

@@ -17,7 +17,7 @@ SHARED_SECONDS: Final = 3.0
 class ConnectionAttempt(Generic[T]):
     """Makes something when it is asked for; whoever asks meanwhile gets the same, or the same failure.
 
-    It goes on when those who asked have given up: others may be waiting.
+    It goes on when its callers have stopped waiting: others may be waiting.
     """
 
     def __init__(self, make: Callable[[], Awaitable[T]]) -> None:

@@ -91,7 +91,7 @@ class Controller:
         """Send the heartbeat of a broker that wants to be fenced, under the registration of this epoch and no other.
 
         Raises:
-            KafkaUnreachableError: no answer, or none that says anything for good.
+            KafkaUnreachableError: no answer, or no definitive one.
             KafkaRefusedError: it doesn't accept us.
         """
         request = BrokerHeartbeatRequest(
@@ -135,10 +135,10 @@ class Controller:
         answer = await self._exchange(request)
         what = f"{self.address}: the epoch of the controllers' quorum"
         check(answer.error_code, what)
-        found = answer.topics[0].partitions[0]
-        if found.error_code and code_name(found.error_code) != "FENCED_LEADER_EPOCH":
-            raise from_code(found.error_code, what)
-        return int(found.leader_id), int(found.leader_epoch)
+        result = answer.topics[0].partitions[0]
+        if result.error_code and code_name(result.error_code) != "FENCED_LEADER_EPOCH":
+            raise from_code(result.error_code, what)
+        return int(result.leader_id), int(result.leader_epoch)
 
     async def _exchange(self, request: ApiMessage) -> Any:
         self._fence()

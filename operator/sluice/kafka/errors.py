@@ -48,11 +48,11 @@ def about(cluster: str | None) -> Iterator[None]:
         if cluster is None or error.cluster is not None:
             raise
         message = f"{cluster}: {error.message}"
-        said: KafkaError = KafkaUnreachableError(message, code=error.code)
+        wrapped: KafkaError = KafkaUnreachableError(message, code=error.code)
         if isinstance(error, KafkaRefusedError):
-            said = KafkaRefusedError(error.reason, message, code=error.code)
-        said.cluster = cluster
-        raise said from error
+            wrapped = KafkaRefusedError(error.reason, message, code=error.code)
+        wrapped.cluster = cluster
+        raise wrapped from error
 
 
 @dataclass
@@ -130,16 +130,16 @@ def from_code(code: int, what: str, detail: str | None = None) -> KafkaError:
     """The error for a response's ``code``; ``what`` names the thing ("topic orders"), ``detail`` is Kafka's text."""
     name = code_name(code)
     detail = _NEEDS.sub(r"the request needs \1 permission", detail or "")
-    said = f" Kafka says: {detail.rstrip('.')}." if detail else ""
+    suffix = f" Kafka says: {detail.rstrip('.')}." if detail else ""
     advice = ADVICE.get(name)
     if advice is not None:
-        return KafkaRefusedError(Reason.KAFKA_REFUSED, f"{what}: {advice} ({name}).{said}", code=name)
+        return KafkaRefusedError(Reason.KAFKA_REFUSED, f"{what}: {advice} ({name}).{suffix}", code=name)
     if name == NOT_ACCEPTED:
         return KafkaUnreachableError(
-            f"{what}: the credentials are not accepted; correct the Secret, or the user in Kafka ({name}).{said}",
+            f"{what}: the credentials are not accepted; correct the Secret, or the user in Kafka ({name}).{suffix}",
             code=name,
         )
-    return KafkaUnreachableError(f"{what}: Kafka answered {name}.{said}", code=name)
+    return KafkaUnreachableError(f"{what}: Kafka answered {name}.{suffix}", code=name)
 
 
 def error_of(code: int, what: str, detail: str | None = None) -> KafkaError | None:

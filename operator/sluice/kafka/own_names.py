@@ -19,7 +19,7 @@ def own_names(settings: ConnectionSettings) -> frozenset[str]:
     subject = _subject(settings.cert_pem) if settings.cert_pem else None
     if subject is None:
         return frozenset()
-    common = [str(found.value) for found in subject.get_attributes_for_oid(NameOID.COMMON_NAME)][:1]
+    common = [str(attribute.value) for attribute in subject.get_attributes_for_oid(NameOID.COMMON_NAME)][:1]
     return frozenset(
         {subject.rfc4514_string(), *(way for name in common for way in (name, name.lower(), name.upper()))}
     )

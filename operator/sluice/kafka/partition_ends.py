@@ -35,10 +35,10 @@ async def read_older(
 
 def by_topic(answers: Answers[TopicPartition, T]) -> Answers[str, dict[TopicPartition, T]]:
     """Answers by topic; a topic has the error of any of its partitions."""
-    found: Answers[str, dict[TopicPartition, T]] = Answers(
+    grouped: Answers[str, dict[TopicPartition, T]] = Answers(
         errors={place.topic: error for place, error in answers.errors.items()}
     )
     for place, value in answers.found.items():
-        if place.topic not in found.errors:
-            found.found.setdefault(place.topic, {})[place] = value
-    return found
+        if place.topic not in grouped.errors:
+            grouped.found.setdefault(place.topic, {})[place] = value
+    return grouped

@@ -102,10 +102,10 @@ class ProbeClient(TopicAdmin):
         what = f"probe of broker {broker}"
         response = await self.read(request, what, node=broker)
         check(response.error_code, what)
-        found = response.responses[0].partitions[0] if response.responses else None
-        if found is not None:
-            check(found.error_code, what)
-        if found is None or value not in bytes(found.records or b""):
+        fetched = response.responses[0].partitions[0] if response.responses else None
+        if fetched is not None:
+            check(fetched.error_code, what)
+        if fetched is None or value not in bytes(fetched.records or b""):
             raise KafkaUnreachableError(
                 f"{what}: the record at {PROBE_TOPIC}-{partition} offset {offset} isn't readable"
             )
@@ -153,8 +153,8 @@ class ProbeClient(TopicAdmin):
             configs=[creatable.CreatableTopicConfig(name=name, value=value) for name, value in PROBE_CONFIG.items()],
         )
         request = CreateTopicsRequest(topics=[topic], timeout_ms=TOPIC_TIMEOUT_MS, validate_only=False)
-        (made,) = (await self.write(request, f"topic {PROBE_TOPIC}")).topics
-        check(made.error_code, f"topic {PROBE_TOPIC}", getattr(made, "error_message", None))
+        (result,) = (await self.write(request, f"topic {PROBE_TOPIC}")).topics
+        check(result.error_code, f"topic {PROBE_TOPIC}", getattr(result, "error_message", None))
 
     async def _add(self, placements: Sequence[Placement], existing: int) -> None:
         item = CreatePartitionsRequest.CreatePartitionsTopic
@@ -165,5 +165,5 @@ class ProbeClient(TopicAdmin):
             assignments=[assignment(broker_ids=list(brokers)) for brokers in placements],
         )
         request = CreatePartitionsRequest(topics=[topic], timeout_ms=TOPIC_TIMEOUT_MS, validate_only=False)
-        (made,) = (await self.write(request, f"topic {PROBE_TOPIC}")).results
-        check(made.error_code, f"topic {PROBE_TOPIC}", made.error_message)
+        (result,) = (await self.write(request, f"topic {PROBE_TOPIC}")).results
+        check(result.error_code, f"topic {PROBE_TOPIC}", result.error_message)

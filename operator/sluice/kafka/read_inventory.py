@@ -63,7 +63,7 @@ def _facts(topic: TopicDescription, config: Mapping[str, ConfigValue]) -> TopicF
     return TopicFacts(
         partitions=len(topic.partitions),
         replicas=tuple(sorted({len(partition.replicas) for partition in topic.partitions})),
-        config={key: found.value for key, found in sorted(config.items()) if found.overridden},
+        config={key: entry.value for key, entry in sorted(config.items()) if entry.overridden},
         internal=topic.internal,
     )
 

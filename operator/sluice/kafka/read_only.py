@@ -74,7 +74,7 @@ async def without_coordinators(
     name = _COORDINATED_BY[kind]
     topic = MetadataRequest.MetadataRequestTopic(name=name)
     response = await read(MetadataRequest(topics=[topic], allow_auto_topic_creation=False), f"topic {name}")
-    if not any(found.error_code == _UNKNOWN_TOPIC for found in response.topics):
+    if not any(topic_metadata.error_code == _UNKNOWN_TOPIC for topic_metadata in response.topics):
         return None
     return KafkaUnreachableError(
         f"this Kafka has no topic {name} yet. Sluice doesn't look for a coordinator, since that would create the"

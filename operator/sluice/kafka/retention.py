@@ -26,7 +26,7 @@ async def read_brokers(admin: KafkaAdmin) -> Brokers:
     """
     cluster = await admin.describe_cluster()
     configs = await admin.describe_broker_configs([broker.id for broker in cluster.active_brokers])
-    each = [Brokers.of({key: found.value for key, found in config.items()}) for config in configs.values()]
+    each = [Brokers.of({key: entry.value for key, entry in config.items()}) for config in configs.values()]
     return reduce(Brokers.or_slower, each) if each else Brokers()
 
 
@@ -43,7 +43,7 @@ async def take_retention(admin: KafkaAdmin) -> Inventory:
         configs = await admin.describe_topic_configs(dict.fromkeys(names, LIFETIME_KEYS))
         oldest = await _oldest(admin, {name: described[name] for name in configs})
         for name, config in configs.items():
-            values = {key: found.value for key, found in config.items()}
+            values = {key: entry.value for key, entry in config.items()}
             topics[name] = KeptTopic.of(values, brokers, oldest.get(name))
     return Inventory(cluster_id=cluster.cluster_id, retention=RetentionFacts(topics=topics))
 

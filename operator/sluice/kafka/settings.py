@@ -104,14 +104,14 @@ def with_port(server: str) -> str:
     """An address with the port that is used; Java clients take none without."""
     if ":" in server and _is_ip(server):
         return f"[{server}]:{DEFAULT_PORT}"
-    found = ADDRESS.fullmatch(server)
-    return server if found is None or found["port"] else f"{server}:{DEFAULT_PORT}"
+    match = ADDRESS.fullmatch(server)
+    return server if match is None or match["port"] else f"{server}:{DEFAULT_PORT}"
 
 
 def _address(server: str) -> str:
     """An address as it is; client libraries fail in the midst of their work on one that can't be read."""
-    found = ADDRESS.fullmatch(server)
-    if not _is_ip(server) and (found is None or not 0 < int(found["port"] or DEFAULT_PORT) < 65536):
+    match = ADDRESS.fullmatch(server)
+    if not _is_ip(server) and (match is None or not 0 < int(match["port"] or DEFAULT_PORT) < 65536):
         raise KafkaRefusedError(
             Reason.INVALID_SPEC, f"{server!r} isn't the address of a broker: correct it; it has to be host:port"
         )

@@ -42,10 +42,10 @@ def encode(data: Mapping[str, str]) -> dict[str, str]:
 
 def decode(body: Mapping[str, Any] | None) -> dict[str, str]:
     """Text values of a Secret; those that aren't text are left out, and a Secret that isn't there has none."""
-    found: dict[str, str] = {}
+    decoded: dict[str, str] = {}
     for key, value in ((body or {}).get("data") or {}).items():
         try:
-            found[key] = base64.b64decode(value, validate=True).decode()
+            decoded[key] = base64.b64decode(value, validate=True).decode()
         except (binascii.Error, UnicodeDecodeError):
             continue
-    return found
+    return decoded

@@ -71,7 +71,7 @@ def broker_service(cluster: str, listener: str, node_id: int) -> str:
 
 
 def client_port(listener: str) -> str:
-    """Name of a listener's port. Kubernetes takes 15 characters, and cut off there two of them could be the same."""
+    """Name of a listener's port. Kubernetes takes 15 characters, and truncated there two of them could be the same."""
     marked = f"client-{listener}"
     return marked if len(marked) <= _LONGEST_PORT_NAME else listener
 

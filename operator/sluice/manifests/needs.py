@@ -25,15 +25,15 @@ class Need:
 def needs_of(body: Mapping[str, Any]) -> frozenset[Need]:
     """Objects that the pod of a StatefulSet needs, except optional ones and those that Sluice creates itself."""
     spec = pod_spec(body)
-    found = set[Need]()
+    needs = set[Need]()
     if name := spec.get("serviceAccountName"):
-        found.add(Need("ServiceAccount", name))
+        needs.add(Need("ServiceAccount", name))
     for volume in spec.get("volumes") or ():
         if volume["name"] not in OWN_VOLUMES:
-            found.update(_of_volume(volume))
+            needs.update(_of_volume(volume))
     for container in (*(spec.get("initContainers") or ()), *(spec.get("containers") or ())):
-        found.update(_of_container(container))
-    return frozenset(found)
+        needs.update(_of_container(container))
+    return frozenset(needs)
 
 
 def _of_volume(volume: Mapping[str, Any]) -> Iterator[Need]:

@@ -24,7 +24,10 @@ def placements_record(
     """ConfigMap with the replicas of each partition that a broker had."""
     marks = {**labels.of_cluster(cluster), labels.NODE_ID: str(broker), labels.PART: PART}
     text = json.dumps(
-        {topic: {str(number): list(placed) for number, placed in found.items()} for topic, found in placements.items()},
+        {
+            topic: {str(number): list(placed) for number, placed in partitions.items()}
+            for topic, partitions in placements.items()
+        },
         sort_keys=True,
         separators=(",", ":"),
     )
@@ -47,12 +50,12 @@ def recorded_placements(body: Mapping[str, Any]) -> dict[str, dict[int, tuple[in
     """Placements in a record. A damaged record yields none, since unreadable placements can't be restored."""
     broker = recorded_broker(body)
     try:
-        found = json.loads((body.get("data") or {}).get(_KEY, "{}"))
+        placements = json.loads((body.get("data") or {}).get(_KEY, "{}"))
         return {
             str(topic): {
                 int(number): tuple(map(int, replicas)) for number, replicas in partitions.items() if broker in replicas
             }
-            for topic, partitions in found.items()
+            for topic, partitions in placements.items()
         }
     except (ValueError, TypeError, AttributeError):
         return {}

@@ -14,21 +14,21 @@ _UNPRIVILEGED: Final = {"allowPrivilegeEscalation": False, "capabilities": {"dro
 
 def asked_of_pods(template: WorkerPodTemplate) -> Body:
     """Fields of a pod's spec, if they were said. Affinity isn't among them: there may be a default for it."""
-    found: Body = {}
+    pod_spec: Body = {}
     if template.node_selector:
-        found["nodeSelector"] = dict(template.node_selector)
+        pod_spec["nodeSelector"] = dict(template.node_selector)
     if template.tolerations:
-        found["tolerations"] = [toleration.given() for toleration in template.tolerations]
+        pod_spec["tolerations"] = [toleration.given() for toleration in template.tolerations]
     if template.topology_spread_constraints:
-        found["topologySpreadConstraints"] = [c.given() for c in template.topology_spread_constraints]
+        pod_spec["topologySpreadConstraints"] = [c.given() for c in template.topology_spread_constraints]
     if template.image_pull_secrets:
-        found["imagePullSecrets"] = [{"name": name} for name in template.image_pull_secrets]
+        pod_spec["imagePullSecrets"] = [{"name": name} for name in template.image_pull_secrets]
     if template.priority_class_name:
-        found["priorityClassName"] = template.priority_class_name
+        pod_spec["priorityClassName"] = template.priority_class_name
     if template.service_account_name:
         # Under its former name, too: Kubernetes would go on with that when this one is taken away.
-        found["serviceAccountName"] = found["serviceAccount"] = template.service_account_name
-    return found
+        pod_spec["serviceAccountName"] = pod_spec["serviceAccount"] = template.service_account_name
+    return pod_spec
 
 
 def secure(pod: Body, container: Body, template: WorkerPodTemplate) -> None:
@@ -36,9 +36,9 @@ def secure(pod: Body, container: Body, template: WorkerPodTemplate) -> None:
     if template.security_context is not None:
         pod["securityContext"] = {**pod["securityContext"], **template.security_context.given()}
     if template.container_security_context is not None:
-        asked, present = template.container_security_context.given(), container["securityContext"]
-        capabilities = {**present["capabilities"], **(asked.pop("capabilities", None) or {})}
-        container["securityContext"] = {**present, **asked, "capabilities": capabilities}
+        overrides, present = template.container_security_context.given(), container["securityContext"]
+        capabilities = {**present["capabilities"], **(overrides.pop("capabilities", None) or {})}
+        container["securityContext"] = {**present, **overrides, "capabilities": capabilities}
 
 
 def extend(pod: Body, container: Body, template: PodTemplate) -> None:

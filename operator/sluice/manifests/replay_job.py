@@ -74,9 +74,9 @@ class ReplayObjects:
     @property
     def labels(self) -> dict[str, str]:
         """Labels of all objects of a replay."""
-        found = {labels.NAME: "sluice-replay", labels.MANAGED_BY: "sluice"}
+        common = {labels.NAME: "sluice-replay", labels.MANAGED_BY: "sluice"}
         # A label's value is shorter than an object's name may be; the owner reference always says whose it is.
-        return found | ({labels.REPLAY_JOB: self.name} if len(self.name) <= 63 else {labels.REPLAY_JOB: self.secret})
+        return common | ({labels.REPLAY_JOB: self.name} if len(self.name) <= 63 else {labels.REPLAY_JOB: self.secret})
 
     @property
     def source(self) -> str:
@@ -89,7 +89,7 @@ class ReplayObjects:
         return f"{self.secret}-pace"
 
     def plan(self, epoch: int) -> str:
-        """Name of the ConfigMap with the plan, since partitions were shared out anew for the ``epoch``-th time.
+        """Name of the ConfigMap with the plan, since partitions were reassigned to workers for the ``epoch``-th time.
 
         Kubelets keep what they have read by name: under the same one, new pods could be told an older plan.
         """
@@ -151,7 +151,7 @@ def worker_job(
     ServiceAccount's count. ``epoch`` is that of the plan. ``across``: source and target are in two clusters, and
     credentials in two folders. ``plan_digest``: SHA-256 of the only plan that workers may carry out.
     """
-    asked = template or WorkerPodTemplate()
+    pod_template = template or WorkerPodTemplate()
     command = ["sluice", "replay-worker", "--plan", f"{_PLAN_FOLDER}/{PLAN_FILE}", "--credentials", _CREDENTIALS_FOLDER]
     command += ["--pace", f"{_PACE_FOLDER}/{PACE_FILE}"]
     if plan_digest is not None:
@@ -159,14 +159,14 @@ def worker_job(
     pod = _pod(objects, image, command, objects.plan(epoch))
     if across:
         _share_out(objects, pod)
-    all_secrets = list(dict.fromkeys([*pull_secrets, *asked.image_pull_secrets]))
-    pod |= asked_of_pods(asked.model_copy(update={"image_pull_secrets": all_secrets}))
-    secure(pod, pod["containers"][0], asked)
-    if asked.env:
-        pod["containers"][0]["env"] = variables(asked)
+    all_secrets = list(dict.fromkeys([*pull_secrets, *pod_template.image_pull_secrets]))
+    pod |= asked_of_pods(pod_template.model_copy(update={"image_pull_secrets": all_secrets}))
+    secure(pod, pod["containers"][0], pod_template)
+    if pod_template.env:
+        pod["containers"][0]["env"] = variables(pod_template)
     pod["tolerations"] = [*pod.get("tolerations", ()), *map(_leaves, _SILENT)]
-    if asked.affinity is not None:
-        pod["affinity"] = dict(asked.affinity)
+    if pod_template.affinity is not None:
+        pod["affinity"] = dict(pod_template.affinity)
     spec: Body = {
         "parallelism": shards,
         "completions": shards,
@@ -184,7 +184,10 @@ def worker_job(
             ]
         },
         "template": {
-            "metadata": {"labels": {**asked.labels, **objects.labels}, "annotations": dict(asked.annotations)},
+            "metadata": {
+                "labels": {**pod_template.labels, **objects.labels},
+                "annotations": dict(pod_template.annotations),
+            },
             "spec": pod,
         },
     }
@@ -214,7 +217,7 @@ def belongs_to(body: Mapping[str, Any], uid: str) -> bool:
 
 def template_revision(template: WorkerPodTemplate | None) -> str | None:
     """Hash of what users ask for of pods; None if that is nothing."""
-    return content_hash(asked) if template is not None and (asked := template.said()) else None
+    return content_hash(overrides) if template is not None and (overrides := template.said()) else None
 
 
 def _pod(objects: ReplayObjects, image: str, command: list[str], plan: str) -> Body:

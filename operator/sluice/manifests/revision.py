@@ -115,9 +115,9 @@ def originating(target: Body, *, asked: str, release: str) -> Body:
 
 def only_release_differs(present: Mapping[str, Any], target: Mapping[str, Any]) -> bool:
     """Whether the user asked for the same when another release made ``present``; not if that isn't known."""
-    before, _, made = (_note(present, labels.ORIGIN_ANNOTATION) or "").partition(" ")
-    asked, _, makes = (_note(target, labels.ORIGIN_ANNOTATION) or "").partition(" ")
-    return bool(before) and before == asked and made != makes
+    before, _, present_release = (_note(present, labels.ORIGIN_ANNOTATION) or "").partition(" ")
+    target_spec_hash, _, makes = (_note(target, labels.ORIGIN_ANNOTATION) or "").partition(" ")
+    return bool(before) and before == target_spec_hash and present_release != makes
 
 
 def _with_template(
@@ -146,8 +146,8 @@ def _with_template(
 
 
 def _note(stateful_set: Mapping[str, Any], name: str) -> str | None:
-    found = (stateful_set["metadata"].get("annotations") or {}).get(name)
-    return None if found is None else str(found)
+    value = (stateful_set["metadata"].get("annotations") or {}).get(name)
+    return None if value is None else str(value)
 
 
 def _annotated(target: Body, notes: Mapping[str, str]) -> Body:

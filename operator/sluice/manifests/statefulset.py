@@ -19,7 +19,7 @@ USER_ID: Final = 1001
 GRACE_SECONDS: Final = 45
 """Leaderships are handed over in seconds; then logs are flushed and closed (one that isn't closed is read again at the
 start, and nothing is lost). Not more: a namespace that goes while pods still end is looked at again by Kubernetes only
-after half of the longest grace, and is to be gone within a minute."""
+after half of the longest grace, and should be gone within a minute."""
 CONTROLLER_STAYS_SECONDS: Final = 10
 """Time that a controller keeps running after it is told to stop.
 
@@ -108,15 +108,15 @@ def ports_of(body: Mapping[str, Any]) -> list[Body]:
 
 def files_of(body: Mapping[str, Any]) -> set[str]:
     """Names of ConfigMaps and Secrets that Kafka has its files from, in a StatefulSet or a pod."""
-    found: set[str] = set()
+    files: set[str] = set()
     for volume in pod_spec(body).get("volumes") or ():
         if volume["name"] not in OWN_VOLUMES:
             continue
         if name := (volume.get("configMap") or {}).get("name"):
-            found.add(name)
+            files.add(name)
         if name := (volume.get("secret") or {}).get("secretName"):
-            found.add(name)
-    return found
+            files.add(name)
+    return files
 
 
 def heap(node: Node, memory_limit: int | None) -> str:

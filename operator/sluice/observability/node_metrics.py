@@ -51,15 +51,15 @@ def sums(page: str) -> dict[str, float]:
     Raises:
         FetchError: it isn't one.
     """
-    found: dict[str, float] = {}
+    totals: dict[str, float] = {}
     try:
         for family in text_string_to_metric_families(page):
             for sample in family.samples:
                 if not sample.labels.get("gc", "").endswith(_CONCURRENT):
-                    found[sample.name] = found.get(sample.name, 0.0) + sample.value
+                    totals[sample.name] = totals.get(sample.name, 0.0) + sample.value
     except ValueError as error:
         raise FetchError(f"what it serves can't be read as metrics: {error}") from error
-    return found
+    return totals
 
 
 def reading(page: str, broker: bool, at: float) -> Reading:
@@ -68,14 +68,14 @@ def reading(page: str, broker: bool, at: float) -> Reading:
     Raises:
         FetchError: it isn't one, or lacks a metric.
     """
-    found = sums(page)
+    totals = sums(page)
     expected = (STARTED, IDLE, COLLECTING, *([OFFLINE] if broker else []))
-    if missing := [name for name in expected if name not in found]:
+    if missing := [name for name in expected if name not in totals]:
         raise FetchError(f"there is no {missing[0]} among its metrics")
     return Reading(
         at=at,
-        started=found[STARTED],
-        idle=found[IDLE] / 1e9,
-        collecting=found[COLLECTING],
-        offline=int(found.get(OFFLINE, 0)),
+        started=totals[STARTED],
+        idle=totals[IDLE] / 1e9,
+        collecting=totals[COLLECTING],
+        offline=int(totals.get(OFFLINE, 0)),
     )

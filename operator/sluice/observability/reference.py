@@ -34,7 +34,7 @@ def pages() -> dict[str, str]:
 
 def page() -> str:
     """Every metric: name, type, labels, and its own help."""
-    found = metrics()
+    all_metrics = metrics()
     lines = [
         "# Metrics",
         "",
@@ -50,11 +50,11 @@ def page() -> str:
             "unless stated otherwise."
         ),
         "",
-        *_table(one for one in found if _OF_OBJECTS in _labels(one)),
+        *_table(one for one in all_metrics if _OF_OBJECTS in _labels(one)),
         "",
         "## The operator itself",
         "",
-        *_table(one for one in found if _OF_OBJECTS not in _labels(one)),
+        *_table(one for one in all_metrics if _OF_OBJECTS not in _labels(one)),
         "",
         "Prometheus' client library adds these metrics of the process:",
         f"{', '.join(f'`{name}`' for name in PROCESS)}.",
@@ -65,11 +65,13 @@ def page() -> str:
 
 def metrics() -> list[Metric]:
     """All metrics of an operator, in the order of their names."""
-    made = Metrics()
-    probe = ProbeMetrics(made.registry)
-    found = [one for owner in (made, probe) for one in vars(owner).values() if isinstance(one, MetricWrapperBase)]
+    operator_metrics = Metrics()
+    probe = ProbeMetrics(operator_metrics.registry)
+    collectors = [
+        one for owner in (operator_metrics, probe) for one in vars(owner).values() if isinstance(one, MetricWrapperBase)
+    ]
     # The library has no other way to a metric's name and labels while it has no series.
-    return sorted((f"{one._name}_total" if one._type == "counter" else str(one._name), one) for one in found)
+    return sorted((f"{one._name}_total" if one._type == "counter" else str(one._name), one) for one in collectors)
 
 
 def _labels(metric: Metric) -> tuple[str, ...]:

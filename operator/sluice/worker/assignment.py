@@ -42,7 +42,7 @@ class TopicRoute:
     prints them. In a redrive there is no one target: its name, id and limit are empty.
 
     Where there are several topics, each says of how many partitions of its target the key's hash chooses one, if it
-    does; and what schemas its values go by, if not by those of the first, which are in the rules.
+    does; and what schemas its values use, if not those of the first, which are in the rules.
     """
 
     source: str
@@ -56,8 +56,8 @@ class TopicRoute:
 
     def as_json(self) -> dict[str, Any]:
         """As it stands in the plan: what is only said of several topics is in it only if it is said."""
-        said = asdict(self) | {"schemas": None if self.schemas is None else self.schemas.as_json()}
-        return {name: value for name, value in said.items() if value is not None}
+        fields = asdict(self) | {"schemas": None if self.schemas is None else self.schemas.as_json()}
+        return {name: value for name, value in fields.items() if value is not None}
 
     @classmethod
     def read(cls, value: Mapping[str, Any]) -> TopicRoute:
@@ -226,9 +226,9 @@ class Assignment:
             data = path.read_bytes()
         except OSError as error:
             raise BadPlanError(f"the plan can't be read: {error}") from error
-        if digest is not None and (found := hashlib.sha256(data).hexdigest()) != digest:
+        if digest is not None and (actual := hashlib.sha256(data).hexdigest()) != digest:
             raise AlteredPlanError(
-                f"nothing was copied: the plan in {path} has SHA-256 {found}, but this replay's plan has "
+                f"nothing was copied: the plan in {path} has SHA-256 {actual}, but this replay's plan has "
                 f"{digest}. Its ConfigMap was changed; Sluice restores it, and starts another worker"
             )
         return cls.from_json(data.decode(errors="replace"))

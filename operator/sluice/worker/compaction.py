@@ -2,7 +2,7 @@
 
 Leaders know epochs by the records that they have. In a compacted topic all records of an epoch may be superseded, and a
 broker that took over the partition afterwards has never heard of that epoch. To a reader who comes from there it looks
-as if the log had been cut off and grown again. Only what lies at the offsets that were read tells the two apart.
+as if the log had been truncated and grown again. Only what lies at the offsets that were read tells the two apart.
 """
 
 from __future__ import annotations
@@ -36,10 +36,10 @@ async def only_cleaned(connection: Connection, partition: PartitionCopy, there: 
     version = min(connection.api_versions[FETCH][1], FETCH_VERSIONS[1])
     wanted = [(kafka_uuid(partition.route.source_id), [WantedPartition(partition.source.partition, begin, _A_BATCH)])]
     request = fetch_request(version, wanted, _A_BATCH, _MAX_WAIT_MS)
-    error, found = fetch_response(await connection.send(FETCH, version, (request,), REQUEST_SECONDS))
+    error, fetched = fetch_response(await connection.send(FETCH, version, (request,), REQUEST_SECONDS))
     what = f"looking for what was read of {partition.source}"
     raise_for(error, what)
-    for part in found:
+    for part in fetched:
         if part.error == _OFFSET_OUT_OF_RANGE:
             return True  # the log begins later by now; if that is a loss, the next fetch tells
         raise_for(part.error, what)

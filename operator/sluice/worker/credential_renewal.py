@@ -22,22 +22,22 @@ def read_files(folder: Path) -> dict[str, str]:
     Raises:
         BadPlanError: a file can't be read.
     """
-    found, before = _read(folder), None
-    while found != before:
-        found, before = _read(folder), found
-    return found
+    files, before = _read(folder), None
+    while files != before:
+        files, before = _read(folder), files
+    return files
 
 
 def _read(folder: Path) -> dict[str, str]:
-    found = {}
+    files = {}
     for name in FILES:
         try:
-            found[name] = (folder / name).read_text()
+            files[name] = (folder / name).read_text()
         except FileNotFoundError:
             continue
         except (OSError, ValueError) as error:
             raise BadPlanError(f"credentials can't be read: {error}") from error
-    return found
+    return files
 
 
 async def renewed(read: Callable[[], tuple[ConnectionSettings, ...]]) -> None:

@@ -51,14 +51,14 @@ class _Pointers:
 
         Raises as `read_through`, and `Selection.opened`.
         """
-        found = self._redriving.found
-        found.clear()
+        originals = self._redriving.found
+        originals.clear()
         waiting: list[Origin] = []
         for offset, origin in self._pointers(data, position, aborted):
             if len(waiting) == _TOGETHER:
                 await self._read(waiting)
                 waiting = []
-                if sum(len(one.data) for one in found.values()) > _MOST_BYTES:
+                if sum(len(one.data) for one in originals.values()) > _MOST_BYTES:
                     return offset
             waiting.append(origin)
         await self._read(waiting)

@@ -64,7 +64,7 @@ class Trial:
 
     def to_json(self) -> str:
         """As the process reads it."""
-        rules = {topic: asked.as_json() for topic, asked in self.rules.items()}
+        rules = {topic: topic_rules.as_json() for topic, topic_rules in self.rules.items()}
         rows = [{**asdict(one), "data": base64.b64encode(one.data).decode()} for one in self.specimens]
         redrive = None if self.redrive is None else asdict(self.redrive)
         return json.dumps({"rules": rules, "specimens": rows, "full": self.full, "redrive": redrive})
@@ -74,7 +74,7 @@ class Trial:
         """Read it."""
         value = json.loads(text)
         rows = [{**row, "data": base64.b64decode(row["data"])} for row in value["specimens"]]
-        rules = {topic: RecordRules.read(asked) for topic, asked in value["rules"].items()}
+        rules = {topic: RecordRules.read(topic_rules) for topic, topic_rules in value["rules"].items()}
         specimens, redrive = tuple(Specimen(**row) for row in rows), RedriveRules.read(value["redrive"])
         return cls(rules, specimens, value["full"], redrive)
 
@@ -160,7 +160,7 @@ def _sample(trial: Trial, one: Specimen, columns: Columns, index: int) -> dict[s
             (int(columns.values[index]), int(columns.value_sizes[index])),
         )
     )
-    found: dict[str, Any] = {
+    entry: dict[str, Any] = {
         "topic": one.topic,
         "partition": one.partition,
         "offset": int(columns.offsets[index]),
@@ -170,9 +170,9 @@ def _sample(trial: Trial, one: Specimen, columns: Columns, index: int) -> dict[s
         "headers": [header.name.decode(errors="replace") for header in read_headers(columns.data, at, end, count)],
     }
     if trial.full:
-        told = sample(0, "", key, value)
-        found |= {"key": told.key, "value": told.value}
-    return found
+        shown = sample(0, "", key, value)
+        entry |= {"key": shown.key, "value": shown.value}
+    return entry
 
 
 def _date(time_ms: int) -> str | None:

@@ -46,7 +46,7 @@ class PartitionCopy:
     batch_bytes: int = 0
     """Of the last batch that came."""
     open: bool = False
-    """Whether some pieces were sent of records that were shared out, and others weren't: then nothing is committed."""
+    """Whether only some pieces were sent of records routed to several partitions: then nothing is committed."""
     sieves: Deduplicator | None = None
     """Deduplication state of the partition, if the rules need it."""
     refresh: Callable[[], Awaitable[None]] | None = None
@@ -106,7 +106,7 @@ class PartitionCopy:
         return piece.size
 
     def pass_letters(self) -> None:
-        """Move past records that have become nothing but letters, which are to be sent now.
+        """Move past records that have become nothing but letters, which must be sent now.
 
         Not before the last ones are on their way: what is counted has to be written in the transaction that is open,
         at whatever pace. And not while one ends, whose positions may be on their way without these.

@@ -36,7 +36,7 @@ _REASONS: Final[dict[int, tuple[str, str]]] = {
 def records_of(copy: PartitionCopy, piece: Piece) -> str:
     """Source partition and offsets of the records in ``piece``, which has been taken from the queue of ``copy``.
 
-    If records were shared out to several target partitions, the offsets are those of all that were shared out together.
+    If records were routed to several target partitions, the offsets are those of all that were routed together.
     """
     if copy.for_letters:
         return f"dead letters for records of {copy.source}"

@@ -91,13 +91,13 @@ async def _read_from(
         for reading in open_[turn:] + open_[:turn]:
             wanted = WantedPartition(reading.place.partition, reading.position, limits.fetch_bytes)
             topics[reading.topic_id].append(wanted)
-        asked = [(kafka_uuid(topic_id), wanted) for topic_id, wanted in topics.items()]
-        request = fetch_request(version, asked, limits.fetch_bytes, _MAX_WAIT_MS)
+        fetch_topics = [(kafka_uuid(topic_id), wanted) for topic_id, wanted in topics.items()]
+        request = fetch_request(version, fetch_topics, limits.fetch_bytes, _MAX_WAIT_MS)
         body = await connection.send(FETCH, version, (request,), REQUEST_SECONDS)
         connection.throttle(fetch_throttle(body))
-        error, found = fetch_response(body)
+        error, fetched = fetch_response(body)
         raise_for(error, f"fetching from {connection.address}")
-        for part in found:
+        for part in fetched:
             reading = by_id[part.topic_id, part.partition]
             before = reading.position
             if part.error == _OFFSET_OUT_OF_RANGE:

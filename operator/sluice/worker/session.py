@@ -1,6 +1,6 @@
 """One attempt at a shard: fence predecessors, read the position, and copy in bounded transactions.
 
-A session never repairs itself. On any doubt it is given up as if the process had died, and the next one goes on from
+A session never repairs itself. On any doubt it is abandoned as if the process had died, and the next one goes on from
 the committed position; what makes a SIGKILL safe makes everything else safe.
 """
 
@@ -158,8 +158,8 @@ class Session:
         )
         positions = await self._transactions.positions(shard.committed_as)
         self.partitions += shard.partitions(positions)
-        for made in self.partitions:
-            self._let_look(made)
+        for partition in self.partitions:
+            self._let_look(partition)
         written = [*self.partitions, *(p.dead for p in self.partitions if p.dead is not None)]
         places = {lane.place for p in written for lane in p.lanes}
         committed_in = [position.committed_in for position in positions.values()]
@@ -292,7 +292,7 @@ class Session:
         self._on_progress()
 
     async def _finish_open(self) -> None:
-        """Until no records that were shared out are written in part: positions lie between those, not in them."""
+        """Until no records that were routed together are written in part: positions lie between those, not in them."""
         while any(p.open for p in self.partitions):
             self._wake.clear()
             self._check()

@@ -41,7 +41,7 @@ from sluice.worker.selection.selected_batches import NOTHING, Piece
 
 _OFFSET_OUT_OF_RANGE: Final = 1
 _MAX_WAIT_MS: Final = 10_000
-"""Brokers answer at once if they have anything. Kafka 3.6 and 3.7 give up a read from remote storage after this."""
+"""Brokers answer at once if they have anything. Kafka 3.6 and 3.7 cancel a read from remote storage after this."""
 _LONGEST_TURN: Final = 0.02
 """Seconds after which sending and answers get their turn."""
 _SMALLEST_SHARE: Final = 1024 * 1024
@@ -151,10 +151,10 @@ class Source:
         return list(topics.items())
 
     async def _take(self, connection: Connection, body: memoryview, held: Mapping[int, Pipe]) -> None:
-        error, found = fetch_response(body)
+        error, fetched = fetch_response(body)
         raise_for(error, f"fetching from {connection.address}")
         moved = False
-        for part in found:
+        for part in fetched:
             partition = self._by_id.get((part.topic_id, part.partition))
             if partition is None:
                 continue

@@ -34,16 +34,16 @@ class Telling:
 
     def renew(self, partitions: Sequence[PartitionCopy], *, ending: bool) -> Collection[TopicPartition]:
         """Note what is told with the next commit, and by which partitions; who is ``ending`` waits no more."""
-        found = set()
+        sources = set()
         if self._clocks_due() or (ending and self._rate.rhythm is not None):
-            found |= {p.source for p in partitions if not p.done}
+            sources |= {p.source for p in partitions if not p.done}
             self._clocks_at = time.monotonic()
         first = partitions[0]
         before, first.hold = first.hold, "" if ending else self._waits_for()
         if first.hold != before:
-            found.add(first.source)
+            sources.add(first.source)
         self._at = time.monotonic()
-        return found
+        return sources
 
     def _clocks_due(self) -> bool:
         return self._rate.rhythm is not None and time.monotonic() - self._clocks_at > _CLOCKS_SECONDS

@@ -54,7 +54,7 @@ _Chosen = tuple[PartitionCopy, Lane, Piece]
 
 @dataclass(slots=True)
 class _Leader:
-    """A connection to a broker and the sources that have lanes there. ``turn`` is whose batch goes first."""
+    """A connection to a broker and the sources with target partitions there. ``turn`` is whose batch goes first."""
 
     link: Link
     connection: Connection
@@ -179,10 +179,10 @@ class Target:
                 lane.sequence = 0
 
     def _choose(self, leader: _Leader, *, finish: bool) -> list[_Chosen]:
-        """One batch for each lane that may take one, up to the size of a request and the rate.
+        """One batch for each target partition that may take one, up to the size of a request and the rate.
 
         A source's pieces go in order. What the open transaction can't end without isn't held back, but counts. So
-        where bytes are limited what is shared out goes one after the other: much that is begun for little would have
+        where bytes are limited what is routed goes one after the other: much that is begun for little would have
         to go out against Kafka's quota before the transaction times out.
         """
         limited = self._rate.limits_bytes and not finish
@@ -249,7 +249,7 @@ class Target:
         self._on_answer(acknowledged)
 
     def _read(self, body: memoryview, sent: _Sent) -> tuple[int, list[_Chosen]]:
-        """Bytes that were acknowledged, and what is to be sent again.
+        """Bytes that were acknowledged, and what must be sent again.
 
         Raises:
             DoubtError, RefusedError: a batch wasn't taken.

@@ -37,14 +37,14 @@ class Lane:
 
 
 class Lanes:
-    """The lanes of a session, by what an assignment says of where records go."""
+    """The target partitions of a session, by what an assignment says of where records go."""
 
     def __init__(self, assignment: Assignment) -> None:
         self._assignment = assignment
         self._lanes: dict[TopicPartition, Lane] = {}
 
     def of(self, s: Slice) -> list[Lane]:
-        """Lanes of a slice's records. Of several, a record's routing says by its index which one it takes."""
+        """Target partitions of a slice's records. Of several, a record's routing chooses one by its index."""
         if (redrive := self._assignment.redrive) is not None:
             places = [(way, number) for way in redrive.ways for number in range(way.partitions)]
             return [self.at(TopicPartition(way.target, number), way.target_id) for way, number in places]
@@ -65,5 +65,5 @@ class Lanes:
         return [(route.target, route.target_id) for route in self._assignment.routes]
 
     def at(self, place: TopicPartition, topic_id: str) -> Lane:
-        """The lane of one partition."""
+        """The session's state of one target partition."""
         return self._lanes.setdefault(place, Lane(place, kafka_uuid(topic_id)))

@@ -99,17 +99,17 @@ class Bundle:
 
     async def _objects(self) -> list[Body]:
         seen, key = self._seen, self._seen.key
-        found: list[Body] = [*seen.objects, *seen.pods, *seen.volumes, *seen.machines]
-        found += [seen.cluster] if seen.cluster is not None else []
+        bodies: list[Body] = [*seen.objects, *seen.pods, *seen.volumes, *seen.machines]
+        bodies += [seen.cluster] if seen.cluster is not None else []
         for one in seen.operators:
-            found += [one.deployment, *one.pods, *one.webhooks, *([one.lease] if one.lease is not None else [])]
+            bodies += [one.deployment, *one.pods, *one.webhooks, *([one.lease] if one.lease is not None else [])]
         for namespace in self._namespaces():
             for version, kind in _MADE:
                 if namespace == key.namespace or kind == "Secret":
-                    found += await self._look.listed(version, kind, namespace, {labels.CLUSTER: key.name})
+                    bodies += await self._look.listed(version, kind, namespace, {labels.CLUSTER: key.name})
             for version, kind in _MADE_FOR_REPLAYS:
-                found += await self._look.listed(version, kind, namespace, {labels.REPLAY_JOB: "*"})
-        return found
+                bodies += await self._look.listed(version, kind, namespace, {labels.REPLAY_JOB: "*"})
+        return bodies
 
     def _object(self, body: Body) -> None:
         meta = body["metadata"]

@@ -89,7 +89,7 @@ class Look:
 
     async def _objects(self) -> list[Body]:
         """The other objects of this API that refer to the cluster; of its own namespace, if no more may be read."""
-        found: list[Body] = []
+        objects: list[Body] = []
         for kind in KINDS:
             if kind == self._key.kind:
                 continue
@@ -101,8 +101,8 @@ class Look:
             except NotFoundError as error:
                 self.hidden[kind] = _why(error)
                 continue
-            found += [body for body in bodies if self._key in clusters_of(body)]
-        return found
+            objects += [body for body in bodies if self._key in clusters_of(body)]
+        return objects
 
     async def _disks(self, pods: Sequence[Body], claims: Sequence[Body]) -> list[Body]:
         """PersistentVolumes of pods that find no machine: theirs may be lost."""
@@ -111,8 +111,8 @@ class Look:
         ]
         needed = {mount["persistentVolumeClaim"]["claimName"] for mount in mounts if "persistentVolumeClaim" in mount}
         names = [claim["spec"].get("volumeName") for claim in claims if claim["metadata"]["name"] in needed]
-        found = [await self.get("v1", "PersistentVolume", None, name) for name in names if name]
-        return [body for body in found if body is not None]
+        disks = [await self.get("v1", "PersistentVolume", None, name) for name in names if name]
+        return [body for body in disks if body is not None]
 
     async def _classes(self, pods: Sequence[Body], claims: Sequence[Body]) -> list[Body]:
         """StorageClasses, where they may be why a volume is missing or out of reach."""
@@ -137,20 +137,20 @@ class Look:
                 pass
             return {}
 
-        found = await asyncio.gather(*(counted(pod) for pod in pods if labels.NODE_ID in pod["metadata"]["labels"]))
+        counts = await asyncio.gather(*(counted(pod) for pod in pods if labels.NODE_ID in pod["metadata"]["labels"]))
         return Unwritable(
-            int(max((one.get(LEADERLESS, 0) for one in found), default=0)),
-            int(sum(one.get(BELOW_MIN_ISR, 0) for one in found)),
+            int(max((one.get(LEADERLESS, 0) for one in counts), default=0)),
+            int(sum(one.get(BELOW_MIN_ISR, 0) for one in counts)),
         )
 
     async def _workers(self, objects: Sequence[Body]) -> list[Body]:
         """Pods of the cluster's replays."""
         jobs = {key_of(body) for body in objects if body["kind"] == "ReplayJob"}
         spaces = sorted({key.namespace for key in jobs})
-        found = [await self.listed("v1", "Pod", namespace, {labels.REPLAY_JOB: "*"}) for namespace in spaces]
+        pod_lists = [await self.listed("v1", "Pod", namespace, {labels.REPLAY_JOB: "*"}) for namespace in spaces]
         return [
             pod
-            for pods in found
+            for pods in pod_lists
             for pod in pods
             if Key("ReplayJob", pod["metadata"]["namespace"], pod["metadata"]["labels"][labels.REPLAY_JOB]) in jobs
         ]
@@ -163,24 +163,26 @@ class Look:
         namespace = deployment["metadata"]["namespace"]
         spec = deployment["spec"]
         containers = spec["template"]["spec"]["containers"]
-        said = {entry["name"]: entry.get("value") or "" for entry in containers[0].get("env") or ()}
-        lease_name = said.get("SLUICE_LEASE") or "sluice-operator"
-        configuration = said.get("SLUICE_WEBHOOK_CONFIGURATION", "")
-        found = [await self.get(_ADMISSION, kind, None, configuration) for kind in _WEBHOOKS if configuration]
+        environment = {entry["name"]: entry.get("value") or "" for entry in containers[0].get("env") or ()}
+        lease_name = environment.get("SLUICE_LEASE") or "sluice-operator"
+        configuration = environment.get("SLUICE_WEBHOOK_CONFIGURATION", "")
+        configurations = [await self.get(_ADMISSION, kind, None, configuration) for kind in _WEBHOOKS if configuration]
         return OperatorSeen(
             deployment=deployment,
             pods=await self.listed("v1", "Pod", namespace, (spec.get("selector") or {}).get("matchLabels")),
             lease_name=lease_name,
             lease=await self.get("coordination.k8s.io/v1", "Lease", namespace, lease_name),
-            watches=[name.strip() for name in said.get("SLUICE_WATCH_NAMESPACES", "").split(",") if name.strip()],
+            watches=[
+                name.strip() for name in environment.get("SLUICE_WATCH_NAMESPACES", "").split(",") if name.strip()
+            ],
             configuration=configuration,
-            webhooks=[body for body in found if body is not None],
+            webhooks=[body for body in configurations if body is not None],
         )
 
     async def _certificates(self) -> list[Certificate]:
         """Expiry times of the cluster's certificates. Nothing else in the Secrets is examined."""
         namespace, name = self._key.namespace, self._key.name
-        found = []
+        certificates = []
         for secret in (
             names.ca_cert_secret(name),
             names.clients_ca_secret(name),
@@ -191,8 +193,8 @@ class Look:
             texts = [value for key, value in ((body or {}).get("data") or {}).items() if key.endswith(".crt")]
             if (end := min((end for text in texts for end in ends(text)), default=None)) is not None:
                 then = f"kubectl -n {namespace} describe messagingclusters.sluice.dev {name}"
-                found.append(Certificate(Key("Secret", namespace, secret), end, then))
-        return found
+                certificates.append(Certificate(Key("Secret", namespace, secret), end, then))
+        return certificates
 
 
 def ends(text: str) -> list[datetime]:
@@ -204,18 +206,20 @@ def ends(text: str) -> list[datetime]:
 
 
 def _of_users(objects: Sequence[Body]) -> list[Certificate]:
-    found = []
+    certificates = []
     for body in objects:
         end = moment((body.get("status") or {}).get("certificateNotAfter"))
         if body["kind"] == "User" and end is not None:
             key = key_of(body)
-            found.append(Certificate(key, end, f"kubectl -n {key.namespace} describe users.sluice.dev {key.name}"))
-    return found
+            certificates.append(
+                Certificate(key, end, f"kubectl -n {key.namespace} describe users.sluice.dev {key.name}")
+            )
+    return certificates
 
 
 def _of_webhooks(operators: Sequence[OperatorSeen]) -> list[Certificate]:
     """Of a bundle the newest counts: the former ones stay in it for a while."""
-    found = []
+    certificates = []
     for one in operators:
         meta = one.deployment["metadata"]
         then = f"kubectl -n {meta['namespace']} logs deployment/{meta['name']} --tail=50"
@@ -223,8 +227,8 @@ def _of_webhooks(operators: Sequence[OperatorSeen]) -> list[Certificate]:
             bundles = [(hook.get("clientConfig") or {}).get("caBundle") or "" for hook in body.get("webhooks") or ()]
             if newest := [max(dates) for bundle in bundles if (dates := ends(bundle))]:
                 about = Key(body["kind"], "", body["metadata"]["name"])
-                found.append(Certificate(about, min(newest), then))
-    return found
+                certificates.append(Certificate(about, min(newest), then))
+    return certificates
 
 
 def _why(error: KubeError) -> str:

@@ -76,18 +76,18 @@ def run_audit(job: str | None, reader: Reader, as_json: bool, namespace: str | N
             err=True,
         )
         return 1
-    found = asyncio.run(_facts(reader, namespace, context))
+    facts = asyncio.run(_facts(reader, namespace, context))
     if job is not None:
         wanted = job if "/" in job else f"{namespace or current_namespace(context)}/{job}"
-        found = [fact for fact in found if fact.get("job") == wanted]
+        facts = [fact for fact in facts if fact.get("job") == wanted]
     if as_json:
-        for fact in found:
+        for fact in facts:
             sys.stdout.write(json.dumps(fact, sort_keys=True) + "\n")
-    elif found:
-        show(facts_table(found))
+    elif facts:
+        show(facts_table(facts))
     else:
         typer.echo("the audit log has no entry for that" if job else "the audit log is empty", err=True)
-    return 0 if found else 1
+    return 0 if facts else 1
 
 
 def run_report(name: str, reader: Reader, namespace: str | None, context: str | None) -> int:
@@ -173,36 +173,38 @@ def _size(offsets: int, partitions: int) -> str:
 def timeline(job: ReplayJob, events: Sequence[Mapping[str, Any]]) -> list[Entry]:
     """Timeline of a replay, from the data in Kubernetes."""
     status = job.status
-    found = [Entry(_utc(job.created), "Made", f"by {job.annotations.get(REQUESTED_BY) or 'somebody (not recorded)'}")]
+    entries = [Entry(_utc(job.created), "Made", f"by {job.annotations.get(REQUESTED_BY) or 'somebody (not recorded)'}")]
     if status.plan is not None:
         text = f"plan {status.plan.hash}: {_size(status.plan.offsets, len(status.plan.partitions))}"
-        found.append(Entry(_utc(status.plan.planned_at), "Planned", text))
+        entries.append(Entry(_utc(status.plan.planned_at), "Planned", text))
     if status.rewind is not None:
         text = f"plan {status.rewind.hash}: {count(status.rewind.moved, 'position')} of group {job.spec.rewind.group}"
-        found.append(Entry(_utc(status.rewind.planned_at), "Planned", text))
+        entries.append(Entry(_utc(status.rewind.planned_at), "Planned", text))
     if status.approval is not None:
-        found += [
+        entries += [
             Entry(one.at, "Approved", f"{one.user} approved plan {status.approval.plan_hash}")
             for one in status.approval.approvers
         ]
         if (glass := status.approval.broken_glass) is not None:
-            found.append(Entry(glass.at, "GlassBroken", f"{glass.user} broke the glass: {glass.reason}"))
-    found += [Entry(str(e.get("eventTime"))[:19] + "Z", f"Event {e.get('reason')}", str(e.get("note"))) for e in events]
-    found += [Entry(one.at, one.what.capitalize(), f"by {one.user}") for one in steered(job.annotations)]
+            entries.append(Entry(glass.at, "GlassBroken", f"{glass.user} broke the glass: {glass.reason}"))
+    entries += [
+        Entry(str(e.get("eventTime"))[:19] + "Z", f"Event {e.get('reason')}", str(e.get("note"))) for e in events
+    ]
+    entries += [Entry(one.at, one.what.capitalize(), f"by {one.user}") for one in steered(job.annotations)]
     if status.completion_time is not None:
         phase = status.phase.value if status.phase else "Ended"
-        found.append(Entry(_utc(status.completion_time), phase, sentence(job)))
-    return sorted(found, key=lambda entry: entry.at)
+        entries.append(Entry(_utc(status.completion_time), phase, sentence(job)))
+    return sorted(entries, key=lambda entry: entry.at)
 
 
 async def _report(name: str, reader: Reader, namespace: str, context: str | None) -> int:
     async with kubernetes(context) as kube:
         if reader.named:
             wanted = f"{namespace}/{name}"
-            told = [fact for fact in await _facts(reader, namespace, context) if fact.get("job") == wanted]
+            facts = [fact for fact in await _facts(reader, namespace, context) if fact.get("job") == wanted]
             body = await kube.get(API_VERSION, "ReplayJob", namespace, name)
             job: ReplayJob | None = parse(body) if body else None
-            entries = sorted((entry_of(fact) for fact in told), key=lambda entry: entry.at)
+            entries = sorted((entry_of(fact) for fact in facts), key=lambda entry: entry.at)
         else:
             job = await one(kube, "ReplayJob", namespace, name)
             entries = timeline(job, await _events(kube, job))
@@ -249,8 +251,8 @@ async def _config_of(user: str, namespace: str | None, context: str | None) -> s
     of, _, name = user.rpartition("/")
     of = of or namespace or current_namespace(context)
     async with kubernetes(context) as kube:
-        found = await one(kube, "User", of, name)
-        data = decode(await kube.get("v1", "Secret", of, found.status.secret_name or name))
+        kafka_user = await one(kube, "User", of, name)
+        data = decode(await kube.get("v1", "Secret", of, kafka_user.status.secret_name or name))
     if _CONFIG_KEY not in data:
         raise ValueError(f"User {of}/{name} has no Secret with {_CONFIG_KEY} yet")
     return data[_CONFIG_KEY]
@@ -266,11 +268,11 @@ async def _read(settings: ConnectionSettings) -> list[dict[str, Any]]:
 
 async def _events(kube: Kube, job: ReplayJob) -> list[dict[str, Any]]:
     try:
-        found = await kube.list("events.k8s.io/v1", "Event", job.namespace)
+        events = await kube.list("events.k8s.io/v1", "Event", job.namespace)
     except ForbiddenError:
         typer.echo("Events aren't shown, because you lack the right to list them", err=True)
         return []
-    return [event for event in found if (event.get("regarding") or {}).get("uid") == job.uid]
+    return [event for event in events if (event.get("regarding") or {}).get("uid") == job.uid]
 
 
 def _started(approval: Mapping[str, Any] | None) -> str:
@@ -290,8 +292,8 @@ def _way(fact: Fact) -> str:
 
 
 def _topic(fact: Fact, side: str) -> str:
-    said = fact.get(side) or {}
-    return some([str(one.get("topic")) for one in said.get("topics") or [said]])
+    section = fact.get(side) or {}
+    return some([str(one.get("topic")) for one in section.get("topics") or [section]])
 
 
 def _utc(time: datetime) -> str:

@@ -48,18 +48,20 @@ def run_approve(name: str, reason: str | None, plan: str | None, namespace: str 
 async def _approve(name: str, reason: str | None, plan: str | None, namespace: str, context: str | None) -> int:
     async with kubernetes(context) as kube:
         job: ReplayJob = await one(kube, KIND, namespace, name)
-        found = job.status.plan_hash
+        plan_hash = job.status.plan_hash
         if (refusal := unapprovable(job, plan)) is not None:
             typer.echo(refusal, err=True)
             return 1
-        await annotate(kube, job, approving(job.annotations, found, reason))
+        await annotate(kube, job, approving(job.annotations, plan_hash, reason))
     if reason is not None:
         typer.echo(
             f"{name}: the glass is broken: the replay starts without the approvals that it needs, and the "
             "audit log records that"
         )
     else:
-        typer.echo(f"{name}: plan {found} is approved; kubectl sluice replay watch {name} -n {namespace} follows it")
+        typer.echo(
+            f"{name}: plan {plan_hash} is approved; kubectl sluice replay watch {name} -n {namespace} follows it"
+        )
     return 0
 
 

@@ -130,12 +130,12 @@ def _explain(request: Request, body: Mapping[str, Any]) -> None:
     """Say which times are meant where that isn't plain from what was typed."""
     spec = body["spec"]
     bounds = (spec.get("source") or {}).get("range") or {"to": (spec.get("rewind") or {}).get("to")}
-    for flag, text, found in (
+    for flag, text, position in (
         ("--from", request.start, bounds.get("from")),
         ("--to", request.end, bounds.get("to")),
     ):
-        if told := explained(flag, text, found or {}):
-            typer.echo(told, err=True)
+        if explanation := explained(flag, text, position or {}):
+            typer.echo(explanation, err=True)
 
 
 def _goes_ahead(spec: Mapping[str, Any]) -> bool:
@@ -222,10 +222,10 @@ def _copy(request: Request) -> dict[str, Any]:
 
 def _pair(text: str, *, same: bool) -> tuple[str, str]:
     """A topic and where it goes; in another cluster that may have the ``same`` name."""
-    source, said, target = text.partition("=")
-    if not said and not same:
+    source, separator, target = text.partition("=")
+    if not separator and not same:
         raise ValueError(f"--topic {text} has no target: write {text}=TARGET")
-    return source, target if said else source
+    return source, target if separator else source
 
 
 def _redrive(request: Request, form: str) -> dict[str, Any]:
@@ -239,7 +239,7 @@ def _redrive(request: Request, form: str) -> dict[str, Any]:
             "another target with --topic ORIGIN=TARGET"
         )
     pairs = [topic.partition("=") for topic in request.topics]
-    topics = [{"origin": origin, **({"target": target} if said else {})} for origin, said, target in pairs]
+    topics = [{"origin": origin, **({"target": target} if separator else {})} for origin, separator, target in pairs]
     return {
         "mode": "Redrive",
         "source": {"topic": request.source, **_range(request)},
@@ -289,8 +289,8 @@ def selected(asked: Selected) -> dict[str, Any]:
     if len(key) > 1:
         raise ValueError("set only one of --key, --key-prefix, --key-regex and --key-share")
     headers = [
-        {"name": name, **({"exact": [value]} if said else {})}
-        for name, said, value in (header.partition("=") for header in asked.headers)
+        {"name": name, **({"exact": [value]} if separator else {})}
+        for name, separator, value in (header.partition("=") for header in asked.headers)
     ]
     select = {
         **({"key": key} if key else {}),
@@ -335,7 +335,7 @@ def share(text: str) -> Mapping[str, int]:
     Raises:
         ValueError: it is neither.
     """
-    found = re.fullmatch(r"(?:(\d{1,3})-)?(\d{1,3})", text, re.ASCII)
-    if found is None:
+    match = re.fullmatch(r"(?:(\d{1,3})-)?(\d{1,3})", text, re.ASCII)
+    if match is None:
         raise ValueError(f"--key-share {text} is neither a percentage (10) nor a range of them (10-20)")
-    return {"from": int(found[1] or 0), "to": int(found[2])}
+    return {"from": int(match[1] or 0), "to": int(match[2])}

@@ -95,16 +95,16 @@ def which(flag: str, number: int, meant: str) -> str:
 async def may_skip(kube: Kube, body: Mapping[str, Any]) -> bool:
     """Whether a Rewind may skip records; if it does, or that isn't known, a person has to agree."""
     job = await dry_run(kube, body)
-    found = job.status.rewind
-    if found is None and job.status.phase in ENDED:
+    rewind = job.status.rewind
+    if rewind is None and job.status.phase in ENDED:
         return True  # it is refused, and so will be the Rewind itself: its condition says why
-    if found is not None and not (found.forward if found.skipped is None else found.skipped):
+    if rewind is not None and not (rewind.forward if rewind.skipped is None else rewind.skipped):
         return True
     name = body["metadata"]["name"]
-    if found is None:
+    if rewind is None:
         typer.echo(f"{name}: Sluice can't tell whether the group would skip records: {sentence(job)}", err=True)
     else:
-        for line in rewind_lines(body["spec"]["rewind"]["group"], found):
+        for line in rewind_lines(body["spec"]["rewind"]["group"], rewind):
             typer.echo(line, err=True)
     if interactive():
         return typer.confirm("Create it?", err=True)

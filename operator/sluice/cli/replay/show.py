@@ -28,23 +28,23 @@ _START_SECONDS: Final = 20
 
 def run_plan(name: str, namespace: str | None, context: str | None, output: str | None = None) -> int:
     """Show a replay's plan; the exit code says whether there is one."""
-    found = asyncio.run(_read(name, namespace or current_namespace(context), context))
+    job = asyncio.run(_read(name, namespace or current_namespace(context), context))
     if output is not None:
-        parts = found.status.model_dump(
+        parts = job.status.model_dump(
             mode="json", by_alias=True, exclude_none=True, include={"plan", "estimate", "rewind"}
         )
         print(printed(parts, output))
         return 0 if parts else 1
-    if found.status.rewind is not None:
-        say(*rewind_lines(found.spec.rewind.group, found.status.rewind))
-        show(rewind_table(found.status.rewind))
+    if job.status.rewind is not None:
+        say(*rewind_lines(job.spec.rewind.group, job.status.rewind))
+        show(rewind_table(job.status.rewind))
         return 0
-    if found.status.plan is None:
-        say(f"{name} has no plan yet: {sentence(found)}")
+    if job.status.plan is None:
+        say(f"{name} has no plan yet: {sentence(job)}")
         return 1
-    say(*plan_lines(some(found.spec.sources), goal(found.spec), found.status.plan, found.spec.pace))
-    show(plan_table(found.status.plan))
-    if (expected := found.status.estimate) is not None:
+    say(*plan_lines(some(job.spec.sources), goal(job.spec), job.status.plan, job.spec.pace))
+    show(plan_table(job.status.plan))
+    if (expected := job.status.estimate) is not None:
         say(*estimate_lines(expected))
         show(sample_table(expected))
     return 0
@@ -140,8 +140,8 @@ def sample_table(found: ReplayEstimate) -> Table:
     for shown in found.samples:
         time = "" if shown.timestamp is None else shown.timestamp.isoformat(timespec="milliseconds")
         sizes = ["none" if size is None else count(size, "byte") for size in (shown.key_bytes, shown.value_bytes)]
-        told = [shown.key or sizes[0], shown.value or sizes[1]] if full else sizes
-        cells = (f"{shown.topic}/{shown.partition}/{shown.offset}", time, *told, ", ".join(shown.headers))
+        contents = [shown.key or sizes[0], shown.value or sizes[1]] if full else sizes
+        cells = (f"{shown.topic}/{shown.partition}/{shown.offset}", time, *contents, ", ".join(shown.headers))
         table.add_row(*map(Text, cells))
     return table
 

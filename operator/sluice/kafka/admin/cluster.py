@@ -56,7 +56,7 @@ class ClusterAdmin(Channel):
         return ClusterDescription(
             cluster_id=response.cluster_id,
             controller_id=response.controller_id if response.controller_id >= 0 else None,
-            brokers=tuple(sorted((_broker(found) for found in response.brokers), key=lambda broker: broker.id)),
+            brokers=tuple(sorted((_broker(entry) for entry in response.brokers), key=lambda broker: broker.id)),
             may_alter=allowed is None or OPERATIONS["Alter"] in allowed,
             may_alter_configs=allowed is not None and OPERATIONS["AlterConfigs"] in allowed,
         )
@@ -113,7 +113,7 @@ class ClusterAdmin(Channel):
             check(response.error_code, f"the vote of controller {controller}", response.error_message)
 
     async def unregister_broker(self, broker: int) -> None:
-        """Have the controllers forget a broker that has stopped for good; one that they don't know is a success.
+        """Have the controllers forget a broker that has stopped permanently; one that they don't know is a success.
 
         The request names no epoch: a broker that serves must not be named.
 
@@ -125,7 +125,7 @@ class ClusterAdmin(Channel):
             check(response.error_code, f"unregister broker {broker}", response.error_message)
 
     async def unregister_controller(self, controller: int) -> None:
-        """Have the controllers forget one that has stopped for good; one that they don't know is a success.
+        """Have the controllers forget one that has stopped permanently; one that they don't know is a success.
 
         They ask all that they know of whether a feature level can be raised (KIP-1312).
 
@@ -142,14 +142,14 @@ class ClusterAdmin(Channel):
         """Log folders of every broker that answers, with their replicas; brokers out of reach are left out."""
         brokers = [broker.id for broker in (await self.describe_cluster()).active_brokers]
         answers = await asyncio.gather(*(self._log_dirs(broker) for broker in brokers), return_exceptions=True)
-        found: list[LogDir] = []
+        log_dirs: list[LogDir] = []
         for answer in answers:
             if isinstance(answer, KafkaUnreachableError):
                 continue
             if isinstance(answer, BaseException):
                 raise answer
-            found.extend(answer)
-        return found
+            log_dirs.extend(answer)
+        return log_dirs
 
     async def _log_dirs(self, broker: int) -> list[LogDir]:
         response = await self.read(DescribeLogDirsRequest(topics=None), f"disks of broker {broker}", node=broker)
@@ -159,14 +159,14 @@ class ClusterAdmin(Channel):
 
 def _log_dir(broker: int, found: Any) -> LogDir:
     size, free = (getattr(found, name, None) for name in ("total_bytes", "usable_bytes"))
-    told = size is not None and free is not None and size >= 0 and free >= 0
+    has_sizes = size is not None and free is not None and size >= 0 and free >= 0
     replicas = tuple(
         LogDirReplica(broker, topic.name, partition.partition_index, partition.partition_size, partition.offset_lag)
         for topic in found.topics
         for partition in topic.partitions
         if not partition.is_future_key
     )
-    return LogDir(broker, size if told else None, free if told else None, replicas)
+    return LogDir(broker, size if has_sizes else None, free if has_sizes else None, replicas)
 
 
 def _broker(found: Any) -> Broker:

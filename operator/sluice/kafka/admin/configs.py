@@ -76,14 +76,14 @@ class ConfigAdmin(Channel):
 
     async def describe_broker_configs(self, brokers: Sequence[int]) -> dict[int, dict[str, ConfigValue]]:
         """All values in effect on each broker; ``overridden`` are those set dynamically, on it or as default of all."""
-        found: dict[int, dict[str, ConfigValue]] = {}
+        configs: dict[int, dict[str, ConfigValue]] = {}
         for broker in brokers:
             request = describe_configs_request([(BROKER, str(broker), None)])
             response = await self.read(request, f"configuration of broker {broker}", node=broker)
             for result in response.results:
                 check(result.error_code, f"configuration of broker {broker}", result.error_message)
-                found[broker] = _values(result, BROKER_SOURCES)
-        return found
+                configs[broker] = _values(result, BROKER_SOURCES)
+        return configs
 
     async def describe_broker_defaults(self) -> dict[str, ConfigValue]:
         """Dynamic configuration that is set as default of all brokers."""

@@ -96,10 +96,12 @@ class GroupAdmin(Channel):
         )
 
         async def describe(coordinator: int, _: Sequence[str]) -> Answers[str, tuple[GroupMember, ...]]:
-            (found,) = (await self.read(request, "groups", node=coordinator)).groups
-            if found.error_code and code_name(found.error_code) != "GROUP_ID_NOT_FOUND":  # it has just gone
-                check(found.error_code, f"group {name}")
-            return Answers({name: tuple(GroupMember(m.member_id, m.client_id, m.client_host) for m in found.members)})
+            (description,) = (await self.read(request, "groups", node=coordinator)).groups
+            if description.error_code and code_name(description.error_code) != "GROUP_ID_NOT_FOUND":  # it has just gone
+                check(description.error_code, f"group {name}")
+            return Answers(
+                {name: tuple(GroupMember(m.member_id, m.client_id, m.client_host) for m in description.members)}
+            )
 
         return (await self._at_coordinators([name], describe)).all()[name]
 
@@ -118,8 +120,8 @@ class GroupAdmin(Channel):
     ) -> Answers[str, dict[TopicPartition, int]]:
         """As `list_group_offsets`, each group with its own error."""
         answers = await self.each_group_position(groups, require_stable=require_stable)
-        found = {group: {place: at.offset for place, at in places.items()} for group, places in answers.found.items()}
-        return Answers(found, answers.errors)
+        offsets = {group: {place: at.offset for place, at in places.items()} for group, places in answers.found.items()}
+        return Answers(offsets, answers.errors)
 
     async def each_group_position(
         self, groups: Mapping[str, Sequence[TopicPartition] | None], *, require_stable: bool = False
@@ -206,14 +208,14 @@ def _positions(group: Any, name: str) -> Positions:
     if group.error_code and code_name(group.error_code) == "GROUP_ID_NOT_FOUND":
         return {}
     check(group.error_code, f"committed offsets of group {name}")
-    found: Positions = {}
+    positions: Positions = {}
     for topic in group.topics:
         for partition in topic.partitions:
             if partition.error_code and code_name(partition.error_code) == "UNKNOWN_TOPIC_OR_PARTITION":
                 continue
             check(partition.error_code, f"committed offset of group {name} in {topic.name}")
             if partition.committed_offset != NO_OFFSET:
-                found[TopicPartition(topic.name, partition.partition_index)] = OffsetAndMetadata(
+                positions[TopicPartition(topic.name, partition.partition_index)] = OffsetAndMetadata(
                     partition.committed_offset, partition.metadata or "", partition.committed_leader_epoch
                 )
-    return found
+    return positions

@@ -64,12 +64,12 @@ class OffsetAdmin(TopicAdmin):
         Kafka searches one segment, the first that has or had such a record. If only deleted ones (DeleteRecords) were
         that late there, it says that there is none, whatever follows. Then the answer is the first offset that is left.
         """
-        found = await self._list_offsets(times_ms, READ_UNCOMMITTED, topics)
-        none = [place for place, answer in found.items() if answer.offset is None]
+        answers = await self._list_offsets(times_ms, READ_UNCOMMITTED, topics)
+        none = [place for place, answer in answers.items() if answer.offset is None]
         newest = await self._list_offsets(dict.fromkeys(none, NEWEST), READ_UNCOMMITTED, topics)
         late = [p for p, one in newest.items() if one.timestamp_ms is not None and one.timestamp_ms >= times_ms[p]]
         firsts = await self.earliest_offsets(late, topics) if late else {}
-        return found | {place: OffsetAndTime(offset, None) for place, offset in firsts.items()}
+        return answers | {place: OffsetAndTime(offset, None) for place, offset in firsts.items()}
 
     async def each_earliest_offset(
         self, partitions: Sequence[TopicPartition], topics: Topics | None = None

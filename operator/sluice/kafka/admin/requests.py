@@ -103,7 +103,7 @@ class Channel:
         self._coordinators: dict[tuple[int, str], int] = {}
 
     async def close(self) -> None:
-        """Close every connection and end the thread. The channel may be used again: it connects anew."""
+        """Close every connection and end the thread. The channel may be used again: it reconnects."""
         await self._connecting.stop()
         manager, self._manager = self._manager, None
         self._coordinators.clear()
@@ -191,12 +191,16 @@ class Channel:
             else:
                 request = FindCoordinatorRequest(key_type=int(kind), key=chunk[0], max_version=3)
             response = await self.read(request, "coordinators")
-            answers = [(found.key, found) for found in response.coordinators] if batched else [(chunk[0], response)]
-            for key, found in answers:
-                if found.error_code:
-                    errors[key] = from_code(found.error_code, f"coordinator of {key}", found.error_message)
+            answers = (
+                [(coordinator.key, coordinator) for coordinator in response.coordinators]
+                if batched
+                else [(chunk[0], response)]
+            )
+            for key, coordinator in answers:
+                if coordinator.error_code:
+                    errors[key] = from_code(coordinator.error_code, f"coordinator of {key}", coordinator.error_message)
                 else:
-                    self._coordinators[int(kind), key] = found.node_id
+                    self._coordinators[int(kind), key] = coordinator.node_id
         return errors
 
     def forget_coordinators(self, keys: Sequence[str], kind: CoordinatorType = CoordinatorType.GROUP) -> None:
@@ -287,15 +291,15 @@ class Channel:
         try:
             await bridge(manager.bootstrap_async(timeout_ms=BOOTSTRAP_SECONDS * 1000))
         except client_errors.KafkaError as error:
-            said = await bridge(manager.call_soon(_why_not, manager))
+            cause = await bridge(manager.call_soon(_why_not, manager))
             await _shut(manager)
             where = f"Kafka at {', '.join(settings.bootstrap_servers)}"
-            if said is not None:
-                raise classify(said, where) from said
-            found = classify(error, where)
-            if isinstance(found, KafkaUnreachableError):
+            if cause is not None:
+                raise classify(cause, where) from cause
+            failure = classify(error, where)
+            if isinstance(failure, KafkaUnreachableError):
                 raise KafkaUnreachableError(f"{where} can't be reached: {await diagnose(settings)}") from error
-            raise found from error
+            raise failure from error
         except asyncio.CancelledError:
             await _shut(manager)
             raise

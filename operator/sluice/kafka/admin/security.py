@@ -55,7 +55,7 @@ class SecurityAdmin(Channel):
     """ACLs, password credentials and quotas of principals."""
 
     async def describe_acls(self, principal: str | None = None, *, node: int | None = None) -> set[AclBinding]:
-        """ACLs of a principal (``User:alice``), or all; kinds that have no word here yet go by Kafka's numbers.
+        """ACLs of a principal (``User:alice``), or all; kinds that have no word here yet use Kafka's numbers.
 
         ``node``: the broker by whose knowledge; any one unless said.
 
@@ -133,7 +133,7 @@ class SecurityAdmin(Channel):
 
     async def describe_scram(self, users: Sequence[str]) -> dict[str, frozenset[str]]:
         """Mechanisms for which each user has a password; users without any are left out."""
-        return {user: frozenset(found) for user, found in (await self.describe_passwords(users)).items()}
+        return {user: frozenset(passwords) for user, passwords in (await self.describe_passwords(users)).items()}
 
     async def describe_passwords(self, users: Sequence[str], *, node: int | None = None) -> dict[str, dict[str, int]]:
         """Iterations of each user's passwords, by mechanism; users without any are left out. ``node``: as for ACLs."""
@@ -141,8 +141,8 @@ class SecurityAdmin(Channel):
 
     async def describe_scram_of(self, prefix: str) -> dict[str, frozenset[str]]:
         """As `describe_scram`, for all users whose names begin with ``prefix``; Kafka tells all that there are."""
-        found = await self._describe_scram(None)
-        return {user: frozenset(passwords) for user, passwords in found.items() if user.startswith(prefix)}
+        by_user = await self._describe_scram(None)
+        return {user: frozenset(passwords) for user, passwords in by_user.items() if user.startswith(prefix)}
 
     async def all_passwords(self) -> dict[str, dict[str, int]]:
         """As `describe_passwords`, for all users."""
@@ -155,18 +155,18 @@ class SecurityAdmin(Channel):
         response = await self.read(request, "SCRAM credentials", node=node)
         check(response.error_code, "SCRAM credentials", response.error_message)
         mechanisms = {number: mechanism for mechanism, number in SCRAM_MECHANISMS.items()}
-        found: dict[str, dict[str, int]] = {}
+        by_user: dict[str, dict[str, int]] = {}
         for result in response.results:
             if result.error_code:
                 if code_name(result.error_code) == "RESOURCE_NOT_FOUND":
                     continue
                 check(result.error_code, f"SCRAM credentials of {result.user}", result.error_message)
-            found[result.user] = {
+            by_user[result.user] = {
                 mechanisms[info.mechanism]: info.iterations
                 for info in result.credential_infos
                 if info.mechanism in mechanisms
             }
-        return found
+        return by_user
 
     async def upsert_scram(self, user: str, password: str, mechanism: str = "SCRAM-SHA-512") -> None:
         """Set a user's password. Only the salted hash (RFC 5802) leaves this process."""
@@ -223,11 +223,11 @@ class SecurityAdmin(Channel):
         )
         response = await self.read(request, "quotas")
         check(response.error_code, "quotas", response.error_message)
-        found = {
+        quotas = {
             entry.entity[0].entity_name: {value.key: value.value for value in entry.values}
             for entry in response.entries or ()
         }
-        return {user: found[user] for user in users if user in found}
+        return {user: quotas[user] for user in users if user in quotas}
 
     async def alter_user_quotas(self, user: str, changes: Mapping[str, float | None]) -> None:
         """Set quotas of a user, or remove them (None)."""

@@ -208,19 +208,19 @@ class TopicAdmin(Channel):
         Raises:
             KafkaRefusedError: we may not ask, or Kafka is older than 3.8 (KIP-966).
         """
-        asked = DescribeTopicPartitionsRequest
-        request = asked(
-            topics=[asked.TopicRequest(name=place.topic)],
+        request_type = DescribeTopicPartitionsRequest
+        request = request_type(
+            topics=[request_type.TopicRequest(name=place.topic)],
             response_partition_limit=1,
-            cursor=asked.Cursor(topic_name=place.topic, partition_index=place.partition),
+            cursor=request_type.Cursor(topic_name=place.topic, partition_index=place.partition),
         )
         response = await self.read(request, f"candidates of {place}")
         for topic in response.topics:
             if topic.error_code and code_name(topic.error_code) != "UNKNOWN_TOPIC_OR_PARTITION":
                 check(topic.error_code, f"candidates of {place}")
-            for found in topic.partitions:
-                if found.partition_index == place.partition:
-                    return _candidates(topic, found)
+            for partition in topic.partitions:
+                if partition.partition_index == place.partition:
+                    return _candidates(topic, partition)
         return None
 
     async def list_reassignments(self) -> dict[TopicPartition, Reassignment]:

@@ -25,7 +25,7 @@ class TransactionAdmin(OffsetAdmin):
     ) -> dict[TopicPartition, tuple[ProducerState, ...]]:
         """Active idempotent and transactional producers of each partition (KIP-664)."""
         topic_type = DescribeProducersRequest.TopicRequest
-        found: dict[TopicPartition, tuple[ProducerState, ...]] = {}
+        producers: dict[TopicPartition, tuple[ProducerState, ...]] = {}
         for leader, mine in (await self.partitions_by_leader(partitions)).items():
             by_topic: dict[str, list[int]] = defaultdict(list)
             for name, number in mine:
@@ -38,7 +38,7 @@ class TransactionAdmin(OffsetAdmin):
                 for partition in topic.partitions:
                     place = TopicPartition(topic.name, partition.partition_index)
                     check(partition.error_code, f"producers of {place}", partition.error_message)
-                    found[place] = tuple(
+                    producers[place] = tuple(
                         ProducerState(
                             producer_id=producer.producer_id,
                             producer_epoch=producer.producer_epoch,
@@ -51,7 +51,7 @@ class TransactionAdmin(OffsetAdmin):
                         )
                         for producer in partition.active_producers
                     )
-        return found
+        return producers
 
     async def list_transactions(
         self, states: Sequence[str] = (), producers: Collection[int] = ()
@@ -72,9 +72,9 @@ class TransactionAdmin(OffsetAdmin):
         for response in responses:
             check(response.error_code, "transactions")
         return [
-            TransactionListing(found.transactional_id, found.producer_id, found.transaction_state, broker)
+            TransactionListing(state.transactional_id, state.producer_id, state.transaction_state, broker)
             for broker, response in zip(brokers, responses, strict=True)
-            for found in response.transaction_states
+            for state in response.transaction_states
         ]
 
     async def open_transactions(self, producers: Collection[int]) -> list[TransactionDescription]:
@@ -82,7 +82,7 @@ class TransactionAdmin(OffsetAdmin):
         ids: dict[int, list[str]] = defaultdict(list)
         for listed in await self.list_transactions(producers=producers):
             ids[listed.coordinator].append(listed.transactional_id)
-        found = []
+        transactions = []
         for coordinator, mine in ids.items():
             request = DescribeTransactionsRequest(transactional_ids=mine)
             response = await self.read(request, "transactions", node=coordinator)
@@ -92,7 +92,7 @@ class TransactionAdmin(OffsetAdmin):
                 check(state.error_code, f"transaction {state.transactional_id}")
                 places = {TopicPartition(topic.topic, n) for topic in state.topics for n in topic.partitions}
                 if places:
-                    found.append(
+                    transactions.append(
                         TransactionDescription(
                             state.transactional_id,
                             state.producer_id,
@@ -101,4 +101,4 @@ class TransactionAdmin(OffsetAdmin):
                             frozenset(places),
                         )
                     )
-        return found
+        return transactions

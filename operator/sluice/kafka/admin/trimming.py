@@ -30,11 +30,11 @@ class TrimmingAdmin(OffsetAdmin):
         first = await self.each_offset({place: max(0, time) for place, time in times_ms.items()}, topics=topics)
         none = [place for place, answer in first.found.items() if answer.offset is None]
         newest = await self.each_offset(dict.fromkeys(none, NEWEST), topics=topics)
-        found = {place: answer.offset for place, answer in first.found.items() if answer.offset is not None}
+        offsets = {place: answer.offset for place, answer in first.found.items() if answer.offset is not None}
         for place, answer in newest.found.items():
             all_older = answer.timestamp_ms is not None and answer.timestamp_ms < times_ms[place]
-            found[place] = ends[place].end if all_older else ends[place].start
-        within = {place: max(ends[place].start, min(offset, ends[place].end)) for place, offset in found.items()}
+            offsets[place] = ends[place].end if all_older else ends[place].start
+        within = {place: max(ends[place].start, min(offset, ends[place].end)) for place, offset in offsets.items()}
         return Answers(within, first.errors | newest.errors)
 
     async def trim(self, before: Mapping[TopicPartition, int], topics: Topics) -> dict[TopicPartition, KafkaError]:

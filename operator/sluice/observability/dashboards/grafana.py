@@ -115,7 +115,7 @@ _SOURCE_VARIABLE: Final[Json] = {
 
 
 def _variable(variable: Variable) -> Json:
-    made: Json = {
+    definition: Json = {
         "name": variable.name,
         "label": variable.label,
         "type": "query",
@@ -126,8 +126,8 @@ def _variable(variable: Variable) -> Json:
     }
     if variable.every:
         chosen = {"text": ["All"], "value": ["$__all"]}
-        made |= {"multi": True, "includeAll": True, "allValue": ".*", "current": chosen}
-    return made
+        definition |= {"multi": True, "includeAll": True, "allValue": ".*", "current": chosen}
+    return definition
 
 
 def _panels(rows: Sequence[tuple[str, tuple[Panel, ...]]]) -> Iterator[Json]:
@@ -158,7 +158,7 @@ def _panel(panel: Panel) -> Json:
         defaults["noValue"] = panel.none
     if panel.link:
         defaults["links"] = [_link("What to do", url=panel.link, targetBlank=True)]
-    made: Json = {
+    definition: Json = {
         "type": str(panel.show),
         "title": panel.title,
         "description": panel.says,
@@ -172,8 +172,8 @@ def _panel(panel: Panel) -> Json:
         number = panel.queries[0].legend
         hidden = {"Time": True} if number else {"Time": True, "Value": True}
         options = {"excludeByName": hidden, "indexByName": {}, "renameByName": {"Value": number} if number else {}}
-        made["transformations"] = [{"id": "organize", "options": options}]
-    return made
+        definition["transformations"] = [{"id": "organize", "options": options}]
+    return definition
 
 
 def _target(ref: str, query: Query, show: Show) -> Json:

@@ -103,21 +103,21 @@ async def _committed(cluster: ReplayCluster, group: str, places: Iterable[TopicP
     if answer.error_code == _NO_GROUP:
         return {}
     raise_for(answer.error_code, f"positions of group {group}")
-    found = {}
+    offsets = {}
     for topic in answer.topics:
         for partition in topic.partitions:
             place = TopicPartition(topic.name, partition.partition_index)
             raise_for(partition.error_code, f"position of group {group} in {place}")
             if partition.committed_offset >= 0:
-                found[place] = partition.committed_offset
-    return found
+                offsets[place] = partition.committed_offset
+    return offsets
 
 
 async def _offsets(cluster: ReplayCluster, places: Iterable[TopicPartition], which: int) -> dict[TopicPartition, int]:
     by_leader: dict[int, list[TopicPartition]] = defaultdict(list)
     for place in places:
         by_leader[cluster.leader(place)].append(place)
-    found = {}
+    offsets = {}
     make = ListOffsetsRequest.ListOffsetsTopic
     for node, led in by_leader.items():
         topics = [
@@ -134,5 +134,5 @@ async def _offsets(cluster: ReplayCluster, places: Iterable[TopicPartition], whi
             for partition in topic.partitions:
                 place = TopicPartition(topic.name, partition.partition_index)
                 raise_for(partition.error_code, f"the offsets of {place}")
-                found[place] = partition.offset
-    return found
+                offsets[place] = partition.offset
+    return offsets

@@ -38,7 +38,7 @@ class Rates:
 
     def to_json(self) -> str:
         """As it stands in the file."""
-        return json.dumps({name: said for name, said in asdict(self).items() if said})
+        return json.dumps({name: value for name, value in asdict(self).items() if value})
 
     @classmethod
     def from_json(cls, text: str) -> Rates:

@@ -129,10 +129,10 @@ class ReplayCluster:
         if node is None:
             request = FindCoordinatorRequest(key=key, key_type=kind, coordinator_keys=[key])
             response = await self._first().call(request)
-            found = response.coordinators[0] if response.coordinators else response
-            raise_for(found.error_code, f"the coordinator of {key}")
-            node = found.node_id
-            self._addresses[node] = (found.host, found.port)
+            coordinator = response.coordinators[0] if response.coordinators else response
+            raise_for(coordinator.error_code, f"the coordinator of {key}")
+            node = coordinator.node_id
+            self._addresses[node] = (coordinator.host, coordinator.port)
             self._coordinators[kind, key] = node
         return await self.broker(node, "coordinator")
 

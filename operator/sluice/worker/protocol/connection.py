@@ -115,7 +115,7 @@ class Connection:
     async def open(cls, host: str, port: int, settings: Callable[[], ConnectionSettings]) -> Connection:
         """Connect, encrypt, learn the broker's versions and authenticate, as ``settings`` say.
 
-        ``settings`` are asked again whenever credentials are to be shown, since they may have been renewed.
+        ``settings`` are asked again whenever credentials must be presented, since they may have been renewed.
 
         Raises:
             KafkaUnreachableError: nobody answers, or not as Kafka.
@@ -177,7 +177,7 @@ class Connection:
             except (ValueError, ClientLibraryError) as error:
                 raise classify(error, f"{self.address}: authenticating as {settings.username}") from error
         if lifetime:
-            # KIP-368: a session past its life is cut off by the broker, so the proof is renewed before.
+            # KIP-368: the broker closes a session past its lifetime, so the proof is renewed before.
             self._reauthentication = self._loop.call_later(lifetime / 1000 * _REAUTHENTICATE_AT, self._reauthenticate)
 
     def _reauthenticate(self) -> None:
@@ -203,7 +203,7 @@ class Connection:
     # -- asking -------------------------------------------------------------------------------------------------------
 
     def version(self, request: Any, highest: int | None = None) -> int:
-        """The newest version of ``request`` (class or message) that both sides know, at most ``highest``.
+        """The newest version of ``request`` (class or message) that client and broker know, at most ``highest``.
 
         Raises:
             KafkaRefusedError: the broker is too old.

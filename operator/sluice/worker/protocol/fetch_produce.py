@@ -15,7 +15,7 @@ from sluice.worker.records.zero_copy import Pipe
 
 FETCH: Final = 1
 FETCH_VERSIONS: Final = (13, 17)
-"""From 13 on topics go by id, so that a topic made again under the same name isn't taken for the planned one."""
+"""From 13 on topics are named by id, so that one created again under the same name isn't taken for the planned one."""
 PRODUCE: Final = 0
 PRODUCE_LOWEST: Final = 9
 PRODUCE_BY_ID: Final = 13
@@ -106,7 +106,7 @@ def fetch_response(body: memoryview) -> tuple[int, list[FetchedPartition]]:
         reader.position = 4  # throttle time
         error = reader.int16()
         reader.position += 4  # session
-        found = []
+        fetched = []
         for _ in range(reader.length()):
             topic_id = reader.uuid()
             for _ in range(reader.length()):
@@ -120,11 +120,11 @@ def fetch_response(body: memoryview) -> tuple[int, list[FetchedPartition]]:
                 place = reader.position - len(records)
                 tag = reader.tags(_DIVERGING_EPOCH)
                 diverging = None if tag is None else EpochEnd(*_EPOCH_END.unpack_from(tag))
-                found.append(FetchedPartition(topic_id, partition, code, aborted, records, place, diverging))
+                fetched.append(FetchedPartition(topic_id, partition, code, aborted, records, place, diverging))
             reader.tags()
     except (struct.error, IndexError, ValueError) as problem:
         raise DoubtError(f"a Fetch response can't be read: {problem}") from problem
-    return error, found
+    return error, fetched
 
 
 def fetch_throttle(body: memoryview) -> int:
@@ -186,7 +186,7 @@ def read_produce_response(body: memoryview, version: int) -> tuple[int, list[Pro
         DoubtError: the bytes are no such response.
     """
     reader = Reader(body)
-    found = []
+    produced = []
     try:
         for _ in range(reader.length()):
             topic: str | uuid.UUID = reader.uuid() if version >= PRODUCE_BY_ID else reader.string() or ""
@@ -200,12 +200,12 @@ def read_produce_response(body: memoryview, version: int) -> tuple[int, list[Pro
                 message = reader.string()
                 reader.tags()
                 message = message or next(filter(None, messages), None)
-                found.append(ProducedPartition(topic, partition, code, message, base))
+                produced.append(ProducedPartition(topic, partition, code, message, base))
             reader.tags()
         (throttle_ms,) = reader.unpack(_INT)
     except (struct.error, IndexError, ValueError) as problem:
         raise DoubtError(f"a Produce response can't be read: {problem}") from problem
-    return throttle_ms, found
+    return throttle_ms, produced
 
 
 class Reader:
@@ -258,13 +258,13 @@ class Reader:
 
     def tags(self, wanted: int = -1) -> memoryview | None:
         """Pass over tagged fields; returns the one with the number ``wanted``, if it is there."""
-        found = None
+        wanted_field = None
         for _ in range(self.uvarint()):
             number = self.uvarint()
             content = self.bytes_of(self.uvarint())
             if number == wanted:
-                found = content
-        return found
+                wanted_field = content
+        return wanted_field
 
 
 def _uvarint(value: int) -> bytes:

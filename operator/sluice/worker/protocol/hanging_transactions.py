@@ -6,7 +6,7 @@ next transaction in it: given-up records would be committed, committed ones abor
 correction (``hack/kafka_corrections.py``), and its workers may not even look. This is for every other Kafka.
 
 How such a transaction ended is told by the positions: each says in which one it was committed. Under KIP-890 every
-transaction has an epoch of its own, and a worker never goes on after one that was given up. So all up to the last of
+transaction has an epoch of its own, and a worker never goes on after one that was abandoned. So all up to the last of
 those were committed, and what came later wasn't.
 """
 
@@ -54,8 +54,8 @@ async def end_everywhere(
             )
         for committed in (True, False):
             if these := sorted(place for place, epoch in left.items() if (epoch <= last) is committed):
-                told = "Kafka didn't %s a transaction in %s, though it should have (KAFKA-20734): Sluice does it now"
-                log.warning(told, "commit" if committed else "abort", ", ".join(map(str, these)))
+                message = "Kafka didn't %s a transaction in %s, though it should have (KAFKA-20734): Sluice does it now"
+                log.warning(message, "commit" if committed else "abort", ", ".join(map(str, these)))
                 await transactions.end_in(these, committed=committed)
 
 
@@ -66,7 +66,7 @@ async def _left_open(
     by_leader: dict[int, list[TopicPartition]] = defaultdict(list)
     for place in places:
         by_leader[cluster.leader(place)].append(place)
-    found: dict[TopicPartition, int] = {}
+    epochs: dict[TopicPartition, int] = {}
 
     async def ask(leader: int, led: list[TopicPartition]) -> None:
         topic_type = DescribeProducersRequest.TopicRequest
@@ -78,11 +78,11 @@ async def _left_open(
                 raise_for(partition.error_code, f"transactions in {place}")
                 for producer in partition.active_producers:
                     if producer.producer_id == producer_id and producer.current_txn_start_offset >= 0:
-                        found[place] = producer.producer_epoch
+                        epochs[place] = producer.producer_epoch
 
     try:
         await run_concurrently(*(ask(leader, led) for leader, led in by_leader.items()))
     except (DeniedError, KafkaRefusedError) as error:  # no right to ask, or no broker that knows the question
         log.debug("Sluice can't find out whether Kafka has left a transaction open (KAFKA-20734): %s", error)
         return {}
-    return found
+    return epochs

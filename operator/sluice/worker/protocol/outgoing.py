@@ -30,7 +30,7 @@ class Outgoing:
         self._parts.extend(part if isinstance(part, Pipe) else memoryview(part) for part in parts if len(part))
 
     def clear(self) -> None:
-        """Nothing more is to be sent."""
+        """Nothing more will be sent."""
         self._parts.clear()
 
     def flush(self) -> None:

@@ -41,12 +41,12 @@ async def require(admin: KafkaAdmin) -> None:
                 code="UNSUPPORTED_VERSION",
             )
     try:
-        found = await admin.describe_topics([_EVERYWHERE])
+        topics = await admin.describe_topics([_EVERYWHERE])
     except KafkaRefusedError as error:
         if error.code != "TOPIC_AUTHORIZATION_FAILED":
             raise
         return  # Who may not see Kafka's own topics hears it of the ledger, once that is made.
-    for topic in found.values():
+    for topic in topics.values():
         require_id(topic.name, topic.id)
 
 

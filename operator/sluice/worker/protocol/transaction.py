@@ -104,7 +104,7 @@ class Position:
         """Insist that ``owner`` may go on from here.
 
         Raises:
-            FencedError: partitions were shared out anew since, and it is another worker's.
+            FencedError: partitions were reassigned to workers since, and it is another worker's.
             DoubtError: it isn't handed over yet.
         """
         if self.owner == owner:
@@ -199,7 +199,7 @@ class Transactions:
             coordinator=GROUP,
             codes=_offset_fetch_codes,
         )
-        found = {
+        positions = {
             TopicPartition(topic.name, p.partition_index): Position.committed(
                 p.committed_offset, p.metadata, p.committed_leader_epoch
             )
@@ -211,7 +211,7 @@ class Transactions:
             str(TopicPartition(topic, index))
             for topic, indexes in of_topics.items()
             for index in indexes
-            if TopicPartition(topic, index) not in found
+            if TopicPartition(topic, index) not in positions
         ]
         if missing:
             raise PositionLostError(
@@ -220,7 +220,7 @@ class Transactions:
                 "expired, or somebody reset the group. Starting again could copy records twice; find out which "
                 "records the target has, and create a ReplayJob of another name that begins after them"
             )
-        return found
+        return positions
 
     async def add(self, partitions: Iterable[TopicPartition]) -> None:
         """Let ``partitions`` of the target take part in the open transaction; nothing to do under KIP-890 part 2."""
@@ -340,7 +340,7 @@ class Transactions:
         codes: Callable[[Response], list[int]] = lambda response: [response.error_code],
         accepted: frozenset[int] = frozenset(),
     ) -> Response:
-        """Ask a coordinator until it answers for good; error codes in ``accepted`` are answers, too."""
+        """Ask a coordinator until its answer is final; error codes in ``accepted`` are answers, too."""
         key = self.transactional_id if coordinator == TRANSACTION else self._group
         deadline = time.monotonic() + _RETRY_SECONDS
         pause = _FIRST_PAUSE
@@ -386,8 +386,8 @@ def offset_fetch(group: str, partitions: Mapping[str, Sequence[int]], *, require
     """A request for a group's committed offsets, in the forms from before and since KIP-709."""
     make = OffsetFetchRequest
     names = make.OffsetFetchRequestGroup.OffsetFetchRequestTopics
-    asked = make.OffsetFetchRequestGroup(
+    request_group = make.OffsetFetchRequestGroup(
         group_id=group, topics=[names(name=topic, partition_indexes=part) for topic, part in partitions.items()]
     )
     flat = [make.OffsetFetchRequestTopic(name=topic, partition_indexes=part) for topic, part in partitions.items()]
-    return make(group_id=group, topics=flat, groups=[asked], require_stable=require_stable)
+    return make(group_id=group, topics=flat, groups=[request_group], require_stable=require_stable)

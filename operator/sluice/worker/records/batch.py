@@ -131,7 +131,7 @@ def seem_small(data: memoryview, count: int, size: int) -> bool:
 
 
 def split(data: memoryview, where: str, held: Mapping[int, Pipe] = NONE_HELD) -> Iterator[Batch]:
-    """The whole batches in a fetched ``data``; a batch cut off at the end is left out, as brokers send it so.
+    """The whole batches in a fetched ``data``; a truncated batch at the end is left out, as brokers send it so.
 
     Args:
         data: bytes as in a Fetch response, writable.
@@ -199,8 +199,8 @@ def _check(view: memoryview, where: str) -> None:
 
 def max_timestamp(view: memoryview) -> int:
     """The latest timestamp in a batch, in Unix milliseconds."""
-    (found,) = _MAX_TIMESTAMP.unpack_from(view, MAX_TIMESTAMP_AT)
-    return int(found)
+    (timestamp,) = _MAX_TIMESTAMP.unpack_from(view, MAX_TIMESTAMP_AT)
+    return int(timestamp)
 
 
 def assemble(payload: bytes, codec: int, records: int, base_timestamp: int, max_timestamp: int) -> memoryview:

@@ -105,18 +105,20 @@ class BatchColumns:
                 return payloads.joined(), payloads.sizes
             bounds = zip(payloads.begins.tolist(), payloads.ends.tolist(), strict=True)
             payloads = [memoryview(payloads.data)[begin:end] for begin, end in bounds]
-        found: list[bytes | memoryview] = []
+        decompressed: list[bytes | memoryview] = []
         room = MOST_UNPACKED
         try:
             for payload in payloads:
-                found.append(decompress(self.codec, payload, room))
-                room -= len(found[-1])
+                decompressed.append(decompress(self.codec, payload, room))
+                room -= len(decompressed[-1])
         except CorruptBatchError as error:
-            if found and isinstance(error, OversizeError):
+            if decompressed and isinstance(error, OversizeError):
                 raise TooMuchError from None
             advice = _ADVICE if isinstance(error, OversizeError) else ""
-            raise CorruptBatchError(f"{where}, offset {self.base_offsets[len(found)]}: {error}{advice}") from error
-        return b"".join(found), np.fromiter(map(len, found), np.int64, len(found))
+            raise CorruptBatchError(
+                f"{where}, offset {self.base_offsets[len(decompressed)]}: {error}{advice}"
+            ) from error
+        return b"".join(decompressed), np.fromiter(map(len, decompressed), np.int64, len(decompressed))
 
     @classmethod
     def of(cls, batches: Sequence[Batch], *, whole: bool = False) -> BatchColumns:
@@ -158,16 +160,16 @@ def small_batches(
     to what follows it. None if they have to be looked at one by one: one is large, damaged, or of another codec.
 
     Args:
-        data: a Fetch response's bytes without aborted transactions; its last batch may be cut off.
+        data: a Fetch response's bytes without aborted transactions; its last batch may be truncated.
         position: where to go on; records before it in a batch are for the caller to leave out.
         end: the first offset that isn't wanted.
         epochs: takes note of the batches.
     """
-    found = record_codec.batches(data, len(data) // HEADER_BYTES)
-    if found is None:
+    by_column = record_codec.batches(data, len(data) // HEADER_BYTES)
+    if by_column is None:
         return None
-    begins, ends, attributes, records = (found[name] for name in ("begins", "ends", "attributes", "records"))
-    base_offsets, deltas = found["base_offsets"], found["last_offset_deltas"]
+    begins, ends, attributes, records = (by_column[name] for name in ("begins", "ends", "attributes", "records"))
+    base_offsets, deltas = by_column["base_offsets"], by_column["last_offset_deltas"]
     following = np.minimum(base_offsets + deltas + 1, end)
     taken = (following > position) & (base_offsets < end) & (records > 0) & (attributes & CONTROL == 0)
     codecs = attributes[taken] & CODEC_MASK
@@ -190,8 +192,8 @@ def small_batches(
             Part(data, begins[some] + HEADER_BYTES, ends[some]),
             base_offsets[some],
             deltas[some],
-            found["base_timestamps"][some],
-            found["max_timestamps"][some],
+            by_column["base_timestamps"][some],
+            by_column["max_timestamps"][some],
             attributes[some] & LOG_APPEND_TIME != 0,
             records[some],
         )

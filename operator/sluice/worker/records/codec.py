@@ -98,8 +98,8 @@ def batches(data: memoryview, most: int) -> dict[str, Ints] | None:
     Places are indexes of ``data``. None: one is damaged, or of an older format.
     """
     columns = np.empty((len(BATCH_COLUMNS), most), np.int64)
-    found = _CODEC.batches(np.frombuffer(data, np.uint8), len(data), most, columns)
-    return None if found < 0 else dict(zip(BATCH_COLUMNS, columns[:, :found], strict=True))
+    count = _CODEC.batches(np.frombuffer(data, np.uint8), len(data), most, columns)
+    return None if count < 0 else dict(zip(BATCH_COLUMNS, columns[:, :count], strict=True))
 
 
 def scan(data: bytes, batches: Ints) -> Ints:

@@ -16,8 +16,8 @@ LIBRARY.time_span.restype = ctypes.c_int64
 
 def shifted(difference: int, count: int) -> int:
     """The difference of two CRC-32C values after the same ``count`` bytes are appended to both inputs."""
-    found: int = LIBRARY.shifted(difference, count)
-    return found
+    crc_change: int = LIBRARY.shifted(difference, count)
+    return crc_change
 
 
 def time_span(data: bytes | memoryview, records: int) -> tuple[int, int] | None:
@@ -28,5 +28,5 @@ def time_span(data: bytes | memoryview, records: int) -> tuple[int, int] | None:
     if records < 1 or not data:
         return None
     begin = data if isinstance(data, bytes) else ctypes.byref(ctypes.c_char.from_buffer(data))
-    found = (ctypes.c_int64 * 2)()
-    return (found[0], found[1]) if LIBRARY.time_span(begin, len(data), records, found) else None
+    span = (ctypes.c_int64 * 2)()
+    return (span[0], span[1]) if LIBRARY.time_span(begin, len(data), records, span) else None

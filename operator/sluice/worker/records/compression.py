@@ -107,17 +107,17 @@ def _gzip_decompress(data: memoryview, most: int) -> bytes:
     if size > most:
         raise OversizeError(_OVERSIZE)
     unpacking = zlib.decompressobj(wbits=31)
-    found = unpacking.decompress(data, size + 1)
+    decompressed = unpacking.decompress(data, size + 1)
     if not unpacking.eof:
         raise ValueError(f"it isn't the {size} bytes that it says")
-    return found
+    return decompressed
 
 
 def _bounded(codec: ModuleType, data: memoryview, most: int) -> bytes:
     """By a codec that doesn't say before how much it will be, but ends where there is no room for more."""
-    found = bytes(_into_room(codec, data, most))
-    _give_back(len(found))
-    return found
+    decompressed = bytes(_into_room(codec, data, most))
+    _give_back(len(decompressed))
+    return decompressed
 
 
 def _into_room(codec: ModuleType, data: memoryview, most: int) -> memoryview:

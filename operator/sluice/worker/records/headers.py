@@ -41,7 +41,7 @@ def read_headers(data: bytes, at: int, end: int, count: int) -> list[Header]:
     Raises:
         CorruptBatchError: they are other than their lengths say.
     """
-    found: list[Header] = []
+    headers: list[Header] = []
     try:
         for _ in range(count):
             # Nearly all lengths are of one byte, and a call for each would double the time.
@@ -53,12 +53,12 @@ def read_headers(data: bytes, at: int, end: int, count: int) -> list[Header]:
             at = begin + length if length > 0 else begin
             if size < 0 or length < _NULL or at > end:
                 raise IndexError
-            found.append(_new(Header, (data[name_at:name_end], name_end, begin, at, length == _NULL)))
+            headers.append(_new(Header, (data[name_at:name_end], name_end, begin, at, length == _NULL)))
     except IndexError:
         raise CorruptBatchError("a record's headers reach beyond it") from None
     if at != end:
         raise CorruptBatchError(f"{end - at} bytes are behind a record's last header")
-    return found
+    return headers
 
 
 def last_values(columns: Columns, among: Mask, name: str) -> tuple[Ints, Ints, Ints]:
@@ -68,17 +68,17 @@ def last_values(columns: Columns, among: Mask, name: str) -> tuple[Ints, Ints, I
         CorruptBatchError: headers that have to be read are damaged.
     """
     begin_with, wanted, data = needle(name), name.encode(), columns.data
-    found: list[tuple[int, int, int]] = []
+    spans: list[tuple[int, int, int]] = []
     if begin_with in data:
-        asked = np.nonzero(among & (columns.counts > 0))[0]
-        places = (c[asked].tolist() for c in (columns.headers_at, columns.ends, columns.counts))
-        for index, at, end, count in zip(asked.tolist(), *places, strict=True):
+        rows = np.nonzero(among & (columns.counts > 0))[0]
+        places = (c[rows].tolist() for c in (columns.headers_at, columns.ends, columns.counts))
+        for index, at, end, count in zip(rows.tolist(), *places, strict=True):
             if data.find(begin_with, at, end) < 0:
                 continue
             last = next((h for h in reversed(read_headers(data, at, end, count)) if h.name == wanted), None)
             if last is not None and not last.null:
-                found.append((index, last.begin, last.end))
-    table = np.array(found, np.int64).reshape(-1, 3)
+                spans.append((index, last.begin, last.end))
+    table = np.array(spans, np.int64).reshape(-1, 3)
     return table[:, 0], table[:, 1], table[:, 2]
 
 

@@ -41,10 +41,10 @@ class TimeReader:
                 end = batch.next_offset
                 if batch.control or not batch.records:
                     continue
-                if batch.records <= self.left and (found := _records(batch)) is not None:
+                if batch.records <= self.left and (records := _records(batch)) is not None:
                     self.left -= batch.records
-                    offsets += found[0]
-                    times += found[1]
+                    offsets += records[0]
+                    times += records[1]
                 else:
                     complete = False
                     first = batch.first_timestamp

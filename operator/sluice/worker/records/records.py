@@ -99,12 +99,12 @@ def varint(value: int) -> bytes:
     value = (value << 1) ^ (value >> 63)
     if value <= 0x7F:
         return _BYTES[value]
-    found = bytearray()
+    encoded = bytearray()
     while value > 0x7F:
-        found.append((value & 0x7F) | 0x80)
+        encoded.append((value & 0x7F) | 0x80)
         value >>= 7
-    found.append(value)
-    return bytes(found)
+    encoded.append(value)
+    return bytes(encoded)
 
 
 def control_type(batch: Batch) -> int:

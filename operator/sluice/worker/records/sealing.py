@@ -21,7 +21,7 @@ _PRODUCER: Final = struct.Struct(">qhi")
 def seal(view: memoryview, producer_id: int, producer_epoch: int, base_sequence: int) -> int:
     """Make a batch this producer's, in place: offsets, epochs, sequence, the transactional bit, and the CRC.
 
-    Returns the CRC. The target's log has the same one, unless its brokers compress anew.
+    Returns the CRC. The target's log has the same one, unless its brokers recompress.
 
     Only the header is looked at. A CRC is linear, so what the changes make of it is known without the records; and
     damage of those stays what it is, since the new CRC is wrong then as the old one was.

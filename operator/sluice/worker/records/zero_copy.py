@@ -75,7 +75,7 @@ class Pipes:
 
     def __init__(self) -> None:
         self.usable = True
-        """Whether they are to be used at all."""
+        """Whether they should be used at all."""
         self._free: list[tuple[int, int]] = []
         self._made = 0
 

@@ -75,8 +75,8 @@ def _of_small_rye(find: _Find) -> Origin | None:
 
 
 def _of_sluice(find: _Find) -> Origin | None:
-    said = find(SOURCE_HEADER.encode()) or b""
-    topic, _, partition = said.rpartition(b"/")[0].rpartition(b"/")
+    source = find(SOURCE_HEADER.encode()) or b""
+    topic, _, partition = source.rpartition(b"/")[0].rpartition(b"/")
     return _place(_text(topic), _digits(partition))
 
 

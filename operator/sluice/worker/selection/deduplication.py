@@ -71,22 +71,22 @@ class Deduplicator:
     def learn_range(self, columns: Columns, wanted: Mask) -> None:
         """Records of the range that are selected. Raises as `Room.take`."""
         if self._latest is not None:
-            keyed, found = _keys(columns, wanted)
-            self._latest.add(found, columns.offsets[keyed])
+            keyed, hashes = _keys(columns, wanted)
+            self._latest.add(hashes, columns.offsets[keyed])
 
     def learn_target(self, columns: Columns, there: Mask) -> None:
         """Committed records of the target, other than our own. Raises as `Room.take`."""
         if self._newest is not None:
-            keyed, found = _keys(columns, self._matcher.by_key(columns, there))  # no other key can be superseded
-            self._newest.add(found, columns.timestamps[keyed])
+            keyed, hashes = _keys(columns, self._matcher.by_key(columns, there))  # no other key can be superseded
+            self._newest.add(hashes, columns.timestamps[keyed])
         if self._identity is not None:
-            _, found = self._identity(columns, there)
-            self._ids.add(found, np.zeros(len(found), np.int64))
+            _, hashes = self._identity(columns, there)
+            self._ids.add(hashes, np.zeros(len(hashes), np.int64))
         if self._copied is not None:
             _, begins, ends = last_values(columns, there, SOURCE_HEADER)
             places = zip(begins.tolist(), ends.tolist(), strict=True)
-            said = [offset for a, b in places if (offset := self._offset(columns.data[a:b])) is not None]
-            self._copied.add(np.array(said, np.int64))
+            source_offsets = [offset for a, b in places if (offset := self._offset(columns.data[a:b])) is not None]
+            self._copied.add(np.array(source_offsets, np.int64))
 
     def sift(self, columns: Columns, wanted: Mask) -> Sifted:
         """Judge records that are selected: the last of each key first, then what is present, then what is superseded.
@@ -97,22 +97,22 @@ class Deduplicator:
         """
         nothing = np.zeros(len(columns), np.bool_)
         if self._latest is not None:
-            keyed, found = _keys(columns, wanted)
+            keyed, hashes = _keys(columns, wanted)
             wanted = nothing.copy()
-            wanted[keyed] = self._latest.largest(found) == columns.offsets[keyed]
+            wanted[keyed] = self._latest.largest(hashes) == columns.offsets[keyed]
         present = nothing
         if self._copied is not None:
             present = wanted & self._copied.has(columns.offsets)
         if self._identity is not None:
-            rows, found = self._identity(columns, wanted)
+            rows, hashes = self._identity(columns, wanted)
             present = nothing.copy()
-            present[rows] = self._ids.largest(found) != LOWEST
+            present[rows] = self._ids.largest(hashes) != LOWEST
         wanted = wanted & ~present
         superseded = nothing
         if self._newest is not None:
-            keyed, found = _keys(columns, wanted)
+            keyed, hashes = _keys(columns, wanted)
             superseded = nothing.copy()
-            superseded[keyed] = self._newest.largest(found) >= columns.timestamps[keyed]
+            superseded[keyed] = self._newest.largest(hashes) >= columns.timestamps[keyed]
         return Sifted(wanted & ~superseded, superseded, present)
 
     def _offset(self, value: bytes) -> int | None:

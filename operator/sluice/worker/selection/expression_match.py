@@ -48,12 +48,12 @@ class Expressions:
             InvalidRecordError: it says nothing about one, and the replay is to fail then.
             CorruptBatchError: headers that have to be read are damaged.
         """
-        found = np.zeros(len(columns), np.bool_)
+        matches = np.zeros(len(columns), np.bool_)
         for index in np.nonzero(among)[0].tolist():
             try:
                 seen = {name: part(columns, index) for name, part in self._parts}
                 seen["partition"] = partition
-                found[index] = self._expression.holds(seen)
+                matches[index] = self._expression.holds(seen)
             except NotEvaluatedError as error:
                 if self._on_error is OnError.FAIL:
                     raise InvalidRecordError(
@@ -63,8 +63,8 @@ class Expressions:
                         " Include; or create another one whose expression checks has(…) first, and whose range"
                         " begins at status.progress.positions"
                     ) from None
-                found[index] = self._on_error is OnError.INCLUDE
-        return found
+                matches[index] = self._on_error is OnError.INCLUDE
+        return matches
 
     def _value(self, columns: Columns, index: int) -> Any:
         size, at = int(columns.value_sizes[index]), int(columns.values[index])

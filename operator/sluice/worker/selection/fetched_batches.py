@@ -35,12 +35,12 @@ _OPENED_TOGETHER: Final = 4096
 """Records. The bytes of more leave the processor's caches; for many fewer, numpy's calls aren't worth it."""
 _BYTES_TOGETHER: Final = 1024 * 1024
 _MOST_SHARES: Final = 8
-"""By so many times more may be opened together where records are shared out: else each lane would get small batches.
-Beyond that they would take too much of a worker's memory."""
+"""By so many times more may be opened together where records are routed: else each target partition would get
+small batches. Beyond that they would take too much of a worker's memory."""
 _UNPACKED_TOGETHER: Final = 16 * 1024 * 1024
 """Bytes, after compression is undone: as many as a worker has room for, with what is made of them."""
 MOST_TOGETHER: Final = _BYTES_TOGETHER * _MOST_SHARES // 2
-"""Bytes that are shared out together, about: a single batch may be larger, and so is what is packed anew. All of it
+"""Bytes that are routed together, about: a single batch may be larger, and so is what is repacked. All of it
 goes out in one transaction, whatever limits say."""
 
 
@@ -190,13 +190,13 @@ class Selection:
         from sluice.worker.records.batch_columns import TooMuchError
 
         try:
-            found = self.opened(batches, position)
+            part = self.opened(batches, position)
         except TooMuchError:
             middle = len(batches) // 2
             for some in (batches[:middle], batches[middle:]):
                 yield from self.opened_in_parts(some, position)
         else:
-            yield found
+            yield part
 
     def _in_range(
         self, batches: Sequence[Batch], position: int, aborted: Sequence[AbortedTransaction]
@@ -257,7 +257,7 @@ class Selection:
         return self._opener.pieces(together, group.position, group.following)
 
     def _small(self, data: memoryview, position: int) -> list[tuple[BatchColumns, int, int]] | None:
-        """Groups of batches to be opened, if nearly all are small; None: each is to be looked at."""
+        """Groups of batches to be opened, if nearly all are small; None: each must be looked at."""
         if self.grain_ms() is not None or not seem_small(data, _FEW_BATCHES, _SMALL):
             return None
         from sluice.worker.records.batch_columns import Limits, small_batches
@@ -297,7 +297,7 @@ def _fine(batch: Batch, grain_ms: int | None) -> bool:
 
 
 def _badly_batched(batches: Sequence[Batch]) -> bool:
-    """Whether these batches are so small that records are better packed anew, in larger ones."""
+    """Whether these batches are so small that records are better repacked, in larger ones."""
     count = len(batches)
     return (
         count > _FEW_BATCHES

@@ -71,11 +71,11 @@ class HeaderEdit:
     def _changes(self, data: bytes, counts: Ints, headers: Part) -> list[tuple[int, int, bytes, int]]:
         """Of each record with something to change: its index, how many headers are left, what they are then, and how
         often it was replayed before."""
-        asked = np.flatnonzero(counts)
-        places = (column[asked].tolist() for column in (headers.begins, headers.ends, counts))
+        rows = np.flatnonzero(counts)
+        places = (column[rows].tolist() for column in (headers.begins, headers.ends, counts))
         return [
             (index, *self._change(data, read_headers(data, at, end, count)))
-            for index, at, end, count in zip(asked.tolist(), *places, strict=True)
+            for index, at, end, count in zip(rows.tolist(), *places, strict=True)
             if self._any(data, at, end)
         ]
 
@@ -83,7 +83,7 @@ class HeaderEdit:
         kept: list[bytes] = []
         before = 0
         for name, size_at, begin, end, _ in headers:
-            if self._marks and name in MARKS:  # first: who drops all that there is doesn't make it count anew
+            if self._marks and name in MARKS:  # first: dropping all headers doesn't restart the count
                 if name == _COUNT:
                     before = max(before, _number(data[begin:end]))
                 continue

@@ -65,10 +65,10 @@ class Matcher:
 
     @staticmethod
     def _by_test(columns: Columns, among: Mask, test: TestAll) -> Mask:
-        asked = np.nonzero(among & (columns.key_sizes >= 0))[0]
-        begins = columns.keys[asked]
-        ends = begins + columns.key_sizes[asked]
-        return _only(asked, test(columns.data, begins, ends), len(columns))
+        rows = np.nonzero(among & (columns.key_sizes >= 0))[0]
+        begins = columns.keys[rows]
+        ends = begins + columns.key_sizes[rows]
+        return _only(rows, test(columns.data, begins, ends), len(columns))
 
 
 @cache
@@ -97,15 +97,15 @@ def _test_all(match: Match) -> TestAll:
         test = lru_cache(_REMEMBERED)(test)
 
     def each(data: bytes, begins: Ints, ends: Ints) -> Mask:
-        found = map(test, map(data.__getitem__, map(slice, begins.tolist(), ends.tolist())))
-        return np.fromiter(found, np.bool_, len(begins))
+        results = map(test, map(data.__getitem__, map(slice, begins.tolist(), ends.tolist())))
+        return np.fromiter(results, np.bool_, len(begins))
 
     return each
 
 
 def _begin_with(prefixes: tuple[bytes, ...], data: bytes, begins: Ints, ends: Ints) -> Mask:
     """Mask of values that begin with one of ``prefixes``. The first bytes, compared as numbers, decide most cases."""
-    found = np.zeros(len(begins), np.bool_)
+    matches = np.zeros(len(begins), np.bool_)
     inside = np.flatnonzero(begins <= len(data) - _WORD)
     maybe = np.ones(len(begins), np.bool_)
     if len(inside):
@@ -118,34 +118,34 @@ def _begin_with(prefixes: tuple[bytes, ...], data: bytes, begins: Ints, ends: In
             some |= (at & mask == np.uint64(int.from_bytes(start, "little"))) & (sizes >= len(prefix))
         maybe[inside] = some
         if all(len(prefix) <= _WORD for prefix in prefixes):
-            found[inside] = some
+            matches[inside] = some
             maybe[inside] = False
     rest = np.flatnonzero(maybe)
     bounds = begins[rest].tolist(), ends[rest].tolist()
-    found[rest] = np.fromiter(map(data.startswith, repeat(prefixes), *bounds), np.bool_, len(rest))
-    return found
+    matches[rest] = np.fromiter(map(data.startswith, repeat(prefixes), *bounds), np.bool_, len(rest))
+    return matches
 
 
 def _only(asked: Ints, hits: Mask, count: int) -> Mask:
-    found = np.zeros(count, np.bool_)
-    found[asked[hits]] = True
-    return found
+    mask = np.zeros(count, np.bool_)
+    mask[asked[hits]] = True
+    return mask
 
 
 def _by_header(columns: Columns, among: Mask, rule: HeaderRule, begins: bytes, test: Test | None) -> Mask:
-    found = np.zeros(len(columns), np.bool_)
+    matches = np.zeros(len(columns), np.bool_)
     data = columns.data
     if begins in data:
         name = rule.name.encode()
-        asked = np.nonzero(among & (columns.counts > 0))[0]
-        places = (c[asked].tolist() for c in (columns.headers_at, columns.ends, columns.counts))
-        for index, at, end, count in zip(asked.tolist(), *places, strict=True):
+        rows = np.nonzero(among & (columns.counts > 0))[0]
+        places = (c[rows].tolist() for c in (columns.headers_at, columns.ends, columns.counts))
+        for index, at, end, count in zip(rows.tolist(), *places, strict=True):
             if begins in data[at:end]:
                 for header in read_headers(data, at, end, count):
                     if header.name == name and (test is None or _passes(header, data, test)):
-                        found[index] = True
+                        matches[index] = True
                         break
-    return among & ~found if rule.absent else found
+    return among & ~matches if rule.absent else matches
 
 
 def _passes(header: Header, data: bytes, test: Test) -> bool:
@@ -153,10 +153,10 @@ def _passes(header: Header, data: bytes, test: Test) -> bool:
 
 
 def _by_hash(columns: Columns, among: Mask, start: int, end: int) -> Mask:
-    asked = np.nonzero(among & (columns.key_sizes >= 0))[0]
-    hashes = hash_keys(columns, asked)
+    rows = np.nonzero(among & (columns.key_sizes >= 0))[0]
+    hashes = hash_keys(columns, rows)
     shares = (hashes.astype(np.uint64) * np.uint64(100)) >> np.uint64(32)
-    return _only(asked, (shares >= start) & (shares < end), len(columns))
+    return _only(rows, (shares >= start) & (shares < end), len(columns))
 
 
 def hash_keys(columns: Columns, asked: Ints) -> NDArray[np.uint32]:
@@ -188,7 +188,7 @@ def _murmur2(data: NDArray[np.uint8], at: Ints, sizes: Ints) -> NDArray[np.uint3
 
 def _little(data: NDArray[np.uint8], at: Ints, size: int) -> NDArray[np.uint32]:
     """Little-endian numbers of ``size`` bytes."""
-    found = np.zeros(len(at), np.uint32)
+    numbers = np.zeros(len(at), np.uint32)
     for byte in range(size):
-        found |= data[at + byte].astype(np.uint32) << np.uint32(8 * byte)
-    return found
+        numbers |= data[at + byte].astype(np.uint32) << np.uint32(8 * byte)
+    return numbers

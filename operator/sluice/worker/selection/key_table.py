@@ -79,22 +79,22 @@ class Table:
     def _settle(self) -> None:
         if not self._waiting:
             return
-        found = np.concatenate([one for one, _ in self._waiting])
+        hashes = np.concatenate([one for one, _ in self._waiting])
         values = np.concatenate([one for _, one in self._waiting])
         self._waiting, self._count = [], 0
-        order = np.lexsort((values, found))
-        found, values = found[order], values[order]
-        last = np.append(found[1:] != found[:-1], True)
-        found, values = found[last], values[last]
-        at = np.searchsorted(self._hashes, found)
-        known = np.zeros(len(found), np.bool_)
+        order = np.lexsort((values, hashes))
+        hashes, values = hashes[order], values[order]
+        last = np.append(hashes[1:] != hashes[:-1], True)
+        hashes, values = hashes[last], values[last]
+        at = np.searchsorted(self._hashes, hashes)
+        known = np.zeros(len(hashes), np.bool_)
         inside = at < len(self._hashes)
-        known[inside] = self._hashes[at[inside]] == found[inside]
+        known[inside] = self._hashes[at[inside]] == hashes[inside]
         places = at[known]
         self._values[places] = np.maximum(self._values[places], values[known])
         fresh = ~known
         self._take(int(fresh.sum()))
-        self._hashes = np.insert(self._hashes, at[fresh], found[fresh])
+        self._hashes = np.insert(self._hashes, at[fresh], hashes[fresh])
         self._values = np.insert(self._values, at[fresh], values[fresh])
 
 
@@ -129,10 +129,10 @@ class Offsets:
     def _settle(self) -> None:
         if not self._waiting:
             return
-        found = np.concatenate(self._waiting)
+        offsets = np.concatenate(self._waiting)
         self._waiting, self._count = [], 0
-        starts = np.concatenate((self._starts, found))
-        ends = np.concatenate((self._ends, found + 1))
+        starts = np.concatenate((self._starts, offsets))
+        ends = np.concatenate((self._ends, offsets + 1))
         order = np.argsort(starts, kind="stable")
         starts, reach = starts[order], np.maximum.accumulate(ends[order])
         first = np.append(True, starts[1:] > reach[:-1])

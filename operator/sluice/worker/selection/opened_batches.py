@@ -1,4 +1,4 @@
-"""Batches that are opened: what of them is wanted, changed and packed anew; those that stay whole are left whole."""
+"""Batches that are opened: what of them is wanted, changed and repacked; those that stay whole are left whole."""
 
 from __future__ import annotations
 
@@ -120,8 +120,8 @@ class Opener:
             selected = matcher(self.rules).select(columns, in_range)
             if self.rules.expression is not None:
                 partition = int(self.source.rpartition("/")[2])
-                asked = expressions(self.rules.expression, self.rules.read_by)
-                selected = asked.select(columns, selected, partition, self.where)
+                evaluator = expressions(self.rules.expression, self.rules.read_by)
+                selected = evaluator.select(columns, selected, partition, self.where)
         except CorruptBatchError as error:
             raise self._placed(error, batches) from None
         return columns, in_range, selected
@@ -139,12 +139,12 @@ class Opener:
                 piece.letters = dead_letters(dead, columns, wrong, codec, self.source, self.where)
 
     def _in_range(self, columns: Columns, position: int) -> Mask:
-        found = (columns.offsets >= position) & (columns.offsets < self.end)
+        in_range = (columns.offsets >= position) & (columns.offsets < self.end)
         if self.from_ms is not None:
-            found &= columns.timestamps >= self.from_ms
+            in_range &= columns.timestamps >= self.from_ms
         if self.to_ms is not None:
-            found &= columns.timestamps < self.to_ms
-        return found
+            in_range &= columns.timestamps < self.to_ms
+        return in_range
 
     def _written(
         self, batches: BatchColumns, columns: Columns, wanted: Mask, tails: Sequence[Part] | None
@@ -166,7 +166,7 @@ class Opener:
         yield from self._anew(columns, chosen[begun:], None, batches.codec)
 
     def _shared_out(self, ways: Ways, tails: Sequence[Part] | None, codec: int, routing: Routing) -> Iterator[Piece]:
-        """Batches of each lane, with no position yet; the order of records stays within a lane."""
+        """Batches of each target partition, with no position yet; records keep their order within a partition."""
         by_lane = np.argsort(ways.lanes, kind="stable")
         edges = (np.flatnonzero(np.diff(ways.lanes[by_lane])) + 1).tolist()
         for indexes in np.split(by_lane, edges) if len(by_lane) else ():

@@ -49,10 +49,10 @@ def _by_field(rules: RecordRules) -> Identity:
         return None
 
     def known(columns: Columns, among: Mask) -> Iterator[tuple[int, int]]:
-        asked = np.nonzero(among & (columns.value_sizes >= 0))[0]
-        begins = columns.values[asked]
-        ends = begins + columns.value_sizes[asked]
-        for index, at, end in zip(asked.tolist(), begins.tolist(), ends.tolist(), strict=True):
+        rows = np.nonzero(among & (columns.value_sizes >= 0))[0]
+        begins = columns.values[rows]
+        ends = begins + columns.value_sizes[rows]
+        for index, at, end in zip(rows.tolist(), begins.tolist(), ends.tolist(), strict=True):
             if (found := told(columns.data[at:end])) is not None:
                 yield index, hash(found)
 

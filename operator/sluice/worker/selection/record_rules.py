@@ -143,7 +143,7 @@ class RecordRules:
         return self.latest_per_key or self.skip_superseded or self.skip_present
 
     def by(self, schemas: Schemas) -> RecordRules:
-        """The same, for a topic whose values go by other ``schemas``."""
+        """The same, for a topic whose values use other ``schemas``."""
         held_to, values = schemas.held_to, self.values
         if values is not None and held_to is not None:
             values = replace(values, schema=held_to)

@@ -1,4 +1,4 @@
-"""Dead letters on their way back: which lane each takes, by its headers, and which of them stay where they are."""
+"""Dead letters on their way back: the target partition of each, by its headers, and which stay where they are."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ class _Letter(NamedTuple):
 
 
 class Redriving:
-    """Shares the dead letters of one partition out. Lanes are the partitions of each way's target, way by way."""
+    """Routes the dead letters of one partition. Target partitions are numbered through each way's target in turn."""
 
     def __init__(self, rules: RedriveRules, where: str, asked: ValueRule | None = None) -> None:
         """``where`` names the partition in errors; ``asked`` is what values must be where they go."""
@@ -82,7 +82,7 @@ class Redriving:
         self._limits = [way.max_batch_bytes for way in rules.ways for _ in range(way.partitions)]
 
     def limit(self, lane: int) -> int:
-        """The largest batch that a lane takes, in bytes."""
+        """The largest batch that a target partition takes, in bytes."""
         return self._limits[lane]
 
     def share_out(self, columns: Columns, chosen: Ints) -> Ways:
@@ -96,8 +96,8 @@ class Redriving:
         lanes = np.array([self._lane(letter) for letter in letters], np.int64)
         places, offsets = chosen, columns.offsets[chosen]
         stays = [index for index, lane in enumerate(lanes.tolist()) if lane in _TOLD]
-        told = {index: self._why(letters[index], columns, int(chosen[index])) for index in stays[:MOST_SAMPLES]}
-        samples = [sample(int(offsets[index]), why) for index, why in told.items()]
+        reasons = {index: self._why(letters[index], columns, int(chosen[index])) for index in stays[:MOST_SAMPLES]}
+        samples = [sample(int(offsets[index]), why) for index, why in reasons.items()]
         if not self._rules.skip and (lost := np.nonzero(lanes == Stays.UNROUTABLE)[0]).size:
             raise InvalidRecordError(
                 _sentence(
@@ -137,7 +137,7 @@ class Redriving:
         points = (columns.key_sizes < 0) & (columns.value_sizes < 0) & bool(self.origin_ids)
         wanted = (columns.headers_at, columns.ends, columns.counts, points, columns.timestamps)
         places = (c[chosen].tolist() for c in wanted)
-        found = []
+        letters = []
         for at, end, count, pointing, written_ms in zip(*places, strict=True):
             younger = False
             headers = read_headers(data, at, end, count)
@@ -150,8 +150,8 @@ class Redriving:
                 if there is not None:
                     headers = read_headers(there.data, there.headers_at, len(there.data), there.count)
                     replays = max(replays, replays_of(there.data, headers))
-            found.append(_Letter(origin, replays, pointing, there, younger))
-        return found
+            letters.append(_Letter(origin, replays, pointing, there, younger))
+        return letters
 
     def _younger(self, there: Row, origin: Origin, written_ms: int) -> bool:
         """Whether a record was written after the pointer to it, and with it all that its partition has.
@@ -175,7 +175,7 @@ class Redriving:
         return first + origin.partition if origin.partition < count else first
 
     def _by_key(self, columns: Columns, chosen: Ints, letters: Sequence[_Letter], lanes: Ints) -> None:
-        """Choose lanes by key where the partition isn't there any more."""
+        """Choose target partitions by key where the original partition isn't there any more."""
         moved: list[tuple[int, int, int, int]] = []
         for index, letter in enumerate(letters):
             if lanes[index] >= 0 and letter.origin is not None:
@@ -193,13 +193,13 @@ class Redriving:
         """The ``chosen`` records that violate the schema of their target topic."""
         if self._values is None:
             return ()
-        found: list[tuple[int, Finding]] = []
+        findings: list[tuple[int, Finding]] = []
         for way in self._rules.ways:
             first, count = self._ways[way.origin]
             among = np.zeros(len(columns), np.bool_)
             among[chosen[(lanes >= first) & (lanes < first + count)]] = True
-            found += self._values.invalid(columns, among, self._where, way.target)
-        return sorted(found)
+            findings += self._values.invalid(columns, among, self._where, way.target)
+        return sorted(findings)
 
     def _why(self, letter: _Letter, columns: Columns, at: int) -> str:
         origin = letter.origin

@@ -20,10 +20,10 @@ POSITIVE: Final = 0x7FFFFFFF
 
 @dataclass(frozen=True, slots=True)
 class Ways:
-    """Records (indexes) that are written, and the lane of each; how many aren't, why, and some of those.
+    """Records (indexes) that are written, and the target partition of each; how many aren't, why, and some of those.
 
     ``exhausted``, ``unroutable`` and ``unresolvable`` are as in `Counts`. ``wrong``: those of the records that
-    were to be shared out whose values aren't what they should be where they go, and why.
+    would have been routed whose values aren't what they should be where they go, and why.
     """
 
     columns: Columns
@@ -37,14 +37,14 @@ class Ways:
 
 
 class Routing(Protocol):
-    """Shares records out to lanes."""
+    """Routes records to target partitions."""
 
     @property
     def lanes(self) -> int:
         """Number of target partitions."""
 
     def limit(self, lane: int) -> int | None:
-        """The largest batch that a lane takes, in bytes; None: as the plan says of the target."""
+        """The largest batch that a target partition takes, in bytes; None: as the plan says of the target."""
 
     def share_out(self, columns: Columns, chosen: Ints) -> Ways:
         """Target partitions of the ``chosen`` records."""
@@ -52,13 +52,13 @@ class Routing(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class ByKey:
-    """As Kafka's default partitioner has it: murmur2 of the key; a record without a key goes by ``otherwise``."""
+    """As Kafka's default partitioner has it: murmur2 of the key; a record without a key goes to ``otherwise``."""
 
     lanes: int
     otherwise: int
 
     def limit(self, lane: int) -> int | None:
-        """All lanes are the target's."""
+        """All target partitions are in the target topic."""
 
     def share_out(self, columns: Columns, chosen: Ints) -> Ways:
         """Target partitions of the ``chosen`` records; every record gets one."""
@@ -66,7 +66,9 @@ class ByKey:
 
         from sluice.worker.selection.key_and_header_match import hash_keys
 
-        found = np.full(len(chosen), self.otherwise, np.int64)
+        target_partitions = np.full(len(chosen), self.otherwise, np.int64)
         keyed = np.nonzero(columns.key_sizes[chosen] >= 0)[0]
-        found[keyed] = (hash_keys(columns, chosen[keyed]) & np.uint32(POSITIVE)).astype(np.int64) % self.lanes
-        return Ways(columns, chosen, found)
+        target_partitions[keyed] = (hash_keys(columns, chosen[keyed]) & np.uint32(POSITIVE)).astype(
+            np.int64
+        ) % self.lanes
+        return Ways(columns, chosen, target_partitions)

@@ -38,19 +38,19 @@ class Values:
         Raises:
             InvalidRecordError: there is one, and the replay is to fail then.
         """
-        asked = np.nonzero(among & (columns.value_sizes >= 0))[0]
-        begins = columns.values[asked]
-        ends = begins + columns.value_sizes[asked]
-        found: list[tuple[int, Finding]] = []
+        rows = np.nonzero(among & (columns.value_sizes >= 0))[0]
+        begins = columns.values[rows]
+        ends = begins + columns.value_sizes[rows]
+        findings: list[tuple[int, Finding]] = []
         data, judged = columns.data, self._judges[target]
-        for index, at, end in zip(asked.tolist(), begins.tolist(), ends.tolist(), strict=True):
+        for index, at, end in zip(rows.tolist(), begins.tolist(), ends.tolist(), strict=True):
             if (finding := judged(data[at:end])) is not None:
                 if target:
                     finding = f"{finding[0]} (for topic {target})", f"{finding[1]} (for topic {target})"
                 if self._fails:
                     raise InvalidRecordError(_sentence(where, self._sample(columns, index, finding)))
-                found.append((index, finding))
-        return found
+                findings.append((index, finding))
+        return findings
 
     def samples(self, columns: Columns, wrong: Wrong) -> tuple[Invalid, ...]:
         """The first ones, to be shown."""

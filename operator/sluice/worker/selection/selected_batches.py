@@ -29,8 +29,8 @@ class Piece:
 
     ``first_offset``: the position before it, known once it is sent; for error messages. ``held`` as in `Batch`.
 
-    ``lane``: which of its source's lanes it takes. Where records were shared out to several, only the last piece
-    ``ends`` them: before it is sent, the position stays, and nothing may be committed.
+    ``lane``: which of its source's target partitions it goes to. Where records were routed to several, only the last
+    piece ``ends`` them: before it is sent, the position stays, and nothing may be committed.
     """
 
     view: memoryview
