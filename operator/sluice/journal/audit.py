@@ -63,9 +63,9 @@ class Audit:
             return lost
         if not undone:
             return None
-        said = ", ".join(f"{key}={value}" for key, value in undone.items())
+        settings = ", ".join(f"{key}={value}" for key, value in undone.items())
         return (
-            f"topic {TOPIC} had {said}, so entries may be missing from it. Sluice has restored its settings, and it"
+            f"topic {TOPIC} had {settings}, so entries may be missing from it. Sluice has restored its settings, and it"
             " keeps all entries again"
         )
 
@@ -83,14 +83,14 @@ class Audit:
     async def of_kinds(self, kinds: Iterable[Fact]) -> list[dict[str, Any]]:
         """Facts of some kinds. Raises as `read`."""
         marks = [f'"fact":"{kind.value}"'.encode() for kind in kinds]
-        found = await self._topic.read(lambda _, value: any(mark in (value or b"") for mark in marks))
-        return once(value for _, value in found)
+        records = await self._topic.read(lambda _, value: any(mark in (value or b"") for mark in marks))
+        return once(value for _, value in records)
 
     async def of_run(self, job: str, run: str) -> list[dict[str, Any]]:
         """Facts of one run of a job (namespace/name). Raises as `read`."""
         key, named = job.encode(), run.encode()
-        found = await self._topic.read(lambda of, value: of == key and named in (value or b""))
-        return [fact for fact in once(value for _, value in found) if fact["run"] == run]
+        records = await self._topic.read(lambda of, value: of == key and named in (value or b""))
+        return [fact for fact in once(value for _, value in records) if fact["run"] == run]
 
 
 async def record(
@@ -112,7 +112,7 @@ async def record(
 
 def once(values: Iterable[bytes | None]) -> list[dict[str, Any]]:
     """Facts out of the topic's values: the first of each id."""
-    found: dict[str, dict[str, Any]] = {}
+    facts_by_id: dict[str, dict[str, Any]] = {}
     for value in values:
         try:
             fact = json.loads(value or b"")
@@ -120,5 +120,5 @@ def once(values: Iterable[bytes | None]) -> list[dict[str, Any]]:
             logger.warning("topic %s has a record that is no fact", TOPIC)
             continue
         if isinstance(fact, dict) and isinstance(fact.get("id"), str):
-            found.setdefault(fact["id"], fact)
-    return list(found.values())
+            facts_by_id.setdefault(fact["id"], fact)
+    return list(facts_by_id.values())

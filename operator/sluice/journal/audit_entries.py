@@ -39,9 +39,9 @@ class Fact(StrEnum):
     FACTS_LOST = "FactsLost"
     """Earlier entries of the audit log are lost (`job` is the job that noticed the loss)."""
     UNCLEAN_ELECTION_ALLOWED = "UncleanElectionAllowed"
-    """Records of a partition are about to be given up (`job` is the MessagingCluster)."""
+    """Records of a partition are about to be discarded (`job` is the MessagingCluster)."""
     UNCLEAN_ELECTION = "UncleanElection"
-    """Records of a partition were given up (`job` is the MessagingCluster)."""
+    """Records of a partition were discarded (`job` is the MessagingCluster)."""
     LOGIN_ROTATED = "LoginRotated"
     """A User got a new login (`job` is the User)."""
     LOGINS_REVOKED = "LoginsRevoked"
@@ -86,7 +86,8 @@ class AuditRecord:
         return as_json(
             {
                 **{
-                    name: without_records(said) if isinstance(said, str) else said for name, said in self.detail.items()
+                    name: without_records(value) if isinstance(value, str) else value
+                    for name, value in self.detail.items()
                 },
                 "id": self.id,
                 "fact": self.fact.value,

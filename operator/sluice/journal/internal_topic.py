@@ -93,21 +93,21 @@ class InternalTopic:
             KafkaUnreachableError: it is made, and brokers don't know it yet, or they don't answer.
             KafkaRefusedError: it can't be made, or be looked at, or this Kafka is too old for it.
         """
-        found = await self._look()
-        if found is not None:
-            await self._keep_safe(found)
-            return found
+        existing_topic = await self._look()
+        if existing_topic is not None:
+            await self._keep_safe(existing_topic)
+            return existing_topic
         await require(self._admin)
         brokers = (await self._admin.describe_cluster()).active_brokers
         copies = min(_COPIES, len(brokers))
         in_sync = (_IN_SYNC, _needed(copies))
-        made = await self._admin.create_topics([NewTopic(self.name, 1, copies, (*self._config, *_CONFIG, in_sync))])
-        problem = made.get(self.name)
+        errors = await self._admin.create_topics([NewTopic(self.name, 1, copies, (*self._config, *_CONFIG, in_sync))])
+        problem = errors.get(self.name)
         if problem is not None and problem.code != "TOPIC_ALREADY_EXISTS":
             raise problem
         for _ in range(_LOOKS):
-            if (found := await self._look()) is not None:
-                return found
+            if (existing_topic := await self._look()) is not None:
+                return existing_topic
             await asyncio.sleep(_LOOK_SECONDS)
         raise KafkaUnreachableError(f"topic {self.name} was made, and brokers don't know it yet")
 
@@ -140,7 +140,7 @@ class InternalTopic:
         if self.name not in configs:
             return None
         require_id(self.name, topics[self.name].id)
-        return Kept(topics[self.name], {key: found.value or "" for key, found in configs[self.name].items()})
+        return Kept(topics[self.name], {key: config.value or "" for key, config in configs[self.name].items()})
 
     async def append(self, topic_id: str, records: Sequence[tuple[bytes, bytes]]) -> int:
         """Write records (key and value); they are there, on as many brokers as must be in sync, when this returns.
@@ -172,7 +172,7 @@ class InternalTopic:
         return await self._scan(topics, wanted) if self.name in topics else []
 
     async def _scan(self, topics: Mapping[str, TopicDescription], wanted: Wanted) -> list[KeyAndValue]:
-        found: list[KeyAndValue] = []
+        records: list[KeyAndValue] = []
         topic_id = topics[self.name].id
         try:
             async with opened(self._admin, self.name, topic_id) as cluster:
@@ -187,9 +187,9 @@ class InternalTopic:
                     for batch in split(part.records, self.name):
                         if not batch.control:
                             read = (key_and_value(r.content) for r in read_records(batch) if r.offset >= position)
-                            found += [one for one in read if wanted(*one)]
+                            records += [one for one in read if wanted(*one)]
                         position = max(position, batch.next_offset)
-                return found
+                return records
         except (DoubtError, ReplayError) as error:
             raise KafkaUnreachableError(f"reading {self.name}: {error}") from error
 

@@ -89,12 +89,12 @@ class LedgerEntry:
 
     def ended(self, state: LedgerState, uid: str, at: str, measured: ReplayProgress | None) -> LedgerEntry:
         """The entry of the same replay's end, with the counts at that time (None: they aren't known)."""
-        found = replace(self, state=state, uid=uid, at=at)
+        entry = replace(self, state=state, uid=uid, at=at)
         if measured is None:
-            return found
+            return entry
         counts = Counts(**{name: getattr(measured, name) for name in NUMBERS})
         positions = tuple(measured.positions) if state is LedgerState.CANCELLED else ()
-        return replace(found, counts=counts, invalid_records=tuple(measured.invalid_records), positions=positions)
+        return replace(entry, counts=counts, invalid_records=tuple(measured.invalid_records), positions=positions)
 
     def counted(self, measured: ReplayProgress) -> ReplayProgress:
         """A progress with this entry's counts."""
@@ -158,7 +158,7 @@ class LedgerEntry:
 
 @dataclass(frozen=True)
 class Known:
-    """A replay that the ledger has: its highest entry, and whether workers were ever let in."""
+    """A replay that the ledger has: its highest entry, and whether workers ever got credentials."""
 
     entry: LedgerEntry
     begun: bool
@@ -171,8 +171,8 @@ def _kept(record: InvalidRecord) -> dict[str, Any]:
 
 def _as_said(schemas: Sequence[Schemas]) -> dict[str, Any]:
     """Those of a single topic stand by themselves, where releases without several topics look for them."""
-    said = [one.as_json() for one in schemas]
-    return said[0] if len(said) == 1 else {"schemas": said}
+    documents = [one.as_json() for one in schemas]
+    return documents[0] if len(documents) == 1 else {"schemas": documents}
 
 
 def _record_key(state: LedgerState, key: str) -> str:
@@ -215,13 +215,13 @@ class Ledger:
                 return True
             return False
 
-        found: dict[str, dict[LedgerState, str]] = {}
+        texts_by_key: dict[str, dict[LedgerState, str]] = {}
         for record_key, text in (await self._last(wanted)).items():
             state, _, key = record_key.partition(":")
             if state in _STATES and any(one in text for one in topic_ids):
-                found.setdefault(key, {})[LedgerState(state)] = text
+                texts_by_key.setdefault(key, {})[LedgerState(state)] = text
         known, unreadable = [], []
-        for key, texts in found.items():
+        for key, texts in texts_by_key.items():
             highest = next(texts[state] for state in reversed(LedgerState) if state in texts)
             try:
                 if "plan" in json.loads(highest):  # (a Rewind's has none)

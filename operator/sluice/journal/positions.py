@@ -43,8 +43,8 @@ async def read_positions(
     Raises:
         KafkaUnreachableError: they can't be read now, or aren't stable.
     """
-    found = await read_places(admin, group, require_stable=require_stable)
-    return {place: _committed(at) for place, at in found.items() if is_ours(at.metadata)}
+    offsets = await read_places(admin, group, require_stable=require_stable)
+    return {place: _committed(at) for place, at in offsets.items() if is_ours(at.metadata)}
 
 
 def _committed(at: OffsetAndMetadata) -> Committed:
@@ -150,8 +150,8 @@ async def hand_over(
         for shard, owners in shards.items():
             transactions = await become(shard)
             await _end_everywhere(admin, transactions, run, written)
-            found = await transactions.positions(owners)
-            await transactions.commit_positions({at: replace(p, owner=owners[at]) for at, p in found.items()})
+            positions = await transactions.positions(owners)
+            await transactions.commit_positions({at: replace(p, owner=owners[at]) for at, p in positions.items()})
             fence()
             await transactions.end()
             # What was committed is seen a moment later: whoever reads too early takes it for what it was.
@@ -163,7 +163,7 @@ async def end_transactions(
 ) -> None:
     """Abort what workers have left open, which would hold up readers of the target, and fence those that still run.
 
-    What nobody leads of the topics ``written`` is left as it is: it may be gone for good, and a replay has to end.
+    What nobody leads of the topics ``written`` is left as it is: it may be gone permanently, and a replay has to end.
 
     Raises:
         KafkaUnreachableError: some may still be open.
@@ -202,10 +202,10 @@ async def _as_worker(
         name = transactional_id(run, shard)
         # In a new cluster coordinators are made when they are first asked for; the admin client waits for them.
         await admin.coordinators([name], TRANSACTION)
-        made = Transactions(cluster, name, run, Limits().transaction_timeout_ms)
+        transactions = Transactions(cluster, name, run, Limits().transaction_timeout_ms)
         fence()
-        await made.start()
-        return made
+        await transactions.start()
+        return transactions
 
     try:
         await cluster.start()

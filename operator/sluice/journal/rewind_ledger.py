@@ -100,15 +100,15 @@ class RewindLedger:
             ValueError: an entry can't be understood; a person has to intervene.
         """
         values = await self._ledger.values()
-        found = [
+        entries = [
             RewindEntry.from_json(key, value)
             for state in reversed(RewindState)
             if (value := values.get(_entry_key(state, key)))
         ]
-        done = next((entry for entry in found if entry.state is RewindState.COMPLETED), None)
+        done = next((entry for entry in entries if entry.state is RewindState.COMPLETED), None)
         text = values.get(f"{_SNAPSHOT}:{snapshot}") if snapshot else None
         name = snapshot.rsplit("/", 1)[-1] if snapshot else ""
-        return Entries(found[0] if found else None, done, _snapshot_from(name, text) if text else None)
+        return Entries(entries[0] if entries else None, done, _snapshot_from(name, text) if text else None)
 
     async def snapshots(self, namespace: str, names: Collection[str]) -> dict[str, Snapshot]:
         """Those of a namespace's snapshots that are there, by name. Raises as `read`."""
@@ -218,7 +218,7 @@ def _snapshot_from(name: str, text: str) -> Snapshot:
     value: dict[str, Any] = json.loads(text)
     positions = {
         TopicPartition(topic, int(partition)): offset
-        for topic, found in value["positions"].items()
-        for partition, offset in found.items()
+        for topic, offsets in value["positions"].items()
+        for partition, offset in offsets.items()
     }
     return Snapshot(name, value["group"], value["takenAt"], value["topics"], positions)

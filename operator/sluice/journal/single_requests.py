@@ -71,8 +71,8 @@ async def fetch(
     """
     connection = await cluster.broker(broker, _PURPOSE)
     version = min(connection.api_versions[FETCH][1], FETCH_VERSIONS[1])
-    asked = [(kafka_uuid(topic_id), [WantedPartition(place.partition, offset, size)])]
-    request = fetch_request(version, asked, size, _MAX_WAIT_MS)
+    partitions = [(kafka_uuid(topic_id), [WantedPartition(place.partition, offset, size)])]
+    request = fetch_request(version, partitions, size, _MAX_WAIT_MS)
     error, parts = fetch_response(await connection.send(FETCH, version, (request,), REQUEST_SECONDS))
     check(error, f"reading {place.topic}")
     (part,) = parts

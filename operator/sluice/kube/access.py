@@ -31,14 +31,14 @@ async def may(kube: Kube, user: Mapping[str, Any], attributes: Attributes) -> bo
     Raises:
         KubeError: the API server doesn't answer, or refuses.
     """
-    said = {key: user[key] for key in ("uid", "groups", "extra") if user.get(key)}
+    user_fields = {key: user[key] for key in ("uid", "groups", "extra") if user.get(key)}
     body = {
         "apiVersion": "authorization.k8s.io/v1",
         "kind": "SubjectAccessReview",
         "metadata": {},
         "spec": {
             "user": user.get("username", ""),
-            **said,
+            **user_fields,
             "resourceAttributes": {
                 "verb": attributes.verb,
                 "group": attributes.group,

@@ -309,10 +309,10 @@ class Kube:
 
     async def schemas(self, api_version: str) -> dict[str, Body]:
         """Schemas of the kinds that the API server serves in this version of a group, by kind."""
-        found = await self._request("GET", "OpenAPI", f"/openapi/v3/apis/{api_version}")
+        document = await self._request("GET", "OpenAPI", f"/openapi/v3/apis/{api_version}")
         return {
             of["kind"]: schema
-            for schema in found["components"]["schemas"].values()
+            for schema in document["components"]["schemas"].values()
             for of in schema.get("x-kubernetes-group-version-kind") or ()
         }
 
@@ -343,9 +343,9 @@ class Kube:
             try:
                 return await self.create(body), True
             except AlreadyExistsError:
-                found = await self.get(body["apiVersion"], body["kind"], meta.get("namespace"), meta["name"])
-                if found is not None:
-                    return found, False
+                existing = await self.get(body["apiVersion"], body["kind"], meta.get("namespace"), meta["name"])
+                if existing is not None:
+                    return existing, False
 
     def _path(self, body: Mapping[str, Any], *, named: bool = True) -> str:
         meta = body.get("metadata") or {}

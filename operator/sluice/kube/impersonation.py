@@ -11,9 +11,9 @@ def headers_of(user: Mapping[str, Any]) -> list[tuple[str, str]]:
     """Headers that ask the API server for it: by a kubeconfig user's ``as``, ``as-uid``, ``as-groups`` and
     ``as-user-extra``. Those who may not impersonate are refused by it.
     """
-    found = [("Impersonate-User", user["as"])] if user.get("as") else []
-    found += [("Impersonate-Uid", user["as-uid"])] if user.get("as-uid") else []
-    found += [("Impersonate-Group", group) for group in user.get("as-groups") or ()]
+    headers = [("Impersonate-User", user["as"])] if user.get("as") else []
+    headers += [("Impersonate-Uid", user["as-uid"])] if user.get("as-uid") else []
+    headers += [("Impersonate-Group", group) for group in user.get("as-groups") or ()]
     for key, values in (user.get("as-user-extra") or {}).items():
-        found += [(f"Impersonate-Extra-{quote(key.lower(), safe='')}", value) for value in values]
-    return found
+        headers += [(f"Impersonate-Extra-{quote(key.lower(), safe='')}", value) for value in values]
+    return headers

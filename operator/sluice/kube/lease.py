@@ -103,7 +103,7 @@ class Elector:
             await asyncio.sleep(self._duration / 5)
 
     async def round(self) -> None:
-        """Look at the Lease once and do what is to be done; no answer from the API server costs the lead in time."""
+        """Look at the Lease once and act on it; no answer from the API server costs the lead in time."""
         try:
             async with asyncio.timeout(self._duration / 3):
                 await self._move()

@@ -130,8 +130,8 @@ def pair_in(keystore_pem: str) -> KeyPair | None:
         key = serialization.load_pem_private_key(keystore_pem.encode(), password=None)
     except (ValueError, TypeError, UnsupportedAlgorithm):
         return None
-    found = certificates_in(keystore_pem)
-    return KeyPair(found[0], _key_pem(key)) if found else None
+    certificates = certificates_in(keystore_pem)
+    return KeyPair(certificates[0], _key_pem(key)) if certificates else None
 
 
 def in_use(pair: KeyPair, trusted_pem: str) -> KeysInUse | None:
@@ -139,7 +139,7 @@ def in_use(pair: KeyPair, trusted_pem: str) -> KeysInUse | None:
     trusted = certificates_in(trusted_pem)
     end = end_of(pair.cert_pem)
     facts = ((authority, inspect(pair, authority)) for authority in trusted)
-    issuer = next((authority for authority, found in facts if found is not None and found.trusted), None)
+    issuer = next((authority for authority, leaf_facts in facts if leaf_facts is not None and leaf_facts.trusted), None)
     return None if end is None else KeysInUse(frozenset(trusted), issuer, end)
 
 
@@ -161,11 +161,11 @@ def start_of(pem: str) -> datetime | None:
 
 def _names_of(certificate: x509.Certificate) -> frozenset[str]:
     try:
-        found = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+        alt_names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     except x509.ExtensionNotFound:
         return frozenset()
-    addresses = (str(address) for address in found.get_values_for_type(x509.IPAddress))
-    return frozenset((*found.get_values_for_type(x509.DNSName), *addresses))
+    addresses = (str(address) for address in alt_names.get_values_for_type(x509.IPAddress))
+    return frozenset((*alt_names.get_values_for_type(x509.DNSName), *addresses))
 
 
 def _general_name(name: str) -> x509.GeneralName:

@@ -15,12 +15,12 @@ _ADVERTISED: Final = re.compile(r"^advertised\.listeners=(.*)$", re.MULTILINE)
 
 def hosts_in_use(objects: ClusterObjects) -> dict[str, str]:
     """Hosts by the Service that leads there: those that brokers advertise, and of bootstrap servers in the status."""
-    cluster, found = objects.cluster, {}
+    cluster, hosts = objects.cluster, {}
     for listener in cluster.status.listeners:
-        found[names.bootstrap_service(cluster.name, listener.name)] = _host(listener.bootstrap_servers)
+        hosts[names.bootstrap_service(cluster.name, listener.name)] = _host(listener.bootstrap_servers)
     for node_id, name, address in _advertised(objects):
-        found[names.broker_service(cluster.name, name, node_id)] = _host(address)
-    return found
+        hosts[names.broker_service(cluster.name, name, node_id)] = _host(address)
+    return hosts
 
 
 def listeners_in_use(objects: ClusterObjects) -> list[str]:

@@ -29,7 +29,7 @@ class RunningKeys:
 
 def running_keys(objects: ClusterObjects) -> dict[str, RunningKeys]:
     """Keys of every node whose files can be read, by the node's name."""
-    found = {}
+    keys_by_node = {}
     for body in objects.all("StatefulSet"):
         name = body["metadata"]["name"]
         pod = objects.get("Pod", names.pod(name)) or body["spec"]["template"]
@@ -38,5 +38,5 @@ def running_keys(objects: ClusterObjects) -> dict[str, RunningKeys]:
         if pair is None or (peers := pki.in_use(pair, files.get("cluster-ca.pem", ""))) is None:
             continue
         trusted = frozenset(pki.certificates_in(files.get("clients-ca.pem", "")))
-        found[name] = RunningKeys(pair, peers, replace(peers, trusts=trusted, issuer=None))
-    return found
+        keys_by_node[name] = RunningKeys(pair, peers, replace(peers, trusts=trusted, issuer=None))
+    return keys_by_node

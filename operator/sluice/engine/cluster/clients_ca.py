@@ -103,9 +103,9 @@ class ClientsIssuer:
         for body in self._context.index.of_cluster(cluster.key, "User"):
             self._context.enqueue(key_of(body))
         if issuer.former:
-            told = (
+            message = (
                 "new certificates of Users are signed by the new CA. Existing ones stay valid until they expire, the "
                 f"last on {max(issuer.former.values()):%Y-%m-%d}. To have Kafka reject them now, empty Secret "
                 f"{self._name}"
             )
-            self._context.events.publish(cluster, "Normal", Reason.AUTHORITY_REPLACED, told)
+            self._context.events.publish(cluster, "Normal", Reason.AUTHORITY_REPLACED, message)

@@ -81,8 +81,8 @@ def former_controllers(objects: ClusterObjects, wanted: Container[int]) -> dict[
 
 def running_controllers(objects: ClusterObjects) -> set[int]:
     """Ids of controllers that run, or may."""
-    told = former_controllers(objects, ())
-    return {*_controllers(objects, "Pod"), *(one for one, stopped in told.items() if not stopped)}
+    stopped_by_id = former_controllers(objects, ())
+    return {*_controllers(objects, "Pod"), *(one for one, stopped in stopped_by_id.items() if not stopped)}
 
 
 def departure(objects: ClusterObjects, desired: Desired, kafka: KafkaView, *, settled: bool) -> Departure:

@@ -85,7 +85,7 @@ class ClusterData:
         return "all nodes are stopped, since their StatefulSets are scaled to 0" if down else None
 
     async def leave(self, cluster: Cluster) -> None:
-        """Delete or keep the data of a cluster that is being deleted, as its spec says now; then let the object go.
+        """Delete or keep the data of a cluster that is being deleted, as its spec says now; then remove its finalizer.
 
         Data with held topics stays, whatever the spec says. Every step can be repeated. Volumes go first and the
         identity last: without it, volumes can't be told from those of another Kafka cluster.

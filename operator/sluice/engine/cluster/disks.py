@@ -38,29 +38,29 @@ class Disks:
             KafkaUnreachableError: no broker answers.
         """
         now, metrics = self._context.clock(), self._context.metrics
-        last, told = self._at.get(cluster.key), {one.broker for one in cluster.status.storage}
+        last, reported_brokers = self._at.get(cluster.key), {one.broker for one in cluster.status.storage}
         # Told, and not just measured: a look that came to nothing may have measured, and then nobody wrote it down.
-        if last is not None and now - last < AGAIN and told.issuperset(serving):
+        if last is not None and now - last < AGAIN and reported_brokers.issuperset(serving):
             return cluster.status.storage
-        found = await admin.describe_log_dirs()
+        log_dirs = await admin.describe_log_dirs()
         self._at[cluster.key] = now
         size: dict[Labels, float] = {}
         free: dict[Labels, float] = {}
         nodes = {node.id for node in cluster.status.nodes}
-        said = {one.broker: one for one in cluster.status.storage if one.broker in nodes}
-        for one in found:
+        storage = {one.broker: one for one in cluster.status.storage if one.broker in nodes}
+        for one in log_dirs:
             if one.volume_bytes is None or one.free_bytes is None:
                 continue
             labels = (cluster.namespace, cluster.name, str(one.broker))
             size[labels], free[labels] = float(one.volume_bytes), float(one.free_bytes)
             measured = self._remember(cluster.key, one.broker, Measured(now, one.volume_bytes, one.free_bytes))
-            before, said[one.broker] = said.get(one.broker), judge(one.broker, measured, said.get(one.broker))
-            if said[one.broker] != before and said[one.broker].room is not Room.ENOUGH:
-                self._context.events.publish(cluster, "Warning", Reason.DISK_FILLING, warning(said[one.broker]))
-        metrics.replace(cluster.key, metrics.follower_lag, _lags(cluster, found))
+            before, storage[one.broker] = storage.get(one.broker), judge(one.broker, measured, storage.get(one.broker))
+            if storage[one.broker] != before and storage[one.broker].room is not Room.ENOUGH:
+                self._context.events.publish(cluster, "Warning", Reason.DISK_FILLING, warning(storage[one.broker]))
+        metrics.replace(cluster.key, metrics.follower_lag, _lags(cluster, log_dirs))
         metrics.replace(cluster.key, metrics.disk_size, size)
         metrics.replace(cluster.key, metrics.disk_free, free)
-        return [said[broker] for broker in sorted(said)]
+        return [storage[broker] for broker in sorted(storage)]
 
     def _remember(self, key: Key, broker: int, measured: Measured) -> Sequence[Measured]:
         known = self._room.setdefault(key, {}).setdefault(broker, deque())

@@ -53,8 +53,8 @@ async def configure(context: Context, cluster: Cluster, admin: KafkaAdmin, broke
             problems.append(Problem(error.reason, f"Kafka refuses spec.config: {error.message}"))
             continue
         if verdict.cuts and part.keys() & set(DEFAULTS.values()):
-            told = f"Kafka removes records, as spec.allowShorterRetention allows: {', '.join(verdict.cuts)}"
-            context.events.publish(cluster, "Warning", "RetentionShortened", told)
+            message = f"Kafka removes records, as spec.allowShorterRetention allows: {', '.join(verdict.cuts)}"
+            context.events.publish(cluster, "Warning", "RetentionShortened", message)
     return Configured(rates, problems)
 
 
@@ -63,5 +63,5 @@ async def _judge(spec: MessagingClusterSpec, admin: KafkaAdmin, changes: Mapping
     topics = await admin.describe_topics()
     configs = await admin.describe_topic_configs(dict.fromkeys(topics, sorted(DEFAULTS)))
     losses = default_retention.losses(changes, configs)
-    asked = [topics[name] for name in default_retention.unallowed(spec, losses)]
-    return default_retention.judge(spec, losses, await ever_written(admin, asked))
+    topics_to_check = [topics[name] for name in default_retention.unallowed(spec, losses)]
+    return default_retention.judge(spec, losses, await ever_written(admin, topics_to_check))

@@ -37,7 +37,7 @@ class AtRest:
     @property
     def problems(self) -> list[Problem]:
         """Sentences for the cluster's condition."""
-        return [Problem(Reason.NOT_ENCRYPTED, said) for one in self.verdicts.values() for said in one.sentences]
+        return [Problem(Reason.NOT_ENCRYPTED, sentence) for one in self.verdicts.values() for sentence in one.sentences]
 
     def refuses(self, node: Node) -> bool:
         """Whether the node can't get a new volume."""
@@ -57,11 +57,11 @@ async def at_rest(objects: ClusterObjects) -> AtRest:
             so that its pools can still be replaced.
     """
     claims = objects.all(_CLAIM)
-    found = AtRest(await _verdicts(objects.kube, objects.cluster.spec.node_pools or (), claims))
-    if not claims and not objects.all("StatefulSet") and found.problems:
-        told = ". ".join(problem.message for problem in found.problems)
-        raise UserError(Reason.NOT_ENCRYPTED, f"{told}. Until then Sluice creates no node")
-    return found
+    encryption = AtRest(await _verdicts(objects.kube, objects.cluster.spec.node_pools or (), claims))
+    if not claims and not objects.all("StatefulSet") and encryption.problems:
+        message = ". ".join(problem.message for problem in encryption.problems)
+        raise UserError(Reason.NOT_ENCRYPTED, f"{message}. Until then Sluice creates no node")
+    return encryption
 
 
 async def judge_cluster(

@@ -41,7 +41,7 @@ async def ensure_identity(context: Context, objects: ClusterObjects) -> Identity
     try:
         if body is None:
             if volumes:
-                made = identity.recovered(volumes, cluster.spec.version or cluster.status.version)
+                new_identity = identity.recovered(volumes, cluster.spec.version or cluster.status.version)
                 context.events.publish(
                     cluster,
                     "Warning",
@@ -49,33 +49,37 @@ async def ensure_identity(context: Context, objects: ClusterObjects) -> Identity
                     "the identity Secret was missing: Sluice has created it again from the annotations of the volumes",
                 )
             else:
-                made = identity.new(cluster.name, cluster.namespace, pools, first_version(cluster.spec), _random_id)
-            body = await objects.create(objects.retained_secret(names.identity_secret(cluster.name), made.data()))
+                new_identity = identity.new(
+                    cluster.name, cluster.namespace, pools, first_version(cluster.spec), _random_id
+                )
+            body = await objects.create(
+                objects.retained_secret(names.identity_secret(cluster.name), new_identity.data())
+            )
         else:
             objects.refuse_foreign(body)
-        found = identity.read(decode(body))
+        stored = identity.read(decode(body))
     except IdentityError as error:
         raise UserError(Reason.IDENTITY_MISMATCH, str(error)) from error
-    strangers = sorted({volume.cluster_id for volume in volumes if volume.cluster_id != found.cluster_id})
+    strangers = sorted({volume.cluster_id for volume in volumes if volume.cluster_id != stored.cluster_id})
     if strangers:
         raise UserError(
             Reason.IDENTITY_MISMATCH,
             f"the volumes hold data of Kafka cluster {', '.join(strangers)}, but the identity Secret is of cluster"
-            f" {found.cluster_id}: restore the Secret {names.identity_secret(cluster.name)} that belongs to these"
+            f" {stored.cluster_id}: restore the Secret {names.identity_secret(cluster.name)} that belongs to these"
             " volumes, or delete the volumes if you don't need their data",
         )
-    _refuse_moved(objects, found)
+    _refuse_moved(objects, stored)
     version = first_version(cluster.spec)
-    if not found.bootstrapped and not _has_run(objects) and not identity.begins_with(found, pools, version):
+    if not stored.bootstrapped and not _has_run(objects) and not identity.begins_with(stored, pools, version):
         # It can't begin, as with a StorageClass that doesn't exist: it is created again, as the spec says now.
         for body in (*objects.all("StatefulSet"), *objects.all("PersistentVolumeClaim")):
             await objects.delete(body)
-        again = identity.begun_with(found, cluster.name, cluster.namespace, pools, version, _random_id)
-        found = await record(objects, again)
-    firsts = identity.with_pools(found.pools, pools)
-    if firsts != found.pools:
-        found = await record(objects, identity.changed(found, pools=firsts))
-    return found
+        again = identity.begun_with(stored, cluster.name, cluster.namespace, pools, version, _random_id)
+        stored = await record(objects, again)
+    firsts = identity.with_pools(stored.pools, pools)
+    if firsts != stored.pools:
+        stored = await record(objects, identity.changed(stored, pools=firsts))
+    return stored
 
 
 def _has_run(objects: ClusterObjects) -> bool:
@@ -220,9 +224,9 @@ class Keys:
         if certificates.why_renew(facts, common_name, wanted, now) is None:
             self._note_end(secret_name, facts)
             return known[0]
-        made = self._issue(common_name, wanted)
-        self._note_end(secret_name, pki.inspect(made, authority))
-        return made
+        new_pair = self._issue(common_name, wanted)
+        self._note_end(secret_name, pki.inspect(new_pair, authority))
+        return new_pair
 
     def _issue(self, common_name: str, wanted: frozenset[str]) -> KeyPair:
         try:
@@ -248,10 +252,10 @@ class Keys:
         body = self._objects.get("Secret", name)
         if body is None:
             if copy is not None:
-                told = (
+                message = (
                     f"Secret {name} was missing: Sluice has created it again, with the same CA for Users' certificates"
                 )
-                self._context.events.publish(self._cluster, "Warning", Reason.IDENTITY_MISMATCH, told)
+                self._context.events.publish(self._cluster, "Warning", Reason.IDENTITY_MISMATCH, message)
             pair = copy or pki.make_authority(common_name, self._context.clock())
             data = {"ca.crt": pair.cert_pem, "ca.key": pair.key_pem}
             body = await self._objects.create(self._objects.retained_secret(name, data))
@@ -274,7 +278,7 @@ class Keys:
 
 def _volumes(objects: ClusterObjects) -> list[VolumeRecord]:
     """Cluster identity recorded on each volume, except on volumes that Kubernetes is deleting."""
-    found = []
+    volumes = []
     for body in objects.all("PersistentVolumeClaim"):
         meta = body["metadata"]
         marks, notes = meta.get("labels") or {}, meta.get("annotations") or {}
@@ -282,7 +286,7 @@ def _volumes(objects: ClusterObjects) -> list[VolumeRecord]:
             continue
         if labels.POOL not in marks or not str(marks.get(labels.NODE_ID, "")).isdigit():
             continue
-        found.append(
+        volumes.append(
             VolumeRecord(
                 pool=marks[labels.POOL],
                 node_id=int(marks[labels.NODE_ID]),
@@ -290,12 +294,12 @@ def _volumes(objects: ClusterObjects) -> list[VolumeRecord]:
                 format_version=notes.get(labels.FORMAT_VERSION_ANNOTATION) or KAFKA_VERSIONS[0],
             )
         )
-    return found
+    return volumes
 
 
 def _random_id() -> str:
     """A random UUID as Kafka writes it; without a leading dash, which its tools would take for an option."""
     while True:
-        made = kafka_id(uuid.UUID(bytes=secrets.token_bytes(16), version=4))
-        if not made.startswith("-"):
-            return made
+        candidate = kafka_id(uuid.UUID(bytes=secrets.token_bytes(16), version=4))
+        if not candidate.startswith("-"):
+            return candidate

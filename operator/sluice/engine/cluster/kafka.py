@@ -71,8 +71,8 @@ class RunningKafka:
                 view = replace(view, identity=known)
             if view.identity.bootstrapped:
                 votes = await settle_votes(objects, admin, seen.desired, quorum)
-                for told in votes.changes:
-                    self._context.events.publish(cluster, "Normal", Reason.VOTERS_CHANGED, told)
+                for change in votes.changes:
+                    self._context.events.publish(cluster, "Normal", Reason.VOTERS_CHANGED, change)
                 view, quorum = replace(view, votes=votes), votes.quorum
             if seen.view.stale or seen.settling or await disruption_budget.doubtful(objects, admin, quorum):
                 view = replace(view, state=await kafka_state(admin, description, quorum))

@@ -174,10 +174,10 @@ class NodeBuilder:
             problem = await self._resize(node, body)
             problems += [problem] if problem else []
             claim = self._objects.get("PersistentVolumeClaim", node.volume_claim) or body
-            growing += [told] if (told := volumes.growing(claim, node.pool.storage.size)) else []
+            growing += [message] if (message := volumes.growing(claim, node.pool.storage.size)) else []
         if growing:
-            told = f"volumes are being resized, while Kafka keeps running: {'; '.join(growing[:_NAMED])}"
-            problems.append(Problem(Reason.GROWING_VOLUMES, told, waiting=True))
+            message = f"volumes are being resized, while Kafka keeps running: {'; '.join(growing[:_NAMED])}"
+            problems.append(Problem(Reason.GROWING_VOLUMES, message, waiting=True))
         return problems
 
     async def _resize(self, node: Node, claim: Body) -> Problem | None:
@@ -225,7 +225,7 @@ class NodeBuilder:
         known = {node.id: node.name for node in desired.nodes if node.is_controller}
         known |= {one.id: one.name for one in desired.leftover if one.controller}
         staying = {one: name for one, name in known.items() if one not in desired.leaving}
-        if any(not told for told in former_controllers(self._objects, staying).values()):
+        if any(not is_stopped for is_stopped in former_controllers(self._objects, staying).values()):
             staying = known
         cluster = self._cluster
         return [
@@ -260,15 +260,15 @@ class NodeBuilder:
 
 def nodes_present(objects: ClusterObjects) -> dict[int, str]:
     """Pool by node id of every node that has a StatefulSet, or a volume that counts."""
-    found = {}
+    pool_by_node = {}
     for kind in ("StatefulSet", "PersistentVolumeClaim"):
         for body in objects.all(kind):
             marks = body["metadata"].get("labels") or {}
             ends = "deletionTimestamp" in body["metadata"]
             ends |= labels.RETIRED_ANNOTATION in (body["metadata"].get("annotations") or {})
             if not ends and str(marks.get(labels.NODE_ID, "")).isdigit():
-                found[int(marks[labels.NODE_ID])] = str(marks.get(labels.POOL, ""))
-    return found
+                pool_by_node[int(marks[labels.NODE_ID])] = str(marks.get(labels.POOL, ""))
+    return pool_by_node
 
 
 def stopped(objects: ClusterObjects) -> set[int]:

@@ -100,8 +100,8 @@ class ClusterObjects:
 
     async def load_kind(self, version: str, kind: str) -> None:
         """List a further kind, that only some clusters have."""
-        found = await self.kube.list(version, kind, self.cluster.namespace, {labels.CLUSTER: self.cluster.name})
-        for body in filter(self.is_ours, found):
+        bodies = await self.kube.list(version, kind, self.cluster.namespace, {labels.CLUSTER: self.cluster.name})
+        for body in filter(self.is_ours, bodies):
             self._remember(body)
 
     def get(self, kind: str, name: str) -> Body | None:
@@ -110,7 +110,7 @@ class ClusterObjects:
 
     def all(self, kind: str) -> list[Body]:
         """All objects of a kind, by name."""
-        return [body for (found, _), body in sorted(self._found.items()) if found == kind]
+        return [body for (body_kind, _), body in sorted(self._found.items()) if body_kind == kind]
 
     async def ensure(self, desired: Mapping[str, Any]) -> Body:
         """Make an object be as desired, with a write only if it isn't.
@@ -138,9 +138,9 @@ class ClusterObjects:
             WaitingError, UserError: as with ``ensure``.
         """
         with _refusals(body):
-            made, _ = await self.kube.create_if_absent(body)
-        self.refuse_foreign(made)
-        return self._remember(made)
+            stored_body, _ = await self.kube.create_if_absent(body)
+        self.refuse_foreign(stored_body)
+        return self._remember(stored_body)
 
     async def patch(self, body: Mapping[str, Any], patch: Mapping[str, Any]) -> Body:
         """Change an object if it is still as it was seen.

@@ -42,32 +42,32 @@ async def observe(context: Context, objects: ClusterObjects) -> Observation:
     """
     cluster = objects.cluster
     encryption = await at_rest(objects)
-    found = await ensure_identity(context, objects)
-    version, version_problem = target_version(cluster.spec, found)
+    cluster_identity = await ensure_identity(context, objects)
+    version, version_problem = target_version(cluster.spec, cluster_identity)
     present = nodes_present(objects)
     pools = cluster.spec.node_pools or []
-    planned = fleet(cluster.name, cluster.namespace, pools, found.pools, present, stopped(objects))
+    planned = fleet(cluster.name, cluster.namespace, pools, cluster_identity.pools, present, stopped(objects))
     if (unnamed := too_long(cluster.name, planned.nodes)) is not None:
         raise UserError(unnamed.reason, unnamed.message)
     keys = Keys(context, objects)
     await keys.ensure_authorities()
     target, held = target_of(cluster.spec, version, context.settings), None
-    if found.bootstrapped and steps.goes_back(cluster.status.upgrade, target):
+    if cluster_identity.bootstrapped and steps.goes_back(cluster.status.upgrade, target):
         planned, held = without_new(planned, present, HELD_UPGRADE)
     elif not keys.settled:
         planned, held = without_new(planned, present, OTHER_AUTHORITY)
     elif any(encryption.refuses(node) for node in planned.nodes if node.id not in present):
         planned, held = without_new(planned, present, NO_VOLUMES)
-    desired = await NodeBuilder(context, objects, found, keys, encryption).build(planned, version)
+    desired = await NodeBuilder(context, objects, cluster_identity, keys, encryption).build(planned, version)
     problems = [config_problem(cluster.spec.config), version_problem, *encryption.problems, held]
     # (Windows that came past admission though they can't be read: nothing answered it when they were applied.)
     windows = [Problem(Reason.INVALID_SPEC, why) for why in refused(cluster.spec.maintenance_windows)]
     now = context.clock()
     return Observation(
-        identity=found,
+        identity=cluster_identity,
         version=version,
         desired=desired,
-        view=_view(context, objects, found, desired, target, keys),
+        view=_view(context, objects, cluster_identity, desired, target, keys),
         leftover=_leftover(context, objects, desired),
         transfers=wanted_transfers(cluster, objects, desired.staying, desired.leaving),
         away=broker_transfers.away_since(cluster.status.nodes, desired.staying, None, now),
@@ -119,7 +119,7 @@ def _view(
 
 
 def _leftover(context: Context, objects: ClusterObjects, desired: Desired) -> list[NodeStatus]:
-    """Brokers that run though the spec no longer asks for them: nothing is done to them, so nothing is to be done."""
+    """Brokers that run though the spec no longer asks for them: nothing is done to them, so no work is pending."""
     return [
         NodeStatus(
             id=one.id,

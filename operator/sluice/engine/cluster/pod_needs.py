@@ -27,10 +27,10 @@ def why_not(body: Mapping[str, Any] | None, missing: frozenset[Need]) -> str:
     lacking = sorted(needs_of(body) & missing) if body is not None and missing else []
     # Of an object that isn't there, its keys needn't be named.
     gone = {(need.kind, need.name) for need in lacking if not need.key}
-    told = [str(need) for need in lacking if not need.key or (need.kind, need.name) not in gone]
-    if not told:
+    absent = [str(need) for need in lacking if not need.key or (need.kind, need.name) not in gone]
+    if not absent:
         return ""
-    return f"its pod template refers to {', '.join(told)}, which doesn't exist: create it, or correct the template"
+    return f"its pod template refers to {', '.join(absent)}, which doesn't exist: create it, or correct the template"
 
 
 async def _keys(kube: Kube, namespace: str, kind: str, name: str) -> frozenset[str] | bool | None:

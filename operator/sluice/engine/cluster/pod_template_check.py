@@ -90,7 +90,7 @@ def _templates(body: Mapping[str, Any]) -> Iterator[tuple[str, NodePool, PodTemp
 
 def _stateful_set(namespace: str, pool: NodePool, template: PodTemplate) -> Body:
     """The StatefulSet of a node, with a name that none has."""
-    made = node_stateful_set(
+    stateful_set = node_stateful_set(
         Node("trial", namespace, pool, 0),
         image="kafka",
         files=Files("config", "tls", "identity"),
@@ -99,7 +99,7 @@ def _stateful_set(namespace: str, pool: NodePool, template: PodTemplate) -> Body
         memory_limit=None,
         owner={},
     )
-    return {**made, "metadata": {"namespace": namespace, "generateName": "sluice-trial-"}}
+    return {**stateful_set, "metadata": {"namespace": namespace, "generateName": "sluice-trial-"}}
 
 
 async def _refusals(kube: Kube, trial: Trial) -> list[str]:
@@ -120,7 +120,7 @@ def _in_spec(field: str, where: str) -> str:
     """The place in the cluster's spec that a field of the StatefulSet comes from."""
     in_pod = field.removeprefix(_POD)
     for place, name, own in _PLACES:
-        if (found := place.match(in_pod)) is not None:
-            number = f"[{int(found[1]) - own}]" if found.groups() else ""
-            return f"{where}.{name}{number}{in_pod[found.end() :]}"
+        if (path_match := place.match(in_pod)) is not None:
+            number = f"[{int(path_match[1]) - own}]" if path_match.groups() else ""
+            return f"{where}.{name}{number}{in_pod[path_match.end() :]}"
     return f"{where}.{in_pod}"

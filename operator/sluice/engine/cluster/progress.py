@@ -101,34 +101,34 @@ class Report:
 
     def problems(self) -> list[Problem]:
         """Parts of the spec that aren't done."""
-        found = [*self.seen.problems, *self.kafka.problems, *self.lost, *self.replicas.problems]
+        problems = [*self.seen.problems, *self.kafka.problems, *self.lost, *self.replicas.problems]
         if self.kafka.votes is not None and self.kafka.votes.waits:
-            found.append(Problem(Reason.WAITING_FOR_NODES, self.kafka.votes.waits, waiting=True))
+            problems.append(Problem(Reason.WAITING_FOR_NODES, self.kafka.votes.waits, waiting=True))
         view = self.decided.view
         if view.upgrade is None or not view.held:
-            return found
+            return problems
         message = (
             f"an upgrade ({view.upgrade.what}) was rolled back: {'; '.join(view.upgrade.evidence)}. Sluice doesn't try "
             "it again until the spec changes. To retry the same upgrade, give the annotation "
             f"{RETRY_ANNOTATION} a new value"
         )
-        return [*found, Problem(Reason.UPGRADE_ROLLED_BACK, message)]
+        return [*problems, Problem(Reason.UPGRADE_ROLLED_BACK, message)]
 
     def progress(self) -> tuple[Reason | None, str]:
         """Reason and message of what is still to be done; the reason is None if nothing is."""
         step, identity = self.decided.step, self.kafka.identity
-        usual, told = self._phase()
+        usual, suffix = self._phase()
         match step:
             case Restart(node=node, why=why) | Advance(node=node, why=why):
-                return usual, f"{node.name} is restarted: {why}{told}"
+                return usual, f"{node.name} is restarted: {why}{suffix}"
             case Wait(why=reasons, blocked=blocked):
                 reason = Reason.ROLL_BLOCKED if blocked and not self.seen.settling else usual
-                return reason, f"{self._left()}; waiting: {'; '.join(reasons)}{told}"
+                return reason, f"{self._left()}; waiting: {'; '.join(reasons)}{suffix}"
             case Soak(why=why, paused=paused):
                 return Reason.UPGRADE_PAUSED if paused else usual, why
             case Record(status=changed, told=said) if changed.phase is not UpgradePhase.ROLLED_BACK:
                 # The next look, at once, finds what comes of it.
-                return Reason.UPGRADING if usual is Reason.ROLLING else usual, said or f"{self._left()}{told}"
+                return Reason.UPGRADING if usual is Reason.ROLLING else usual, said or f"{self._left()}{suffix}"
         pending = [step.why] if isinstance(step, Pending) else []
         nodes = [member.node for member in self.decided.view.members]
         unready = [
@@ -150,11 +150,11 @@ class Report:
 
     def relocation(self) -> list[str]:
         """Sentences on replicas that are moved."""
-        told, brokers = [], self.seen.desired.broker_ids
+        phrases, brokers = [], self.seen.desired.broker_ids
         for transfer, words in _TRANSFERS.items():
             if names := [node.name for node in self.nodes if node.transfer is transfer and node.id in brokers]:
-                told.append(f"{words} {', '.join(names)}")
-        return [*told, *(f"waiting: {why}" for why in self.replicas.waits)]
+                phrases.append(f"{words} {', '.join(names)}")
+        return [*phrases, *(f"waiting: {why}" for why in self.replicas.waits)]
 
     def again(self) -> float:
         """Seconds until the next look."""
@@ -185,8 +185,8 @@ class Report:
         upgrade = self.decided.view.upgrade
         if upgrade is None or not steps.under_way(upgrade):
             return Reason.ROLLING, ""
-        told = f" (rolled back: {'; '.join(upgrade.evidence)})" if upgrade.evidence else ""
-        return PHASES[upgrade.phase], told
+        suffix = f" (rolled back: {'; '.join(upgrade.evidence)})" if upgrade.evidence else ""
+        return PHASES[upgrade.phase], suffix
 
     def _left(self) -> str:
         members = self.decided.view.members

@@ -80,7 +80,7 @@ class ClusterReconciler:
             # Somebody was faster: that says nothing of the cluster, so its conditions stay.
             return Outcome(requeue_after=changed.retry_after)
         except UserError as error:
-            error.retry_after = READY_AGAIN  # nodes that run are to be protected meanwhile
+            error.retry_after = READY_AGAIN  # nodes that run must be protected meanwhile
             raise
 
     async def _forget(self, key: Key) -> None:
@@ -138,7 +138,7 @@ class ClusterReconciler:
     async def _announce(self, cluster: Cluster, seen: Observation) -> Cluster:
         """Write new nodes into the status, where clients of the operator look for addresses.
 
-        Nothing else: what is to be said of the cluster depends on the steps that follow.
+        Nothing else: the cluster's status depends on the steps that follow.
         """
         nodes = Report.before_kafka(seen).nodes
         if [node.name for node in cluster.status.nodes] == [node.name for node in nodes]:

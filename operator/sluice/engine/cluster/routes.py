@@ -73,12 +73,12 @@ class Routes:
         cluster, owner = self._cluster, self._cluster.owner_reference()
         desired = tls_routes(cluster.name, cluster.namespace, self._listeners, brokers, owner, self._version)
         try:
-            made = [await self._objects.ensure(body) for body in desired]
+            routes = [await self._objects.ensure(body) for body in desired]
         except (UserError, WaitingError) as error:
             # Kafka runs without them, so everything else goes on.
             return Routed([Problem(error.reason, error.message, waiting=isinstance(error, WaitingError))], everyone)
-        absent = [gateway for gateway in gateways_of(made) if await self._is_absent(gateway)]
-        return Routed(route_problems(made, absent), unserved_listeners(made, absent))
+        absent = [gateway for gateway in gateways_of(routes) if await self._is_absent(gateway)]
+        return Routed(route_problems(routes, absent), unserved_listeners(routes, absent))
 
     async def _served_version(self) -> str | None:
         for version in (f"{GATEWAY_GROUP}/{known}" for known in KNOWN_VERSIONS):
@@ -93,10 +93,10 @@ class Routes:
         if not self._sees_gateways:
             return False
         try:
-            found = await self._objects.kube.get(_GATEWAY_VERSION, "Gateway", gateway.namespace, gateway.name)
+            body = await self._objects.kube.get(_GATEWAY_VERSION, "Gateway", gateway.namespace, gateway.name)
         except ForbiddenError:
             return False  # a Sluice that watches a list of namespaces sees no other
-        return found is None
+        return body is None
 
 
 def _is_routed(service: Body) -> bool:

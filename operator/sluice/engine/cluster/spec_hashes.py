@@ -23,8 +23,8 @@ def target_of(spec: MessagingClusterSpec, version: str, settings: Settings) -> s
     What doesn't restart nodes isn't in it.
     """
     pools = [_of_pool(pool) for pool in spec.node_pools or ()]
-    asked = names.content_hash({"version": version, "image": spec.image, **_of_all(spec), "pools": pools})
-    return steps.as_target(asked, release_of(settings))
+    spec_hash = names.content_hash({"version": version, "image": spec.image, **_of_all(spec), "pools": pools})
+    return steps.as_target(spec_hash, release_of(settings))
 
 
 def asked_of(spec: MessagingClusterSpec, pool: NodePool) -> str:

@@ -27,7 +27,7 @@ def status_of(cluster: Cluster, report: Report, now: datetime) -> MessagingClust
     nodes, kafka, view, before = report.nodes, report.kafka, report.decided.view, cluster.status
     bootstrap = report.seen.desired.addresses.bootstrap
     # Clients are sent to a new listener only once they can connect to any broker there.
-    served = report.seen.desired.served | {found.name for found in before.listeners}
+    served = report.seen.desired.served | {listener_status.name for listener_status in before.listeners}
     return MessagingClusterStatus(
         cluster_id=kafka.identity.cluster_id,
         version=kafka.identity.version

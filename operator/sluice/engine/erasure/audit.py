@@ -70,5 +70,7 @@ async def _write(
 ) -> None:
     at, job = conditions.stamp(context.clock()), f"{erasure.namespace}/{erasure.name}"
     plan_hash = erasure.status.plan.hash if erasure.status.plan else ""
-    records = [AuditRecord(fact, at, job, erasure.uid, "", plan_hash, distinct, said) for fact, distinct, said in facts]
+    records = [
+        AuditRecord(fact, at, job, erasure.uid, "", plan_hash, distinct, detail) for fact, distinct, detail in facts
+    ]
     await record(admin, context.fence, records, consequence, own=cluster.spec.external is None)

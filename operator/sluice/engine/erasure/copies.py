@@ -74,22 +74,22 @@ async def _recorded(
     here = _name(cluster)
     facts = await Audit(admin, context.fence).of_kinds((Fact.PLANNED, Fact.STARTED))
     begun = {fact["run"] for fact in facts if fact["fact"] == Fact.STARTED}
-    found = []
+    replays = []
     for fact in facts:
         if fact["fact"] == Fact.PLANNED and "source" in fact:
             source, ran = fact.get("sourceCluster", here), fact["run"] in begun
-            found.append(Replay(fact["job"], names.get(source, source), here, fact, ran, ran))
+            replays.append(Replay(fact["job"], names.get(source, source), here, fact, ran, ran))
     entries, unreadable = await Ledger(admin, context.fence).written_to([topic_id])
     if unreadable:
         raise ValueError(f"the ledger's entry {unreadable[0]} can't be read")
-    jobs = {one.job for one in found}
+    jobs = {one.job for one in replays}
     if lost := [one for one in entries if one.begun and _job(one) not in jobs]:
         topics = {topic.id: name for name, topic in (await admin.describe_topics()).items()}
         for one in lost:
             for target in _targets(one, topic_id) & topics.keys():
-                said = {"source": {"topic": start.topic}, "target": {"topic": topics[target]}}
-                found.append(Replay(_job(one), start.cluster, here, said))
-    return found
+                detail = {"source": {"topic": start.topic}, "target": {"topic": topics[target]}}
+                replays.append(Replay(_job(one), start.cluster, here, detail))
+    return replays
 
 
 def _job(known: Known) -> str:
@@ -99,7 +99,7 @@ def _job(known: Known) -> str:
 def _targets(known: Known, topic_id: str) -> set[str]:
     """Ids of the topics to which a replay of the ledger wrote records of this one."""
     plan = known.entry.plan
-    found = {one.target_id for one in plan.topics or () if one.source_id == topic_id}
+    target_ids = {one.target_id for one in plan.topics or () if one.source_id == topic_id}
     if plan.source_topic_id == topic_id:
-        found |= {plan.target_topic_id, *(one.target_id for one in plan.destinations or ())}
-    return {*found, plan.dead_letter_topic_id or ""} if found else set()
+        target_ids |= {plan.target_topic_id, *(one.target_id for one in plan.destinations or ())}
+    return {*target_ids, plan.dead_letter_topic_id or ""} if target_ids else set()

@@ -30,8 +30,8 @@ async def save(context: Context, erasure: Erasure, **fields: Any) -> Erasure:
 
 async def under_way(context: Context, erasure: Erasure, phase: ErasurePhase, message: str) -> Erasure:
     """Say what an erasure without a result does, or waits for."""
-    told = conditions.reconciling(erasure, context.clock(), Reason(phase.value), message)
-    return await save(context, erasure, phase=phase, conditions=told)
+    new_conditions = conditions.reconciling(erasure, context.clock(), Reason(phase.value), message)
+    return await save(context, erasure, phase=phase, conditions=new_conditions)
 
 
 async def ended(context: Context, erasure: Erasure, result: ErasureResult, delay: str | None = None) -> Erasure:
@@ -41,13 +41,13 @@ async def ended(context: Context, erasure: Erasure, result: ErasureResult, delay
     if erasure.status.copies:
         message += f". The key may also be in {count(len(erasure.status.copies), 'other place')}: see status.copies"
     if result.phase in WITHOUT_VALUES:
-        told = conditions.ready(erasure, now, message, reason=reason)
+        new_conditions = conditions.ready(erasure, now, message, reason=reason)
     elif result.phase is ErasurePhase.EXPIRING and delay is None:
-        told = conditions.reconciling(erasure, now, reason, message)
+        new_conditions = conditions.reconciling(erasure, now, reason, message)
     else:
-        told = conditions.stalled(erasure, now, reason, message)
+        new_conditions = conditions.stalled(erasure, now, reason, message)
     news = erasure.status.phase is not result.phase
-    erasure = await save(context, erasure, phase=result.phase, result=result, conditions=told)
+    erasure = await save(context, erasure, phase=result.phase, result=result, conditions=new_conditions)
     if news:
         context.events.publish(erasure, "Normal" if result.phase in WITHOUT_VALUES else "Warning", reason, message)
     return erasure

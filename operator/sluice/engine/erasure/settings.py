@@ -78,10 +78,10 @@ async def put_back(context: Context, erasure: Erasure, admin: KafkaAdmin) -> Non
 
 def _sharing(context: Context, erasure: Erasure) -> list[ErasureStatus]:
     """Statuses of all erasures of the same topic, this one's included."""
-    found = (
+    erasures = (
         readable(context, key_of(body))
         for body in context.index.list(erasure.key.kind)
         if (body.get("status") or {}).get("formerSettings")
     )
     mine = erasure.status.plan
-    return [one.status for one in found if one and mine and one.status.plan.topic_id == mine.topic_id]
+    return [one.status for one in erasures if one and mine and one.status.plan.topic_id == mine.topic_id]

@@ -73,11 +73,11 @@ class LagMemory:
 
     async def _look(self, admin: KafkaAdmin, topics: Topics, behind: Mapping[TopicPartition, int]) -> None:
         unknown = [place for place, at in behind.items() if place not in self._seen or not self._seen[place].tells(at)]
-        asked = {place: behind[place] for place in sorted(unknown, key=self._asked)[:BATCHES_LOOKED_AT]}
-        if not asked:
+        to_fetch = {place: behind[place] for place in sorted(unknown, key=self._asked)[:BATCHES_LOOKED_AT]}
+        if not to_fetch:
             return
-        answers = await admin.each_batch_time(asked, topics)
-        for place, position in asked.items():
+        answers = await admin.each_batch_time(to_fetch, topics)
+        for place, position in to_fetch.items():
             known = self._seen.get(place)
             if place in answers.errors and known is not None:
                 self._seen[place] = replace(known, asked=self._refresh)

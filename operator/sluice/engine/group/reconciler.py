@@ -81,20 +81,22 @@ class ConsumerGroupReconciler:
         ends = await _ends(admin, groups, topics.found)
 
         async def tell(group: ConsumerGroup) -> Outcome:
-            found = positions[group.key]
+            group_positions = positions[group.key]
             places = partitions_of(group.spec.topics, topics.found)
             memory = self._lags.setdefault(group.key, LagMemory())
             now_ms = self._context.clock().timestamp() * 1000
-            stands = {place: found.get(place) for place in places}
+            stands = {place: group_positions.get(place) for place in places}
             lags = await memory.measure(admin, topics.found, stands, ends, now_ms)
-            now = begun_now(group.spec.topics, topics.found, found.keys(), begun[group.key])
+            now = begun_now(group.spec.topics, topics.found, group_positions.keys(), begun[group.key])
             known = ConsumerGroupStatus(
                 group_id=group_id(group),
                 cluster_id=cluster_id,
                 topic_ids=dict(now.topic_ids),
                 partitions=dict(now.partitions),
             )
-            return await self._report(group, known, topics.found, found, lags, starts.withheld.get(group.key, 0))
+            return await self._report(
+                group, known, topics.found, group_positions, lags, starts.withheld.get(group.key, 0)
+            )
 
         results.update(zip((group.key for group in groups), await each(groups, tell), strict=True))
         return results
@@ -155,12 +157,12 @@ class ConsumerGroupReconciler:
                 + (f" ({len(missing) - 1} more {are(len(missing) - 1)} missing)" if len(missing) > 1 else "")
                 + ": create it, or correct spec.topics. Start positions are committed as soon as it is there"
             )
-            told = conditions.reconciling(group, now, Reason.TOPIC_NOT_FOUND, message, own=own)
+            new_conditions = conditions.reconciling(group, now, Reason.TOPIC_NOT_FOUND, message, own=own)
         elif withheld:
             message = pending([f"commit start positions of the group in {count(withheld, 'partition')}"])
-            told = conditions.reconciling(group, now, Reason.READ_ONLY, message, own=own)
+            new_conditions = conditions.reconciling(group, now, Reason.READ_ONLY, message, own=own)
         elif strays:
-            told = conditions.ready(group, now, astray(strays), own=own)
+            new_conditions = conditions.ready(group, now, astray(strays), own=own)
             if astray(strays) not in {condition.message for condition in group.status.conditions}:
                 self._context.events.publish(group, "Warning", Reason.POSITION_OUT_OF_RANGE, astray(strays))
         elif any(place not in committed for place in partitions_of(group.spec.topics, topics)):
@@ -170,10 +172,10 @@ class ConsumerGroupReconciler:
                 else "the group has members, so Kafka accepts no start position from Sluice"
             )
             message = f"{why}: in partitions without a committed offset, its members' auto.offset.reset decides"
-            told = conditions.ready(group, now, message, own=own)
+            new_conditions = conditions.ready(group, now, message, own=own)
         else:
-            told = conditions.ready(group, now, own=own)
-        await conditions.write_status(self._context, group, known.model_copy(update={"conditions": told}))
+            new_conditions = conditions.ready(group, now, own=own)
+        await conditions.write_status(self._context, group, known.model_copy(update={"conditions": new_conditions}))
         return Outcome(requeue_after=REFRESH_SECONDS)
 
     def _measure(self, group: ConsumerGroup, lags: Mapping[TopicPartition, Lag]) -> None:
@@ -198,15 +200,15 @@ class ConsumerGroupReconciler:
         if objective is None or (objective.max_records is None and objective.max_seconds is None):
             return []
         type_ = ConditionType.LAG_WITHIN_OBJECTIVE
-        former = next((found for found in group.status.conditions if found.type == type_.value), None)
+        former = next((condition for condition in group.status.conditions if condition.type == type_.value), None)
         before = former.status if former is not None else None
         was_within = {"True": True, "False": False}.get(before or "")
         verdict = judge(objective, lags, was_within=was_within, before=former.message if former is not None else "")
-        told = conditions.condition(type_, verdict.within, verdict.reason, verdict.message)
-        if verdict.within is not None and before is not None and before != told.status:
+        new_condition = conditions.condition(type_, verdict.within, verdict.reason, verdict.message)
+        if verdict.within is not None and before is not None and before != new_condition.status:
             type_of_event: Literal["Normal", "Warning"] = "Normal" if verdict.within else "Warning"
             self._context.events.publish(group, type_of_event, verdict.reason, verdict.message)
-        return [told]
+        return [new_condition]
 
 
 async def _ends(admin: KafkaAdmin, groups: Sequence[ConsumerGroup], topics: Topics) -> dict[TopicPartition, Ends]:

@@ -47,9 +47,9 @@ async def starts_by_time(
             place: TimeStart(start) for place, start in (await admin.earliest_offsets(list(places), topics)).items()
         }
     answers = await admin.offsets_for_times(dict.fromkeys(places, since_ms), topics)
-    found = {p: at.offset for p, at in answers.items() if at.offset is not None and at.offset < places[p]}
-    none = {place: TimeStart(None) for place in places if place not in found}
-    return none | await _Looking(admin, since_ms, places, topics).from_(found)
+    offsets = {p: at.offset for p, at in answers.items() if at.offset is not None and at.offset < places[p]}
+    none = {place: TimeStart(None) for place in places if place not in offsets}
+    return none | await _Looking(admin, since_ms, places, topics).from_(offsets)
 
 
 class _Looking:
@@ -122,21 +122,21 @@ class _Looking:
         self, places: Sequence[tuple[TopicPartition, int]], size: int, records: int
     ) -> list[Stretch | None]:
         """Read ``size`` bytes at each place, and more where transaction markers leave fewer than ``records``."""
-        found = await self._admin.read_at(places, self._stretch, size, self._topics)
+        stretches = await self._admin.read_at(places, self._stretch, size, self._topics)
         for _ in range(FOLLOWING):
             short = {
                 number: (place, stretch.end)
-                for number, ((place, _), stretch) in enumerate(zip(places, found, strict=True))
+                for number, ((place, _), stretch) in enumerate(zip(places, stretches, strict=True))
                 if stretch is not None and len(stretch.times_ms) < records and stretch.end < self._ends[place]
             }
             more = await self._admin.read_at(list(short.values()), self._stretch, size, self._topics)
             for number, following in zip(short, more, strict=True):
-                before = found[number]
+                before = stretches[number]
                 if following is not None and before is not None:
-                    found[number] = before.joined(following)
+                    stretches[number] = before.joined(following)
             if not short:
                 break
-        return found
+        return stretches
 
     def _stretch(self, at: tuple[TopicPartition, int], data: bytes | None) -> Stretch | None:
         return self._reader.stretch(data, at[1], str(at[0]))

@@ -58,15 +58,15 @@ class GroupStarts:
         async def start(group: ConsumerGroup) -> Committed:
             if (error := described.errors.get(group_id(group))) is not None:
                 raise error
-            found = described.found.get(group_id(group))
-            if found is not None and found.protocol_type == SHARE:
+            description = described.found.get(group_id(group))
+            if description is not None and description.protocol_type == SHARE:
                 raise UserError(
                     Reason.INVALID_SPEC,
-                    f"{found.group_id} is a share group, which has no committed offsets: startPosition and"
+                    f"{description.group_id} is a share group, which has no committed offsets: startPosition and"
                     " lagObjective don't apply to it. To choose its start, set the group's configuration"
                     " share.auto.offset.reset in Kafka. Delete this object",
                 )
-            return await self._start(group, committed[group_id(group)], begun[group.key], found)
+            return await self._start(group, committed[group_id(group)], begun[group.key], description)
 
         return dict(zip((group.key for group in groups), await each(groups, start), strict=True))
 
@@ -104,7 +104,7 @@ class GroupStarts:
         offsets |= await admin.latest_offsets(sorted(plan.latest), topics)
         time = group.spec.start_position.time
         if plan.at_time and time is not None:
-            # Before the times: a record that comes meanwhile is later than them, and isn't to be missed.
+            # Before the times: a record that comes meanwhile is later than them, and must not be missed.
             ends = await admin.latest_offsets(sorted(plan.at_time), topics)
             starts = await starts_by_time(admin, milliseconds(time), ends, topics)
             offsets |= {place: ends[place] if at.offset is None else at.offset for place, at in starts.items()}

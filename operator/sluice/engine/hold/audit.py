@@ -68,7 +68,7 @@ class HoldAudit:
             uid=hold.uid,
             run="",
             plan_hash="",
-            detail={"topics": sorted(hold.spec.topics), **{name: said for name, said in detail.items() if said}},
+            detail={"topics": sorted(hold.spec.topics), **{name: value for name, value in detail.items() if value}},
         )
         if record.id in self._written:
             return

@@ -97,10 +97,12 @@ def _without_lockout(sight: Sight, names: Collection[str], acls: Collection[AclB
 
 async def first_offsets(admin: KafkaAdmin, seen: Observed) -> dict[str, int]:
     """By topic, the sum of its partitions' first offsets; topics with a partition that doesn't answer are left out."""
-    asked = {name: [TopicPartition(name, part.id) for part in topic.partitions] for name, topic in seen.topics.items()}
-    found = (await admin.each_earliest_offset([place for places in asked.values() for place in places])).found
-    known = {name: places for name, places in asked.items() if all(place in found for place in places)}
-    return {name: sum(found[place] for place in places) for name, places in known.items()}
+    partitions = {
+        name: [TopicPartition(name, part.id) for part in topic.partitions] for name, topic in seen.topics.items()
+    }
+    offsets = (await admin.each_earliest_offset([place for places in partitions.values() for place in places])).found
+    known = {name: places for name, places in partitions.items() if all(place in offsets for place in places)}
+    return {name: sum(offsets[place] for place in places) for name, places in known.items()}
 
 
 async def _serving(admin: KafkaAdmin) -> Sequence[int | None]:

@@ -95,8 +95,8 @@ class RetentionHoldReconciler:
         """See `sluice.engine.runtime.reconciler.Reconciler`."""
         holds: list[RetentionHold] = []
         for key in keys:
-            if (found := readable(self._context, key)) is not None:
-                holds.append(found)
+            if (hold := readable(self._context, key)) is not None:
+                holds.append(hold)
             elif self._context.index.get(key) is None:
                 self._lanes.pop(key, None)
                 await self._doors.keep()  # its cluster may be gone, or its finalizer was removed by hand
@@ -164,8 +164,8 @@ class RetentionHoldReconciler:
         return names_of(body for body in bodies if readable(self._context, key_of(body)) is None)
 
     def _holds(self, cluster: Key) -> list[RetentionHold]:
-        found = [readable(self._context, key_of(body)) for body in self._context.index.of_cluster(cluster, self.kind)]
-        return sorted((one for one in found if one is not None), key=lambda one: (one.created, one.key))
+        holds = [readable(self._context, key_of(body)) for body in self._context.index.of_cluster(cluster, self.kind)]
+        return sorted((one for one in holds if one is not None), key=lambda one: (one.created, one.key))
 
     async def _judge_new(self, state: _State) -> None:
         """Refuse holds that can't be, before anything is changed for them; they may come between any two steps."""

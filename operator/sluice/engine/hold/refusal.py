@@ -89,8 +89,8 @@ async def refusal(
         return hidden[0]
     wanted = {name: {CLEANUP_POLICY: ""} for name in one.spec.topics if name in sight.seen.topics}
     answers = await admin.alter_topic_configs(wanted, validate_only=True)
-    said = {name: error.message for name, error in answers.items() if isinstance(error, KafkaRefusedError)}
-    problem = refused_topics(one.spec, cluster.key, sight.seen, said)
+    refusals = {name: error.message for name, error in answers.items() if isinstance(error, KafkaRefusedError)}
+    problem = refused_topics(one.spec, cluster.key, sight.seen, refusals)
     if problem is None:
         return None
     if problem.waiting:

@@ -32,21 +32,21 @@ async def report(
     enforced = all(map(seen.enforces, one.spec.topics))
     if not one.deleting:
         await hold(context, one)  # uninstalling the chart removes finalizers
-    found = [readable(context, key_of(body)) for body in context.index.claiming(cluster, "Topic", one.spec.topics)]
+    topics = [readable(context, key_of(body)) for body in context.index.claiming(cluster, "Topic", one.spec.topics)]
     windows = ends(context.index.claiming(cluster, "DeletedTopic", one.spec.topics))
-    after = effect(one.status.topics, seen, [topic for topic in found if topic is not None], windows)
+    after = effect(one.status.topics, seen, [topic for topic in topics if topic is not None], windows)
     message = f"{in_force(one, seen, CHECK_SECONDS, sight.why_watched)}. {after}"
     if outside := outside_tenant(context, one, "The hold was in force before, and stays in force"):
         message += f". Also: {outside.message}"
     if (lost := damage(one, seen, first_offsets)) is not None:
-        told = conditions.stalled(one, now, Reason.HOLD_BROKEN, f"{lost}. {message}")
+        new_conditions = conditions.stalled(one, now, Reason.HOLD_BROKEN, f"{lost}. {message}")
         if all(condition.reason != Reason.HOLD_BROKEN.value for condition in one.status.conditions):
             context.events.publish(one, "Warning", Reason.HOLD_BROKEN, lost)
     else:
-        told = conditions.ready(one, now, message, reason=Reason.ENFORCED if enforced else Reason.WATCHED)
+        new_conditions = conditions.ready(one, now, message, reason=Reason.ENFORCED if enforced else Reason.WATCHED)
     since = one.status.held_since or now.replace(microsecond=0)
     began = {name: first_offsets[name] for name in one.spec.topics if name in first_offsets} | one.status.first_offsets
-    status = one.status.model_copy(update={"conditions": told, "held_since": since, "first_offsets": began})
+    status = one.status.model_copy(update={"conditions": new_conditions, "held_since": since, "first_offsets": began})
     await conditions.write_status(context, one, status)
     remaining = left(one, now)
     return Outcome(CHECK_SECONDS if remaining is None else min(CHECK_SECONDS, max(0.0, remaining.total_seconds()) + 1))
@@ -65,6 +65,6 @@ async def report_end(context: Context, one: RetentionHold, over: End, held: Coll
     message = over.message
     if still := sorted(set(one.spec.topics).intersection(held)):
         message += f". {named('topic', still, 'are')} still held by another RetentionHold"
-    told = conditions.ready(one, now, message, reason=over.reason)
-    await conditions.write_status(context, one, one.status.model_copy(update={"conditions": told}))
+    new_conditions = conditions.ready(one, now, message, reason=over.reason)
+    await conditions.write_status(context, one, one.status.model_copy(update={"conditions": new_conditions}))
     return Outcome()

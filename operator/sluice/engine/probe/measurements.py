@@ -38,7 +38,7 @@ class ProbeMemory:
 
     def since(self, cluster: Key, start: datetime) -> dict[int, Measured]:
         """Measurements of a cluster from ``start`` on, by broker."""
-        found: dict[int, Measured] = {}
+        by_broker: dict[int, Measured] = {}
         for broker, operations in self._operations.get(cluster, {}).items():
             seconds: dict[str, list[float]] = {}
             failures: list[_Operation] = []
@@ -50,8 +50,8 @@ class ProbeMemory:
                 else:
                     seconds.setdefault(operation.name, []).append(operation.seconds)
             last = f"{failures[-1].name}: {failures[-1].trouble}" if failures else ""
-            found[broker] = Measured(seconds, len(failures), last)
-        return found
+            by_broker[broker] = Measured(seconds, len(failures), last)
+        return by_broker
 
     def forget(self, cluster: Key) -> None:
         """Forget a cluster."""

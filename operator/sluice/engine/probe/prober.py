@@ -272,7 +272,7 @@ class Prober:
             self.memory.note(probe.key, broker, "commit", took)
 
     async def _warm_up(self, probe: _Probe, broker: int, partition: int) -> None:
-        """Connect anew again and again, and write. What fails is no measurement, and tried again in the next round."""
+        """Reconnect repeatedly, and write. What fails is no measurement, and tried again in the next round."""
         try:
             async with asyncio.timeout(OPERATION_SECONDS):
                 for _ in range(WARMING_CLIENTS):

@@ -53,7 +53,7 @@ class ReplayGuard:
         Raises:
             KafkaUnreachableError, KafkaRefusedError: the audit can't be written, so nothing begins.
         """
-        (plan_hash,) = (found.hash for found in plan.values())
+        (plan_hash,) = (one_plan.hash for one_plan in plan.values())
         await self._trail.approvals(job, plan_hash)
         ruling = rule(job.name, job.annotations, self.needed(job, topics), plan_hash, job.status.approval)
         if ruling.waits is not None:

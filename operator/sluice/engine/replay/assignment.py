@@ -43,11 +43,11 @@ Starts = Mapping[int, Mapping[TopicPartition, int]]
 
 def starts(job: ReplayJob, plan: ReplayPlan) -> Starts:
     """Start positions of each shard."""
-    found: dict[int, dict[TopicPartition, int]] = defaultdict(dict)
+    starts_by_shard: dict[int, dict[TopicPartition, int]] = defaultdict(dict)
     topics = position_topics(job.spec)
     for p in plan.partitions:
-        found[p.shard][TopicPartition(topics[p.place[0]], p.partition)] = p.start
-    return found
+        starts_by_shard[p.shard][TopicPartition(topics[p.place[0]], p.partition)] = p.start
+    return starts_by_shard
 
 
 def assignment(
@@ -126,22 +126,22 @@ def _topics(
 
 
 def _rules(job: ReplayJob, schemas: Schemas, dead: DeadLetters | None) -> RecordRules:
-    found = rules(job.spec, mark(job.namespace, job.name, job.spec.run_id), schemas, dead)
-    if found.mark is None and not found.skip_present:
-        return found
-    return replace(found, origin=origin(job.spec, job.namespace))
+    record_rules = rules(job.spec, mark(job.namespace, job.name, job.spec.run_id), schemas, dead)
+    if record_rules.mark is None and not record_rules.skip_present:
+        return record_rules
+    return replace(record_rules, origin=origin(job.spec, job.namespace))
 
 
 def ways_back(job: ReplayJob, plan: ReplayPlan, limits: Mapping[str, int]) -> RedriveRules | None:
     """Rules that route the dead letters of a Redrive; None in other modes. ``limits`` as in `assignment`."""
     if job.spec.mode is not Mode.REDRIVE:
         return None
-    said = job.spec.redrive
+    redrive = job.spec.redrive
     ways = tuple(
         Way(one.origin, one.target, one.target_id, one.partitions, limits[one.target], one.origin_id)
         for one in plan.destinations or ()
     )
-    return RedriveRules(said.format.value, ways, said.max_replays, said.on_unroutable is OnUnroutable.SKIP)
+    return RedriveRules(redrive.format.value, ways, redrive.max_replays, redrive.on_unroutable is OnUnroutable.SKIP)
 
 
 def _slice(topic: int, p: PartitionRange, shard: int) -> Slice:
@@ -166,8 +166,8 @@ def rates(spec: ReplayJobSpec) -> Rates:
     hold, seen = pace.hold_while, watched(spec)
     group = hold.consumer_group if hold else None
     lag = LagRule(seen.group, seen.topics, group.lag_above, group.resume) if group and seen else None
-    said = pace.original
-    rhythm = Rhythm(said.factor, said.longest_gap_seconds) if said else None
+    original = pace.original
+    rhythm = Rhythm(original.factor, original.longest_gap_seconds) if original else None
     return Rates(pace.records_per_second, pace.bytes_per_second, lag, bool(hold and hold.throttled), rhythm)
 
 
@@ -181,7 +181,7 @@ def _dead_letters(job: ReplayJob, plan: ReplayPlan, limits: Mapping[str, int]) -
 def rules(
     spec: ReplayJobSpec, marked: str, schemas: Schemas = NO_SCHEMAS, dead: DeadLetters | None = None
 ) -> RecordRules:
-    """Rules for single records; ``marked`` is the replay's name in their headers, if they are to be marked."""
+    """Rules for single records; ``marked`` is the replay's name in their headers, if they must be marked."""
     key = spec.select.key if spec.select else None
     share = key.hash_range if key else None
     return RecordRules(
@@ -223,5 +223,5 @@ def _values(asked: Validation | None, schemas: Schemas, dead: DeadLetters | None
 
 def _match(said: KeySelection | HeaderSelection) -> Match | None:
     """The condition that a value must match; None: any value matches."""
-    found = Match(tuple(said.exact or ()), tuple(said.prefix or ()), said.regex)
-    return None if found == Match() else found
+    match = Match(tuple(said.exact or ()), tuple(said.prefix or ()), said.regex)
+    return None if match == Match() else match

@@ -110,15 +110,15 @@ class ReplayTrail:
 
     async def approvals(self, job: ReplayJob, plan_hash: str) -> None:
         """Record the plan's approvals so far, and the break-glass if there is one."""
-        found = [
+        records = [
             self._record(job, Fact.APPROVED, plan_hash, {"by": one.user, "approvedAt": one.at}, one.user)
             for one in approvals(job.annotations)
             if one.plan_hash == plan_hash
         ]
         if (glass := broken_glass(job.annotations, plan_hash, job.status.approval)) is not None:
             detail = {"by": glass.user, "reason": glass.reason, "brokenAt": glass.at}
-            found.append(self._record(job, Fact.GLASS_BROKEN, plan_hash, detail, f"{glass.user} {glass.at}"))
-        await self._write(job, *found)
+            records.append(self._record(job, Fact.GLASS_BROKEN, plan_hash, detail, f"{glass.user} {glass.at}"))
+        await self._write(job, *records)
 
     async def started(self, job: ReplayJob, plan_hash: str) -> None:
         """Records are about to be copied, or positions to be moved."""
@@ -129,20 +129,20 @@ class ReplayTrail:
     async def asked(self, job: ReplayJob) -> None:
         """Record the control requests that were handled, each with its token and, if known, its user."""
         handled = job.status.control.handled if job.status.control else []
-        asked = [(Act(known.partition(":")[0]), known) for known in handled]
+        acts = [(Act(known.partition(":")[0]), known) for known in handled]
         await self._write(
             job,
-            *(self._record(job, _ASKED[act], "", _told(job, known), known) for act, known in asked),
+            *(self._record(job, _ASKED[act], "", _told(job, known), known) for act, known in acts),
         )
 
     async def paced(self, job: ReplayJob, *, changed: bool) -> None:
         """Workers are about to get another pace, as admission has recorded, or as can be seen (``changed``)."""
         act = pace_act(job.spec.pace)
-        told = _told(job, act)
-        if changed or "by" in told:
+        act_detail = _told(job, act)
+        if changed or "by" in act_detail:
             pace = job.spec.pace
-            detail = {**told, "pace": pace.manifest() if pace else None, "message": in_words(pace)}
-            distinct = f"{act} {told.get('askedAt', job.generation)}"
+            detail = {**act_detail, "pace": pace.manifest() if pace else None, "message": in_words(pace)}
+            distinct = f"{act} {act_detail.get('askedAt', job.generation)}"
             await self._write(job, self._record(job, Fact.PACE_CHANGED, "", detail, distinct))
 
     async def pace_edited(self, job: ReplayJob, message: str, version: str) -> None:
@@ -234,9 +234,9 @@ class ReplayTrail:
 
 
 def _told(job: ReplayJob, act: str) -> Mapping[str, str]:
-    found = who(job.annotations, act)
-    said = {"token": act, "by": found.user, "askedAt": found.at, "reason": found.reason}
-    return {name: text for name, text in said.items() if text}
+    requester = who(job.annotations, act)
+    detail = {"token": act, "by": requester.user, "askedAt": requester.at, "reason": requester.reason}
+    return {name: text for name, text in detail.items() if text}
 
 
 def _counted(measured: ReplayProgress | None) -> dict[str, int]:

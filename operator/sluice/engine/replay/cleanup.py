@@ -41,13 +41,13 @@ def how_it_ended(job: ReplayJob, now: datetime) -> list[Condition]:
     An operator of the first release, which doesn't look at replays that are paused or whose spec it can't read, says so
     in its place.
     """
-    found = {c.type: c for c in job.status.conditions}
-    ready = found.get(ConditionType.READY.value)
+    by_type = {c.type: c for c in job.status.conditions}
+    ready = by_type.get(ConditionType.READY.value)
     if ready is None or ready.reason not in _UNSEEN:
         return []
-    if (end := found.get(ConditionType.FAILED.value)) is not None:
+    if (end := by_type.get(ConditionType.FAILED.value)) is not None:
         return conditions.stalled(job, now, Reason(end.reason), end.message)
-    end = found.get(ConditionType.COMPLETE.value) or found.get(ConditionType.PLANNED.value)  # (of a dry run)
+    end = by_type.get(ConditionType.COMPLETE.value) or by_type.get(ConditionType.PLANNED.value)  # (of a dry run)
     return [] if end is None else conditions.ready(job, now, end.message, reason=Reason(end.reason))
 
 
@@ -92,8 +92,8 @@ class ReplayEnd:
         Until then it has ended, whatever of its spec is changed.
         """
         if not job.paused:
-            if told := how_it_ended(job, self._context.clock()):
-                await conditions.write_conditions(self._context, job, told)
+            if new_conditions := how_it_ended(job, self._context.clock()):
+                await conditions.write_conditions(self._context, job, new_conditions)
             else:
                 await conditions.write_seen(self._context, job)
         ttl, ended = job.spec.ttl_seconds_after_finished, job.status.completion_time
@@ -122,11 +122,11 @@ class ReplayEnd:
         """
         key = cluster_key(side.cluster, job.namespace)
         if await is_going(self._context, API_VERSION, key):
-            told = (
+            message = (
                 "%s: %s was deleted. If its Kafka still runs, delete the ACLs and credentials there of all users whose"
                 " names begin with %s"
             )
-            logger.warning(told, job.key, key, run_of(job))
+            logger.warning(message, job.key, key, run_of(job))
             return None
         name = side.secret(objects_of(job))
         if self._is_read_only(job, side):
@@ -143,10 +143,10 @@ class ReplayEnd:
             if secret is not None or job.status.start_time is not None:
                 raise
             # Who may not make credentials may not ask for them either, and an object must not wait for that.
-            told = (
+            message = (
                 "%s is deleted although Kafka refused to delete its workers' credentials, since they never had any: %s"
             )
-            logger.info(told, job.key, error.message)
+            logger.info(message, job.key, error.message)
         if side.commits and job.status.phase is not ReplayPhase.COMPLETED:
             shards = producer_count(job.status.plan) if job.status.plan else job.spec.parallelism
             await end_transactions(admin, self._context.fence, run_of(job), shards, side.writes)

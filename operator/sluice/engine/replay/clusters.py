@@ -27,7 +27,7 @@ class Side:
     """A cluster as the workers of a replay know it.
 
     ``watched`` is whose lag they wait for. ``commits``: what they write is committed there, with their positions.
-    ``folder``: where they find what lets them in, inside of their credentials. ``told`` names it in errors; None where
+    ``folder``: where this cluster's files are, inside of their credentials. ``told`` names it in errors; None where
     it is the only one.
     """
 
@@ -40,7 +40,7 @@ class Side:
     told: str | None = None
 
     def secret(self, objects: ReplayObjects) -> str:
-        """Name of the Secret with what lets them in."""
+        """Name of the Secret with the workers' credentials."""
         return objects.secret if self.commits else objects.source
 
 
@@ -75,7 +75,7 @@ async def kafkas(context: Context, job: ReplayJob) -> Kafkas:
 
     Raises what `Clusters.connect` raises; and, as long as nothing is planned, KafkaRefusedError if one is too old.
     """
-    target, source = (found := sides(job))[0], found[-1]
+    target, source = (clusters := sides(job))[0], clusters[-1]
 
     async def connect_to(side: Side) -> KafkaAdmin:
         admin = await context.clusters.connect(side.cluster, job.namespace)
@@ -103,16 +103,16 @@ async def each_side(job: ReplayJob, act: Callable[[ReplayJob, Side], Awaitable[T
         except (KafkaError, WaitingError) as problem:
             return problem
 
-    found: list[T] = []
+    answers: list[T] = []
     problems: list[KafkaError | WaitingError] = []
     for answer in await asyncio.gather(*(attempt(side) for side in sides(job))):
         if isinstance(answer, KafkaError | WaitingError):
             problems.append(answer)
         else:
-            found.append(answer)
+            answers.append(answer)
     if problems:
         raise problems[0]
-    return found
+    return answers
 
 
 @dataclass(frozen=True)

@@ -54,10 +54,10 @@ class ReplayControl:
 
     async def heed(self, job: ReplayJob) -> ReplayJob:
         """Write a new request into the status, and return the job with it."""
-        found = control.heed(job.annotations, job.status.control)
-        if found is None or found is job.status.control:
+        new_control = control.heed(job.annotations, job.status.control)
+        if new_control is None or new_control is job.status.control:
             return job
-        return await self._report.wanted(job, found)
+        return await self._report.wanted(job, new_control)
 
     async def unless_stopped(self, job: ReplayJob, work: Coroutine[Any, Any, Outcome]) -> Outcome:
         """Do the work until people want the replay to stop. An unresponsive Kafka would delay that by minutes.
@@ -77,9 +77,9 @@ class ReplayControl:
 
     def _is_to_stop(self, job: ReplayJob, now: ReplayJob) -> bool:
         """Whether people want it to stop ``now``, and didn't when work on ``job`` began."""
-        asked = control.heed(now.annotations, job.status.control)
-        changed = asked is not job.status.control or now.paused is not job.paused
-        return changed and control.wanted(asked, paused=now.paused) is not Wanted.RUN
+        new_control = control.heed(now.annotations, job.status.control)
+        changed = new_control is not job.status.control or now.paused is not job.paused
+        return changed and control.wanted(new_control, paused=now.paused) is not Wanted.RUN
 
     async def stop(self, job: ReplayJob) -> None:
         """Stop the workers if they shouldn't run. That takes only Kubernetes, and works while Kafka is unreachable."""
@@ -101,10 +101,10 @@ class ReplayControl:
     async def suspend_workers(self, job: ReplayJob, *, on: bool) -> None:
         """Suspend or resume the workers' Kubernetes Job."""
         kube = self._context.kube
-        found = await find(kube, objects_of(job))
-        if found is not None and bool((found.get("spec") or {}).get("suspend")) is not on:
-            patch = {"metadata": {"uid": found["metadata"]["uid"]}, "spec": {"suspend": on}}
-            await kube.patch("batch/v1", "Job", job.namespace, found["metadata"]["name"], patch)
+        worker_job = await find(kube, objects_of(job))
+        if worker_job is not None and bool((worker_job.get("spec") or {}).get("suspend")) is not on:
+            patch = {"metadata": {"uid": worker_job["metadata"]["uid"]}, "spec": {"suspend": on}}
+            await kube.patch("batch/v1", "Job", job.namespace, worker_job["metadata"]["name"], patch)
 
     async def taken_for_others(self, job: ReplayJob, found: Mapping[str, Any]) -> bool:
         """Take the workers away if their pods aren't what the spec asks for by now: others go on where they are.

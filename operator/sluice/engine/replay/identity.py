@@ -33,9 +33,9 @@ def run_of(job: ReplayJob) -> str:
 
 async def positions_of(admin: KafkaAdmin, job: ReplayJob, *, require_stable: bool = False) -> dict[Place, Committed]:
     """Committed positions by the places of its plan. ``require_stable`` as in `read_positions`."""
-    found = await read_positions(admin, run_of(job), require_stable=require_stable)
+    positions = await read_positions(admin, run_of(job), require_stable=require_stable)
     topics = {name: topic for topic, name in position_topics(job.spec).items()}
-    return {(topics[at.topic], at.partition): position for at, position in found.items() if at.topic in topics}
+    return {(topics[at.topic], at.partition): position for at, position in positions.items() if at.topic in topics}
 
 
 async def is_going(context: Context, api_version: str, key: Key) -> bool:

@@ -12,9 +12,9 @@ from sluice.manifests.replay_job import ReplayObjects
 async def find(kube: Kube, objects: ReplayObjects) -> Mapping[str, Any] | None:
     """The Job; None if there is none."""
     for name in objects.job_names:
-        found: Mapping[str, Any] | None = await kube.get("batch/v1", "Job", objects.namespace, name)
-        if found is not None:
-            return found
+        worker_job: Mapping[str, Any] | None = await kube.get("batch/v1", "Job", objects.namespace, name)
+        if worker_job is not None:
+            return worker_job
     return None
 
 

@@ -47,7 +47,7 @@ class Outages:
         self._control.notice(key, None)
 
     async def look(self, job: ReplayJob, found: Mapping[str, Any]) -> bool:
-        """Let pods on dead machines go; False if all workers had given up, and others are to begin now.
+        """Mark pods on dead machines as failed; False if all workers had given up, and new workers must start now.
 
         ``found`` is the Kubernetes Job of the workers.
         """

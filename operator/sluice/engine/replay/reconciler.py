@@ -132,12 +132,12 @@ class ReplayJobReconciler:
         if (running := self._running.known(job)) is not None:
             return await self._running.watch(job, running, kafkas, ledger)
         await self._trail.asked(job)
-        found = await ledger.read(key_of(job)) or await self._entries.again(job, ledger)
-        never_began = found is not None and await self._outdated(job, admin, found)
-        if found is None or never_began:
+        stored_entry = await ledger.read(key_of(job)) or await self._entries.again(job, ledger)
+        never_began = stored_entry is not None and await self._outdated(job, admin, stored_entry)
+        if stored_entry is None or never_began:
             state, entry = State.NEW, self._entries.made(job, LedgerState.PLANNED, nothing(self._context.clock()))
         else:
-            state, entry = State(found.state), found
+            state, entry = State(stored_entry.state), stored_entry
         match next_action(state, wish_of(job)):
             case Action.PLAN:
                 return await self._plan(job, kafkas, ledger, never_began=never_began)
@@ -173,8 +173,8 @@ class ReplayJobReconciler:
             await self._report.refused(job, why)
             return Outcome(requeue_after=0.0)
         foreseen = await self._credentials.foreseen(job, kafkas)
-        made = await plan_of(self._context, kafkas, job, foreseen.notes)
-        planned, schemas = made.planned, made.schemas
+        new_plan = await plan_of(self._context, kafkas, job, foreseen.notes)
+        planned, schemas = new_plan.planned, new_plan.schemas
         if isinstance(planned, Done) and planned.left is not None:
             return await self._endings.copied_before(
                 job, ledger, self._entries.made(job, LedgerState.COMPLETED, planned.left), planned
@@ -184,7 +184,7 @@ class ReplayJobReconciler:
             return Outcome(requeue_after=0.0)
         if not job.spec.dry_run:
             entry = self._entries.made(job, LedgerState.PLANNED, planned.plan, planned.max_batch_bytes)
-            entry = replace(entry, schemas=schemas, lasting=made.lasting, leader_epochs=planned.leader_epochs)
+            entry = replace(entry, schemas=schemas, lasting=new_plan.lasting, leader_epochs=planned.leader_epochs)
             await self._entries.freeze(job, kafkas, ledger, entry)
         await self._tell_plan(job, kafkas, planned.plan, schemas, withheld=foreseen.withheld)
         return Outcome(requeue_after=0.0)

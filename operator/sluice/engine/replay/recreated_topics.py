@@ -26,15 +26,15 @@ async def made_again(kafkas: Kafkas, job: ReplayJob, entry: LedgerEntry) -> str 
         WaitingError: a target doesn't exist (yet).
     """
     targets = written_by(job.spec, entry.plan)
-    found = await kafkas.target.describe_topics(sorted(targets))
-    if missing := sorted(set(targets) - set(found)):
+    descriptions = await kafkas.target.describe_topics(sorted(targets))
+    if missing := sorted(set(targets) - set(descriptions)):
         raise WaitingError(
             Reason.TOPIC_NOT_FOUND,
             f"a replay of this name and spec was completed at {entry.at}, and topic {missing[0]}, to which it copied,"
             " doesn't exist any more: create it as a Topic",
             _TOPIC_RETRY,
         )
-    if (why := written_again(targets, found, entry.at, entry.counts.records)) is not None:
+    if (why := written_again(targets, descriptions, entry.at, entry.counts.records)) is not None:
         return why
     try:
         sources = await (await kafkas.source()).describe_topics(sorted(job.spec.sources))

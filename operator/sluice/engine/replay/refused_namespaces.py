@@ -20,7 +20,7 @@ _AGAIN_SECONDS: Final = 15.0
 
 
 class RefusedNamespaces:
-    """Takes back what such replays have in Kafka; which ones have nothing left is remembered."""
+    """Revocation of what such replays have in Kafka; which ones have nothing left is remembered."""
 
     def __init__(self, context: Context, control: ReplayControl, revocation: Revocation) -> None:
         self._context = context
@@ -30,23 +30,23 @@ class RefusedNamespaces:
         """UIDs of replays."""
 
     async def stop(self, job: ReplayJob) -> WaitingError | UserError | None:
-        """Cut off the workers of a replay that has begun and may no longer use a cluster.
+        """Revoke the workers' access for a replay that has begun and may no longer use a cluster.
 
         Returns what its condition says; None if it may go on, or hasn't begun.
         """
-        found = [
+        refusals = [
             (side.cluster, error)
             for side in sides(job)
             if (error := refusal(self._context, side.cluster, job.namespace)) is not None
         ]
-        refused = found[0][1] if found else outside_tenant(self._context, job)
+        refused = refusals[0][1] if refusals else outside_tenant(self._context, job)
         if refused is None or job.status.start_time is None:
             self._without_rights.discard(job.uid)
             return None
         if job.uid not in self._without_rights:
             try:
-                if found:
-                    await insist_on_refusal(self._context, cluster_key(found[0][0], job.namespace), [job.namespace])
+                if refusals:
+                    await insist_on_refusal(self._context, cluster_key(refusals[0][0], job.namespace), [job.namespace])
                 await self._cut_off(job)
             except (KafkaError, WaitingError) as error:
                 refused.message += (

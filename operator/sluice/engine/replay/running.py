@@ -94,8 +94,8 @@ class RunningReplays:
     def known(self, job: ReplayJob) -> Running | None:
         """The replay as it was last looked at, unless people have asked for something else since."""
         running, wish = self._running.get(job.key), wanted(job.status.control, paused=job.paused)
-        asked = (job.uid, wish, job.spec.parallelism)
-        return running if running and (running.uid, running.wish, running.parallelism) == asked else None
+        expected = (job.uid, wish, job.spec.parallelism)
+        return running if running and (running.uid, running.wish, running.parallelism) == expected else None
 
     async def run(self, job: ReplayJob, kafkas: Kafkas, ledger: Ledger, entry: LedgerEntry) -> Outcome:
         """Have workers copy what is left. Their objects and rights may be there already, all or some."""
@@ -114,8 +114,8 @@ class RunningReplays:
         await self._workers.audit_pace(job)
         entry = await self._sharing.settle(job, kafkas.target, ledger, entry)
         routes = await self._credentials.routes(job)
-        made = await self._credentials.let_in(job, kafkas, routes)
-        for note in made.notes:
+        grant = await self._credentials.let_in(job, kafkas, routes)
+        for note in grant.notes:
             if note not in entry.plan.warnings:
                 warnings = [*entry.plan.warnings, note]
                 entry = replace(entry, plan=entry.plan.model_copy(update={"warnings": warnings}))
@@ -126,7 +126,7 @@ class RunningReplays:
         job = await self._report.started(job, entry.plan)
         now = self._context.clock()
         running = self._running[job.key] = Running(
-            job.uid, Wanted.RUN, job.spec.parallelism, entry, made.renew_at, now, work, job.spec.pace
+            job.uid, Wanted.RUN, job.spec.parallelism, entry, grant.renew_at, now, work, job.spec.pace
         )
         return await self.watch(job, running, kafkas, ledger)
 
@@ -148,7 +148,7 @@ class RunningReplays:
         workers = await self._workers.look(job, plan, running.assignment)
         deadline = None if rests else job.spec.active_deadline_seconds
         decision = decide(plan, positions, floor, workers, job.status.start_time, deadline, now)
-        if decision.reason is Reason.POSITION_LOST:  # which is for good: the coordinator may not have loaded all yet
+        if decision.reason is Reason.POSITION_LOST:  # which is permanent: the coordinator may not have loaded all yet
             positions = await positions_of(admin, job, require_stable=True)
             decision = decide(plan, positions, floor, workers, job.status.start_time, deadline, now)
         # The end needs no source cluster, which may be unreachable.
@@ -193,11 +193,11 @@ class RunningReplays:
         if repaced:
             await self._workers.audit_pace(job)
         if repaced or self._context.clock() >= running.renew_at:
-            made = await self._credentials.let_in(job, kafkas, await self._credentials.routes(job))
-            running.renew_at = made.renew_at
-            notes = list(made.notes) if repaced else []
-            if made.lost and not repaced and not rests:  # (for another pace they may need more than they had)
-                lost = ", ".join(made.lost)
+            grant = await self._credentials.let_in(job, kafkas, await self._credentials.routes(job))
+            running.renew_at = grant.renew_at
+            notes = list(grant.notes) if repaced else []
+            if grant.lost and not repaced and not rests:  # (for another pace they may need more than they had)
+                lost = ", ".join(grant.lost)
                 notes.append(f"somebody deleted credentials of its workers ({lost}): Sluice has created them again")
             for note in notes:
                 self._report.tell(job, Reason.RUNNING, note, "Warning")

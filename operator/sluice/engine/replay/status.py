@@ -57,21 +57,25 @@ class ReplayReport:
         sentence = plan_sentence(job, plan)
         if job.spec.dry_run:
             message = f"{sentence}; it is a dry run, so nothing moves"
-            found = conditions.ready(job, self._now(), message, reason=Reason.PLANNED, own=[_planned(sentence)])
+            new_conditions = conditions.ready(
+                job, self._now(), message, reason=Reason.PLANNED, own=[_planned(sentence)]
+            )
             ended: dict[str, Any] = {"completion_time": self._now()}
         else:
-            found = conditions.reconciling(job, self._now(), Reason.PLANNED, sentence, own=[_planned(sentence)])
+            new_conditions = conditions.reconciling(
+                job, self._now(), Reason.PLANNED, sentence, own=[_planned(sentence)]
+            )
             ended = {}
         self.tell(job, Reason.PLANNED, "; ".join([sentence, *plan.warnings]), "Warning" if plan.warnings else "Normal")
-        return await self._write(job, found, phase=ReplayPhase.PLANNED, plan=plan, estimate=estimate, **ended)
+        return await self._write(job, new_conditions, phase=ReplayPhase.PLANNED, plan=plan, estimate=estimate, **ended)
 
     async def awaiting(self, job: ReplayJob, planned: str, message: str, **plan: Any) -> None:
         """It waits for people to approve its ``plan``, which is ``planned`` in words."""
         own = [_planned(planned)]
-        found = conditions.reconciling(job, self._now(), Reason.AWAITING_APPROVAL, message, own=own)
+        new_conditions = conditions.reconciling(job, self._now(), Reason.AWAITING_APPROVAL, message, own=own)
         if job.status.phase is not ReplayPhase.AWAITING_APPROVAL:
             self.tell(job, Reason.AWAITING_APPROVAL, message)
-        await self._write(job, found, phase=ReplayPhase.AWAITING_APPROVAL, **plan)
+        await self._write(job, new_conditions, phase=ReplayPhase.AWAITING_APPROVAL, **plan)
 
     async def approved(self, job: ReplayJob, approval: ReplayApproval) -> ReplayJob:
         """It has what it needs to begin, and keeps it, whatever becomes of the annotations."""
@@ -85,11 +89,11 @@ class ReplayReport:
 
     async def started(self, job: ReplayJob, plan: ReplayPlan) -> ReplayJob:
         """Workers may run now; the plan is the ledger's, whatever the status said."""
-        found = self._running(job, plan, job.status.progress)
-        # As with a Kubernetes Job: the deadline counts anew when it is resumed.
+        new_conditions = self._running(job, plan, job.status.progress)
+        # As with a Kubernetes Job: the deadline starts again when it is resumed.
         begun = None if job.status.phase is ReplayPhase.SUSPENDED else job.status.start_time
         start = begun or self._now()
-        return await self._write(job, found, phase=ReplayPhase.RUNNING, plan=plan, start_time=start)
+        return await self._write(job, new_conditions, phase=ReplayPhase.RUNNING, plan=plan, start_time=start)
 
     def pause(self, job: ReplayJob) -> float:
         """Seconds until progress may be written again; all of them where it may be now."""
@@ -103,12 +107,14 @@ class ReplayReport:
         self._measure(job, measured)
         last, now = self._written.get(job.key), self._context.clock()
         before = job.status.progress
-        found = self._running(job, plan, measured)  # an outage may have left another word there
-        moved = before is None or _seen(before) != _seen(measured) or _told(found) != _told(job.status.conditions)
+        new_conditions = self._running(job, plan, measured)  # an outage may have left another word there
+        moved = (
+            before is None or _seen(before) != _seen(measured) or _told(new_conditions) != _told(job.status.conditions)
+        )
         if not moved or (last is not None and now - last < _progress_every(job)):
             return False
         self._written[job.key] = now
-        await self._write(job, found, progress=measured)
+        await self._write(job, new_conditions, progress=measured)
         return True
 
     async def away(self, job: ReplayJob, outage: ReplayOutage) -> None:
@@ -135,7 +141,7 @@ class ReplayReport:
         return await self._write(job, job.status.conditions, control=control)
 
     async def suspended(self, job: ReplayJob, plan: ReplayPlan, measured: ReplayProgress | None) -> None:
-        """It rests. kstatus has no word for that; a condition as a Kubernetes Job's tells it from waiting."""
+        """Report suspension. kstatus has no word for that; a condition as a Kubernetes Job's tells it from waiting."""
         reason, waits = rests(job)
         message = f"{_how_far(plan, measured)}, and waits {waits}"
         own = [_planned(plan_sentence(job, plan)), holds(ConditionType.SUSPENDED, reason, message)]
@@ -144,17 +150,17 @@ class ReplayReport:
             self.tell(job, reason, message)
         if measured is not None:
             self._measure(job, measured)
-        found = conditions.settle(job, self._now(), [ready, *own])
-        await self._write(job, found, phase=ReplayPhase.SUSPENDED, plan=plan, progress=measured)
+        new_conditions = conditions.settle(job, self._now(), [ready, *own])
+        await self._write(job, new_conditions, phase=ReplayPhase.SUSPENDED, plan=plan, progress=measured)
 
     async def completed(self, job: ReplayJob, plan: ReplayPlan, measured: ReplayProgress) -> None:
         """All of it is in the target."""
         self._measure(job, measured)
         message = outcome(goal(job.spec), plan, measured, _loudly(job))
         own = [_planned(plan_sentence(job, plan)), holds(ConditionType.COMPLETE, Reason.COMPLETED, message)]
-        found = conditions.ready(job, self._now(), message, reason=Reason.COMPLETED, own=own)
+        new_conditions = conditions.ready(job, self._now(), message, reason=Reason.COMPLETED, own=own)
         self.tell(job, Reason.COMPLETED, message)
-        await self._end(job, found, ReplayPhase.COMPLETED, plan=plan, progress=measured)
+        await self._end(job, new_conditions, ReplayPhase.COMPLETED, plan=plan, progress=measured)
 
     async def already_completed(self, job: ReplayJob, plan: ReplayPlan, at: str, records: int) -> None:
         """An earlier object of this name and spec has done it."""
@@ -167,22 +173,22 @@ class ReplayReport:
     async def copied_before(self, job: ReplayJob, message: str, **plan: ReplayPlan) -> None:
         """An earlier object of this name has copied all of it."""
         own = [holds(ConditionType.COMPLETE, Reason.ALREADY_COMPLETED, message)]
-        found = conditions.ready(job, self._now(), message, reason=Reason.ALREADY_COMPLETED, own=own)
+        new_conditions = conditions.ready(job, self._now(), message, reason=Reason.ALREADY_COMPLETED, own=own)
         self.tell(job, Reason.ALREADY_COMPLETED, message)
-        await self._end(job, found, ReplayPhase.ALREADY_COMPLETED, **plan)
+        await self._end(job, new_conditions, ReplayPhase.ALREADY_COMPLETED, **plan)
 
     async def refused(self, job: ReplayJob, message: str) -> None:
         """It isn't done, and nothing has moved."""
         message = refused(message)
         own = [holds(ConditionType.FAILED, Reason.REFUSED, message)]
-        found = conditions.stalled(job, self._now(), Reason.REFUSED, message, own=own)
+        new_conditions = conditions.stalled(job, self._now(), Reason.REFUSED, message, own=own)
         self.tell(job, Reason.REFUSED, message, "Warning")
-        await self._end(job, found, ReplayPhase.REFUSED)
+        await self._end(job, new_conditions, ReplayPhase.REFUSED)
 
     async def cancelled(
         self, job: ReplayJob, at: str, plan: ReplayPlan | None, measured: ReplayProgress | None
     ) -> None:
-        """Somebody gave it up. What was committed stays in the target."""
+        """Somebody cancelled the replay. What was committed stays in the target."""
         message = f"it was cancelled at {at}: {_given_up(plan, measured)}"
         self.tell(job, Reason.CANCELLED, message)
         await self._given_up(job, Reason.CANCELLED, message, plan, measured)
@@ -195,7 +201,7 @@ class ReplayReport:
         measured: ReplayProgress | None,
         not_own: str | None,
     ) -> None:
-        """Its workers were cut off; ``not_own`` says why that may keep nobody out, if it may not."""
+        """The workers' access was revoked; ``not_own`` says why that may keep nobody out, if it may not."""
         message = f"its credentials were revoked at {at} {revoked(job.annotations)}; {_given_up(plan, measured)}"
         if not_own is not None:
             message += f". The revocation stopped its workers, but their access remains: {not_own}"
@@ -212,16 +218,20 @@ class ReplayReport:
     ) -> None:
         if measured is not None:
             self._measure(job, measured)
-        found = conditions.stalled(
+        new_conditions = conditions.stalled(
             job, self._now(), reason, message, own=[holds(ConditionType.FAILED, reason, message)]
         )
         # A progress that can't be measured any more is the last one that was.
         await self._end(
-            job, found, ReplayPhase.CANCELLED, plan=plan or job.status.plan, progress=measured or job.status.progress
+            job,
+            new_conditions,
+            ReplayPhase.CANCELLED,
+            plan=plan or job.status.plan,
+            progress=measured or job.status.progress,
         )
 
     async def cancelled_before(self, job: ReplayJob, plan: ReplayPlan | None, at: str, records: int) -> None:
-        """An earlier object of this name and spec was given up."""
+        """An earlier object of this name and spec was cancelled."""
         message = (
             f"a replay of this name and spec was cancelled at {at}, after {count(records, 'record')}. {_NOT_AGAIN}"
         )
@@ -237,18 +247,18 @@ class ReplayReport:
 
     async def _not_again(self, job: ReplayJob, plan: ReplayPlan | None, message: str) -> None:
         own = [holds(ConditionType.FAILED, Reason.CANCELLED, message)]
-        found = conditions.stalled(job, self._now(), Reason.CANCELLED, message, own=own)
+        new_conditions = conditions.stalled(job, self._now(), Reason.CANCELLED, message, own=own)
         self.tell(job, Reason.CANCELLED, message)
-        await self._end(job, found, ReplayPhase.CANCELLED, plan=plan)
+        await self._end(job, new_conditions, ReplayPhase.CANCELLED, plan=plan)
 
     async def failed(self, job: ReplayJob, reason: Reason, message: str, measured: ReplayProgress | None) -> None:
         """It can't go on."""
         if measured is not None:
             self._measure(job, measured)
         own = [holds(ConditionType.FAILED, reason, message)]
-        found = conditions.stalled(job, self._now(), reason, message, own=own)
+        new_conditions = conditions.stalled(job, self._now(), reason, message, own=own)
         self.tell(job, reason, message, "Warning")
-        await self._end(job, found, ReplayPhase.FAILED, progress=measured)
+        await self._end(job, new_conditions, ReplayPhase.FAILED, progress=measured)
 
     async def _end(self, job: ReplayJob, found: list[Condition], phase: ReplayPhase, **values: Any) -> None:
         self._written.pop(job.key, None)
@@ -290,8 +300,8 @@ def _loudly(job: ReplayJob) -> str:
 
 def _broken(approval: ReplayApproval) -> str:
     glass = approval.broken_glass
-    said = f"{glass.user} broke the glass: {glass.reason}" if glass else ""
-    return f"with {len(approval.approvers)} of the {approval.needed} approvals that it needs, since {said}"
+    cause = f"{glass.user} broke the glass: {glass.reason}" if glass else ""
+    return f"with {len(approval.approvers)} of the {approval.needed} approvals that it needs, since {cause}"
 
 
 def _given_up(plan: ReplayPlan | None, measured: ReplayProgress | None) -> str:

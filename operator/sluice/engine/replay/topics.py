@@ -31,19 +31,19 @@ def topics_with(
     Raises:
         ClusterNotReadyError: it isn't known yet whether another one, which has such a Topic, is for the same Kafka.
     """
-    found: dict[str, list[Mapping[str, Any]]] = {name: [] for name in names}
-    for name, body in topics_of(context, cluster, found):
+    bodies_by_topic: dict[str, list[Mapping[str, Any]]] = {name: [] for name in names}
+    for name, body in topics_of(context, cluster, bodies_by_topic):
         if _has(body, field):
-            found[name].append(body)
+            bodies_by_topic[name].append(body)
     for other in same_kafka(context, cluster) if everywhere else ():
-        for name, body in topics_of(context, read_cluster(other), found):
+        for name, body in topics_of(context, read_cluster(other), bodies_by_topic):
             if not _has(body, field):
                 continue
             if cluster.status.cluster_id is None:
                 why = f"Sluice doesn't know Kafka's cluster id yet, and needs it to find each spec.{field} of a topic"
                 raise ClusterNotReadyError(cluster.namespace, cluster.name, why)
-            found[name].append(body)
-    return found
+            bodies_by_topic[name].append(body)
+    return bodies_by_topic
 
 
 def _has(body: Mapping[str, Any], field: str) -> bool:
@@ -66,8 +66,8 @@ def read_cluster(body: Mapping[str, Any]) -> Cluster:
         ClusterNotReadyError: its spec can't be read.
     """
     try:
-        found: Cluster = parse(body)
+        cluster: Cluster = parse(body)
     except InvalidSpecError as error:
         key, why = key_of(body), f"its spec, which may have a replay policy, can't be read: {error}"
         raise ClusterNotReadyError(key.namespace, key.name, why) from error
-    return found
+    return cluster

@@ -35,12 +35,12 @@ async def steer(context: Context, control: ReplayControl, key: Key, why: Invalid
     Raises:
         UserError: always, but for replays that have ended.
     """
-    told = f"the spec can't be read: {why}"
+    message = f"the spec can't be read: {why}"
     body = context.index.get(key)
     try:
         job: ReplayJob | None = parse(body, to_stop=True) if body is not None else None
     except InvalidSpecError as error:  # not even its cluster is known
-        raise UserError(Reason.INVALID_SPEC, told) from error
+        raise UserError(Reason.INVALID_SPEC, message) from error
     if job is None or job.status.phase in ENDED:
         return Outcome()
     if job.spec.mode is not Mode.REWIND and job.status.start_time is not None:
@@ -49,5 +49,5 @@ async def steer(context: Context, control: ReplayControl, key: Key, why: Invalid
         will = wanted(job.status.control, paused=job.paused)
         workers = await find(context.kube, objects_of(job))
         held = will is Wanted.RUN and workers is not None and (workers.get("spec") or {}).get("suspend")
-        told = f"{told}. {_HELD if held else _UNTIL_THEN[will]}"
-    raise UserError(Reason.INVALID_SPEC, told)
+        message = f"{message}. {_HELD if held else _UNTIL_THEN[will]}"
+    raise UserError(Reason.INVALID_SPEC, message)

@@ -77,21 +77,25 @@ class ReplayWorkers:
     async def look(self, job: ReplayJob, plan: ReplayPlan, assignment: str) -> Workers:
         """The state of the workers. ``assignment`` is what they would be told if they were started now."""
         kube = self._context.kube
-        found = await find(kube, objects_of(job))
-        name = found["metadata"]["name"] if found is not None else ""
-        if found is not None and not belongs_to(found, job.uid):
-            await kube.delete("batch/v1", "Job", job.namespace, name, uid=found["metadata"]["uid"])
+        worker_job = await find(kube, objects_of(job))
+        name = worker_job["metadata"]["name"] if worker_job is not None else ""
+        if worker_job is not None and not belongs_to(worker_job, job.uid):
+            await kube.delete("batch/v1", "Job", job.namespace, name, uid=worker_job["metadata"]["uid"])
             self._warn(job, f"Job {name} doesn't belong to this ReplayJob, and was deleted")
-            found = None
-        state = worker_state(found, ())
-        if found is None:
+            worker_job = None
+        state = worker_state(worker_job, ())
+        if worker_job is None:
             return state
         if state.failure is None:
-            if await self._control.taken_for_others(job, found) or not await self._follow(job, plan, assignment, found):
+            if await self._control.taken_for_others(job, worker_job) or not await self._follow(
+                job, plan, assignment, worker_job
+            ):
                 return Workers(exist=False)
-            await self._control.have_patience(job, found)
-            return state if await self.outages.look(job, found) else Workers(exist=False)
-        return worker_state(found, await kube.list("v1", "Pod", job.namespace, {"batch.kubernetes.io/job-name": name}))
+            await self._control.have_patience(job, worker_job)
+            return state if await self.outages.look(job, worker_job) else Workers(exist=False)
+        return worker_state(
+            worker_job, await kube.list("v1", "Pod", job.namespace, {"batch.kubernetes.io/job-name": name})
+        )
 
     async def pace(self, job: ReplayJob) -> None:
         """Tell the workers the pace that the spec has."""

@@ -127,12 +127,12 @@ async def _patch(
     for tries_left in reversed(range(_TRIES)):
         if body is not None and body["metadata"]["uid"] != resource.uid:
             raise ConflictError(409, "Conflict", f"{key} was deleted, and another object has its name now")
-        found = change((body or {}).get("status") or {})
-        if body is not None and not found:
+        status_patch = change((body or {}).get("status") or {})
+        if body is not None and not status_patch:
             return False
         # The API server doesn't compare UIDs when a status is patched. But no successor has this version.
         version = resource.resource_version if body is None else body["metadata"]["resourceVersion"]
-        patch = {"metadata": {"resourceVersion": version}, "status": found}
+        patch = {"metadata": {"resourceVersion": version}, "status": status_patch}
         try:
             context.index.put(
                 await context.kube.patch(API_VERSION, key.kind, key.namespace, key.name, patch, subresource="status")

@@ -1,4 +1,4 @@
-"""Objects that are being deleted: what they have in Kafka is taken back, and what didn't fail is let go."""
+"""Objects that are being deleted: what they have in Kafka is undone; if that works, their finalizer is removed."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ _KEPT: Final = {
 AGAIN_SECONDS: Final = 12.0
 """Seconds until an object that is being deleted is looked at again; with the engine's jitter never above 15."""
 LAST_TRY_SECONDS: Final = 10.0
-"""Longest time that a namespace's deletion waits for a Kafka that runs elsewhere and may be gone for good."""
+"""Longest time that a namespace's deletion waits for a Kafka that runs elsewhere and may be gone permanently."""
 
 
 async def leave(
@@ -41,12 +41,12 @@ async def leave(
     undo: Callable[[list[ResourceT]], Awaitable[Errors]],
     unhurried: Collection[Key] = (),
 ) -> Errors:
-    """Let objects go; before, those of ``take`` by ``undo``, where there still is something to undo.
+    """Remove the objects' finalizers; first call ``undo`` for those of ``take`` that still have something to undo.
 
     Returns what failed, as errors that are tried again soon.
 
     Args:
-        undo: takes back what the objects have in Kafka; the errors of those where that failed.
+        undo: removes what the objects have in Kafka; the errors of those where that failed.
         unhurried: those for which a namespace waits however long it takes, as ``undo`` writes to the API server.
     """
     spaces = sorted({resource.namespace for resource in take})

@@ -1,4 +1,4 @@
-"""Finalizers: held while there are effects outside Kubernetes to undo, and let go when nothing can be undone."""
+"""Finalizers: held while there are effects outside Kubernetes to undo, and removed when nothing can be undone."""
 
 from __future__ import annotations
 

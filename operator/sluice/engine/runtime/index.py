@@ -176,10 +176,12 @@ class Index:
             return Change.NONE
         if old is None:
             return Change.OBJECT
-        known, told = version_of(old["metadata"]), version_of(new["metadata"])
+        known, new_version = version_of(old["metadata"]), version_of(new["metadata"])
         if _uid(old) != _uid(new):
-            return Change.NONE if told < known else Change.OBJECT  # the last news of a predecessor, or a successor
-        if told <= known:
+            return (
+                Change.NONE if new_version < known else Change.OBJECT
+            )  # the last news of a predecessor, or a successor
+        if new_version <= known:
             return Change.NONE
         return Change.STATUS if _essence(old) == _essence(new) else Change.OBJECT
 

@@ -200,9 +200,9 @@ class Clusters:
             return admin
         now = self._monotonic()
         if now - connection.identified >= _TRUST_FOR:
-            found = (await admin.describe_cluster()).cluster_id
-            if found != known:
-                why = f"spec.external now leads to Kafka cluster {found}; before, it led to {known}"
+            cluster_id = (await admin.describe_cluster()).cluster_id
+            if cluster_id != known:
+                why = f"spec.external now leads to Kafka cluster {cluster_id}; before, it led to {known}"
                 raise ClusterNotReadyError(cluster.namespace, cluster.name, why)
             connection.identified = now
         return admin
@@ -223,11 +223,11 @@ class Clusters:
                 _LOG.info("%s: addresses or credentials have changed, connecting again", cluster.key)
                 if settings.read_only:  # whoever still has the former client must not write with it either
                     known.admin.settings = replace(known.settings, read_only=True)
-            made = _Connection(settings, self._make(settings), now)
-            self._connections[cluster.key] = made
+            new_connection = _Connection(settings, self._make(settings), now)
+            self._connections[cluster.key] = new_connection
             if known is not None:
                 await self._retire(known.admin)
-            return made.admin
+            return new_connection.admin
 
     async def _own(self, cluster: Cluster) -> ConnectionSettings:
         """Over mTLS to the brokers' internal listener, as the operator's own principal."""

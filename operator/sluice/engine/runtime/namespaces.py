@@ -1,7 +1,7 @@
 """Namespaces of the operator's list that are gone: the others must not suffer, and one that comes back is taken in.
 
 What is watched is settled when the process starts. A replica that has left a namespace out therefore ends when it can
-be looked after, and is started anew by Kubernetes.
+be looked after, and is restarted by Kubernetes.
 """
 
 from __future__ import annotations
@@ -36,13 +36,13 @@ async def without_absent(settings: Settings, kube: Kube) -> Settings:
     absent: dict[str, str] = {}
     for namespace in settings.watch_namespaces:
         try:
-            found = await absence(kube, namespace)
+            namespace_absence = await absence(kube, namespace)
         except KubeError as error:
             _LOG.warning("can't tell yet whether namespace %s can be managed: %s", namespace, error)
             continue
-        if found is not None:
-            absent[namespace] = found.why
-            _LOG.warning("namespace %s is left out: %s", namespace, found.why)
+        if namespace_absence is not None:
+            absent[namespace] = namespace_absence.why
+            _LOG.warning("namespace %s is left out: %s", namespace, namespace_absence.why)
     present = tuple(namespace for namespace in settings.watch_namespaces if namespace not in absent)
     if absent and not present:
         reasons = "; ".join(f"{namespace}: {why}" for namespace, why in absent.items())

@@ -55,11 +55,11 @@ class OtherReleases:
         self._marked &= set(bodies)
         for key, body in bodies.items():
             metadata = body["metadata"]
-            found = (metadata.get("annotations") or {}).get(RELEASE_ANNOTATION)
-            if found == self._name:
+            release = (metadata.get("annotations") or {}).get(RELEASE_ANNOTATION)
+            if release == self._name:
                 self._marked.add(key)
-            elif key in self._marked and found is not None:
-                self._tell(body, found)
+            elif key in self._marked and release is not None:
+                self._tell(body, release)
             else:
                 patch = {"metadata": {"uid": metadata["uid"], "annotations": {RELEASE_ANNOTATION: self._name}}}
                 await self._context.kube.patch(API_VERSION, _KIND, key.namespace, key.name, patch)

@@ -31,7 +31,7 @@ _LONGEST_PAUSE: Final = 60.0
 class Resync:
     """Lists every kind at intervals, takes in what is new, forgets what is gone, and has everything looked at.
 
-    kopf lists anew when a watch has expired (410) and doesn't tell then which objects are gone: ``relisted`` asks for a
+    kopf relists when a watch has expired (410) and doesn't tell then which objects are gone: ``relisted`` asks for a
     comparison soon. (Of a kind of which none are left nobody hears then: that waits for the next interval.)
 
     Args:
@@ -68,7 +68,7 @@ class Resync:
         """Whether the index has been filled once."""
 
     def relisted(self) -> None:
-        """A watch has been started anew: compare soon."""
+        """A watch has been restarted: compare soon."""
         if self.synced and asyncio.get_running_loop().time() - self._synced_at > _STARTUP:
             self._asked.set()
 
@@ -113,11 +113,13 @@ class Resync:
                     ghosts += await self._compare(kind, namespace)
                 except ForbiddenError as error:
                     absent[namespace] = await self._why_absent(namespace, error)
-                    if len(absent) == len(self._namespaces) and not all(found.gone for found in absent.values()):
+                    if len(absent) == len(self._namespaces) and not all(
+                        namespace_absence.gone for namespace_absence in absent.values()
+                    ):
                         raise
-        for namespace, found in absent.items():
-            _LOG.warning("namespace %s is left out: %s", namespace, found.why)
-            if found.gone:
+        for namespace, namespace_absence in absent.items():
+            _LOG.warning("namespace %s is left out: %s", namespace, namespace_absence.why)
+            if namespace_absence.gone:
                 ghosts += sum(len(self._index.replace(kind, [], [str(namespace)])) for kind in KINDS)
         self._on_absent([str(namespace) for namespace in absent])
         return ghosts
@@ -142,8 +144,8 @@ class Resync:
             for body in bodies
             if namespace in (None, body["metadata"]["namespace"])
         }
-        found = await self._kube.listing(API_VERSION, kind, namespace, keep=self._index.shared)
-        if goes_back(known, found):
+        listing = await self._kube.listing(API_VERSION, kind, namespace, keep=self._index.shared)
+        if goes_back(known, listing):
             _LOG.warning(
                 "the API server lists older versions of %s than it has shown before, as after a restore of etcd from a"
                 " backup: this replica restarts to read everything again",
@@ -151,7 +153,7 @@ class Resync:
             )
             self._on_restored()
         within = None if namespace is None else [namespace]
-        return len(self._index.replace(kind, found.bodies, within, found.version))
+        return len(self._index.replace(kind, listing.bodies, within, listing.version))
 
     async def _why_absent(self, namespace: str | None, refused: ForbiddenError) -> Absence:
         """The reason that this namespace was refused.

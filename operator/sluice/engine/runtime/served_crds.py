@@ -40,13 +40,13 @@ async def _why_older(kube: Kube) -> str:
 
 def missing(served: Mapping[str, Schema]) -> list[str]:
     """Fields of this release that the API server doesn't know; ``served`` are its schemas by kind."""
-    found = []
+    missing_parts = []
     for crd in crds().values():
         kind = crd["spec"]["names"]["kind"]
         ours = crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
         if kind in served:
-            found += list(_missing(ours, served[kind], kind))
-    return found
+            missing_parts += list(_missing(ours, served[kind], kind))
+    return missing_parts
 
 
 def _missing(ours: Schema, theirs: Schema, path: str) -> Iterator[str]:

@@ -116,10 +116,10 @@ def _names(env: Mapping[str, str], name: str) -> tuple[str, ...]:
 
 def _digests(env: Mapping[str, str], name: str) -> dict[str, str]:
     """Such as ``4.4.0=sha256:…``, by version."""
-    found = dict(text.partition("=")[::2] for text in _names(env, name))
-    if wrong := [text for text in found.values() if not _DIGEST.fullmatch(text)]:
+    digests = dict(text.partition("=")[::2] for text in _names(env, name))
+    if wrong := [text for text in digests.values() if not _DIGEST.fullmatch(text)]:
         raise ValueError(f"{name}: {wrong[0]!r} is no digest, such as sha256:… with 64 hexadecimal digits")
-    return found
+    return digests
 
 
 def _integer(env: Mapping[str, str], name: str, default: int, least: int = 1) -> int:

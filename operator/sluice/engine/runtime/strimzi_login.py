@@ -16,9 +16,9 @@ def with_strimzi_login(data: Mapping[str, str]) -> dict[str, str]:
     Strimzi has a certificate in ``user.crt`` and its key in ``user.key``. The name that belongs to a ``password`` is
     only in ``sasl.jaas.config``.
     """
-    found = {
+    login_data = {
         ours: data[theirs] for ours, theirs in (("tls.crt", "user.crt"), ("tls.key", "user.key")) if theirs in data
     }
     if named := _USERNAME.search(base64.b64decode(data.get("sasl.jaas.config", ""))):
-        found["username"] = base64.b64encode(named[1]).decode()
-    return {**found, **data}
+        login_data["username"] = base64.b64encode(named[1]).decode()
+    return {**login_data, **data}

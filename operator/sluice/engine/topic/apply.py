@@ -64,24 +64,26 @@ async def observe(admin: KafkaAdmin, topics: Sequence[Topic]) -> Observation:
     cluster, described = await asyncio.gather(
         admin.describe_cluster(), admin.each_topic([kafka_name(topic) for topic in topics])
     )
-    found = described.found
-    existing = [topic for topic in topics if kafka_name(topic) in found]
+    descriptions = described.found
+    existing = [topic for topic in topics if kafka_name(topic) in descriptions]
     wanted = {kafka_name(topic): config_keys(topic.spec, topic.status.config_keys) for topic in existing}
     configs = await admin.each_topic_config({name: keys for name, keys in wanted.items() if keys})
     if any(resets_retention(topic.spec, topic.status.config_keys) for topic in existing):
         defaults = await _defaults(admin, cluster)
         for values in configs.found.values():
             values |= {key: replace(values[key], default=defaults.get(key)) for key in RETENTION_KEYS & values.keys()}
-    suspects = any(_was_moving(topic) or may_be_moving(topic.spec, found[kafka_name(topic)]) for topic in existing)
+    suspects = any(
+        _was_moving(topic) or may_be_moving(topic.spec, descriptions[kafka_name(topic)]) for topic in existing
+    )
     moving = await _moving(admin) if suspects else {}
-    written = await _written(admin, existing, found, configs.found)
+    written = await _written(admin, existing, descriptions, configs.found)
     observation = Observation(cluster, [move for partitions in moving.values() for move in partitions.values()])
     for topic in topics:
         name = kafka_name(topic)
         if (error := described.errors.get(name) or configs.errors.get(name)) is not None:
             observation.errors[topic.key] = error
             continue
-        present, reassigning = found.get(name), frozenset[int]()
+        present, reassigning = descriptions.get(name), frozenset[int]()
         if present is not None and name in moving:
             present, reassigning = observed_moves(topic.spec, present, moving[name])
         observation.topics[topic.key] = ObservedTopic(
@@ -89,9 +91,9 @@ async def observe(admin: KafkaAdmin, topics: Sequence[Topic]) -> Observation:
             config=configs.found.get(name, {}),
             reassigning=reassigning,
             written=written.get(name),
-            protection=protection(topic, found[name]) if name in found else None,
+            protection=protection(topic, descriptions[name]) if name in descriptions else None,
             ignored=_ignored(topic),
-            former=former_size(topic.status) if name not in found else None,
+            former=former_size(topic.status) if name not in descriptions else None,
         )
     return observation
 
@@ -107,7 +109,7 @@ async def _defaults(admin: KafkaAdmin, cluster: ClusterDescription) -> dict[str,
     for broker in cluster.active_brokers:
         try:
             values = (await admin.describe_broker_configs([broker.id]))[broker.id]
-            return topic_defaults({key: found.value for key, found in values.items()})
+            return topic_defaults({key: config.value for key, config in values.items()})
         except KafkaError as error:  # another may answer
             logger.warning("what topics keep by default isn't known from broker %d: %s", broker.id, error)
     return {}
@@ -155,11 +157,11 @@ async def ever_written(admin: KafkaAdmin, topics: Sequence[TopicDescription]) ->
     """Whether topics were ever written to, by their names; None if that isn't known."""
     if not topics:
         return {}
-    asked = {
+    partitions = {
         topic.name: [TopicPartition(topic.name, partition.id) for partition in topic.partitions] for topic in topics
     }
-    ends = await admin.each_latest_offset([place for places in asked.values() for place in places])
-    return {name: was_written(ends.found.get(place) for place in places) for name, places in asked.items()}
+    ends = await admin.each_latest_offset([place for places in partitions.values() for place in places])
+    return {name: was_written(ends.found.get(place) for place in places) for name, places in partitions.items()}
 
 
 async def apply(
@@ -230,11 +232,11 @@ async def _remember_keys(context: Context, todo: Iterable[tuple[Topic, TopicPlan
 
 async def await_visible(admin: KafkaAdmin, names: Sequence[str]) -> dict[str, TopicDescription]:
     """Topics just made, as soon as brokers know them."""
-    found: dict[str, TopicDescription] = {}
+    descriptions: dict[str, TopicDescription] = {}
 
     async def unaware(missing: Sequence[str]) -> Sequence[str]:
-        found.update((await admin.each_topic(missing)).found)
-        return [name for name in missing if name not in found]
+        descriptions.update((await admin.each_topic(missing)).found)
+        return [name for name in missing if name not in descriptions]
 
     await await_brokers(names, unaware)
-    return found
+    return descriptions

@@ -52,7 +52,7 @@ async def _one_by_one(admin: KafkaAdmin, changes: Changes, errors: Errors) -> Er
         for name, error in (await admin.alter_topic_configs(batch)).items():
             if error is not None:
                 failed[name].append((batch[name], error))
-    return {name: _refusal(changes[name], found) for name, found in failed.items() if found}
+    return {name: _refusal(changes[name], failures) for name, failures in failed.items() if failures}
 
 
 def _refusal(
@@ -63,9 +63,9 @@ def _refusal(
         if error.code not in BY_KEY:
             return error
     refused = {key: value for part, _ in failed for key, value in part.items()}
-    said = " ".join(dict.fromkeys(error.message for _, error in failed))
+    error_text = " ".join(dict.fromkeys(error.message for _, error in failed))
     rest = " The rest of spec.config is applied." if len(refused) < len(changes) else ""
-    message = f"{said}{corrections(refused)}{rest}"
+    message = f"{error_text}{corrections(refused)}{rest}"
     return ConfigRefusedError(Reason.KAFKA_REFUSED, message, refused=refused)
 
 
@@ -74,14 +74,14 @@ async def _ignored(admin: KafkaAdmin, changes: Changes) -> Errors:
     current: dict[str, dict[str, str | None]] = {}
 
     async def unaware(topics: Sequence[str]) -> Sequence[str]:
-        found = (await admin.each_topic_config({name: list(changes[name]) for name in topics})).found
+        configs = (await admin.each_topic_config({name: list(changes[name]) for name in topics})).found
         current.update(
             {
                 name: {key: values[key].value for key, to in changes[name].items() if not holds(to, values.get(key))}
-                for name, values in found.items()  # others were deleted meanwhile, or can't be seen
+                for name, values in configs.items()  # others were deleted meanwhile, or can't be seen
             }
         )
-        return [name for name in found if current[name]]
+        return [name for name in configs if current[name]]
 
     return {
         name: ConfigRefusedError(Reason.CONFIG_IGNORED, ignored(name, current[name]), ignored=current[name])

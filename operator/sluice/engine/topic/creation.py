@@ -36,12 +36,14 @@ async def create(context: Context, admin: KafkaAdmin, todo: Sequence[tuple[Topic
     due = [pair for pair in todo if pair[0].key not in errors]
     answered = zip(due, await each(due, lambda pair: _announce(context, *pair)), strict=True)
     errors |= {topic.key: answer for (topic, _), answer in answered if isinstance(answer, Exception)}
-    asked = [pair for pair in due if pair[0].key not in errors]
-    if not asked:
+    to_create = [pair for pair in due if pair[0].key not in errors]
+    if not to_create:
         return errors
-    answers = await admin.create_topics([new for _, new in asked])
-    failed = {topic.key: _corrected(new, error) for topic, new in asked if (error := answers.get(new.name)) is not None}
-    denied = [topic for topic, _ in asked if (error := failed.get(topic.key)) and _is_not_ours(topic, error)]
+    answers = await admin.create_topics([new for _, new in to_create])
+    failed = {
+        topic.key: _corrected(new, error) for topic, new in to_create if (error := answers.get(new.name)) is not None
+    }
+    denied = [topic for topic, _ in to_create if (error := failed.get(topic.key)) and _is_not_ours(topic, error)]
     written = zip(denied, await each(denied, lambda topic: withdraw(context, topic.key, topic.uid)), strict=True)
     errors |= {topic.key: answer for topic, answer in written if isinstance(answer, Exception)}
     return {**failed, **errors}

@@ -66,11 +66,11 @@ async def _delete(context: Context, topics: Sequence[Topic]) -> Errors:
     managers = _managed_elsewhere(context, cluster_key(doomed[0].spec.cluster_ref, doomed[0].namespace))
     ours: list[Topic] = []
     for topic in doomed:
-        found = described.found.get(kafka_name(topic))
-        seen = InKafka(found, managers.get(found.id) if found else None)
+        description = described.found.get(kafka_name(topic))
+        seen = InKafka(description, managers.get(description.id) if description else None)
         why = why_kept(topic, allowed=True, successor=None, seen=seen)
         if why:
-            _tell_kept(context, topic, why, found)
+            _tell_kept(context, topic, why, description)
         elif why is None:
             ours.append(topic)
     errors |= await confirm(context, ours)

@@ -70,7 +70,7 @@ class Scan:
         return fingerprint
 
     def trust(self, fingerprint: bytes) -> None:
-        """Under this fingerprint, nothing was to be done."""
+        """Under this fingerprint, no change was needed."""
         if len(self._good) >= FINGERPRINTS_KEPT:
             self._good.clear()
         self._good.add(fingerprint)

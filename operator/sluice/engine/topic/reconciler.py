@@ -79,8 +79,8 @@ class TopicReconciler:
         if suspicious is not None:
             for others in self._others(cluster, live):
                 allowed, _, _ = await self._connect(others)
-                found, also_idle = await self._bring(admin, allowed)
-                brought |= found
+                outcomes, also_idle = await self._bring(admin, allowed)
+                brought |= outcomes
                 idle = idle and also_idle
             if idle:
                 scan.trust(suspicious)
@@ -171,10 +171,12 @@ class TopicReconciler:
         plans = await with_effects(self._context, admin, plans, seen)
         todo = [(topic, plans[topic.key]) for topic in owned if plans[topic.key].due]
         errors = await apply(self._context, admin, cluster, todo)
-        made = [kafka_name(topic) for topic, plan in todo if plan.create and topic.key not in errors]
-        new = await await_visible(admin, made)
-        found = {topic.key: seen.topics[topic.key].topic or new.get(kafka_name(topic)) for topic in owned}
-        done = [(topic, with_error(plans[topic.key], errors.get(topic.key)), found[topic.key]) for topic in owned]
+        created_names = [kafka_name(topic) for topic, plan in todo if plan.create and topic.key not in errors]
+        new = await await_visible(admin, created_names)
+        descriptions = {topic.key: seen.topics[topic.key].topic or new.get(kafka_name(topic)) for topic in owned}
+        done = [
+            (topic, with_error(plans[topic.key], errors.get(topic.key)), descriptions[topic.key]) for topic in owned
+        ]
         watched = await self._watch.look(admin, cluster, done)
 
         async def tell(topic: Topic) -> Outcome:
@@ -182,7 +184,7 @@ class TopicReconciler:
             if error is not None and not isinstance(error, ConfigRefusedError):
                 raise error
             looked = watched.get(topic.key, Watched())
-            return await report(self._context, topic, plans[topic.key], found[topic.key], looked, error)
+            return await report(self._context, topic, plans[topic.key], descriptions[topic.key], looked, error)
 
         for topic, outcome in zip(owned, await each(owned, tell), strict=True):
             results[topic.key] = outcome

@@ -144,19 +144,19 @@ async def _placed(
         known = Disks()
     racks = {one.id: one.rack for one in takers(cluster, await admin.describe_cluster())}
     if silent := sorted(racks.keys() - known.left.keys()):
-        told = f"the free disk space of {named('broker', list(map(str, silent)))} isn't known"
+        cause = f"the free disk space of {named('broker', list(map(str, silent)))} isn't known"
         if cluster.spec.external is None:
-            return {}, dict.fromkeys(growing, KafkaUnreachableError(f"{told}: replicas are added as soon as it is"))
+            return {}, dict.fromkeys(growing, KafkaUnreachableError(f"{cause}: replicas are added as soon as it is"))
         topics = named("topic", sorted({place.topic for place in growing}), "get")
-        message = f"{topics} more replicas, though Sluice can't check whether the disks have room: {told}"
+        message = f"{topics} more replicas, though Sluice can't check whether the disks have room: {cause}"
         context.events.publish(cluster, "Warning", Reason.REASSIGNING, message)
-    found = await asyncio.to_thread(with_room, before, growing, known, racks)
-    return found.placements, {
+    placement = await asyncio.to_thread(with_room, before, growing, known, racks)
+    return placement.placements, {
         place: KafkaRefusedError(
             Reason.REASSIGNMENT_BLOCKED,
             f"the disks have no room for more replicas of topic {place.topic}: {known.told(short)}",
         )
-        for place, short in found.blocked.items()
+        for place, short in placement.blocked.items()
     }
 
 

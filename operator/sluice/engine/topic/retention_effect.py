@@ -38,7 +38,7 @@ async def with_effects(
         counted = await _count(context, admin, {topic.name: (topic, cut) for topic, cut in shorter.values()})
     except KafkaError as error:
         counted = Answers(errors={topic.name: error for topic, _ in shorter.values()})
-    told = dict(plans)
+    new_plans = dict(plans)
     for key, (topic, cut) in shorter.items():
         if (found := counted.found.get(topic.name)) is not None:
             words = in_words(found.records or 0, found.bytes, found.groups, found.replays)
@@ -49,10 +49,10 @@ async def with_effects(
         if problem is not None and problem.reason is Reason.SHORTER_RETENTION_REFUSED and not problem.waiting:
             problem = replace(problem, message=f"{problem.message}. {words}")
         waits = bool(cut.refused)
-        told[key] = replace(
+        new_plans[key] = replace(
             plans[key], problem=problem, shortening=found if waits else None, effect=None if waits else words
         )
-    return told
+    return new_plans
 
 
 async def _count(

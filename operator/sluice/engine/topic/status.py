@@ -104,9 +104,9 @@ def with_error(plan: TopicPlan, error: Exception | None) -> TopicPlan:
         return plan
     if not isinstance(error, ConfigRefusedError):
         return dataclasses.replace(plan, refused=plan.refused | RETENTION_KEYS)
-    told = Problem(error.reason, error.message)
+    problem = Problem(error.reason, error.message)
     refused, ignored = plan.refused | error.refused, plan.ignored | error.ignored
-    return dataclasses.replace(plan, problem=told, refused=refused, ignored=ignored)
+    return dataclasses.replace(plan, problem=problem, refused=refused, ignored=ignored)
 
 
 async def forget(context: Context, keys: Sequence[Key]) -> dict[Key, Exception]:
@@ -131,19 +131,19 @@ async def forget(context: Context, keys: Sequence[Key]) -> dict[Key, Exception]:
 
 def _warnings(topic: Topic, adopted: TopicDescription | None) -> str:
     """Warnings about a topic that matches its spec; ``adopted`` is None if the topic was just created."""
-    found = []
+    warnings = []
     if topic.spec.allow_partition_increase:
-        found.append(
+        warnings.append(
             "spec.allowPartitionIncrease allows every later increase of partitions, even a mistaken one: "
             "remove it, and set spec.allowPartitions to the new number when you raise partitions"
         )
     why = None if adopted is None else protection(topic, adopted)
     if adopted is not None and why is not None and topic.spec.deletion_policy is DeletionPolicy.DELETE:
-        found.append(
+        warnings.append(
             f"topic {adopted.name} won't be deleted with this object, though deletionPolicy is Delete, "
             f"because {why}. To have it deleted, {consent(adopted)}"
         )
-    return ". ".join(found)
+    return ". ".join(warnings)
 
 
 def error_of(problem: Problem, again: float | None = None) -> Exception:

@@ -56,7 +56,7 @@ async def open_windows(
         cluster: that of the Topics.
         topics: objects that are being deleted.
         managers: gives the Topics of other MessagingClusters, by the ids of their topics.
-        tell: says why a topic stays for good.
+        tell: says why a topic stays permanently.
     """
     windows, opened, concerned = Windows(context.index.list(KIND)), Opened(), list[Topic]()
     for topic in with_restored(context, cluster.key, topics):
@@ -75,21 +75,21 @@ async def open_windows(
     elsewhere = managers()
 
     async def leave_behind(topic: Topic) -> None:
-        found = await _topic_of(context, cluster, topic)
-        if found is None or found.internal or is_reserved(found.name):
+        description = await _topic_of(context, cluster, topic)
+        if description is None or description.internal or is_reserved(description.name):
             return
-        floors = _floors(context, cluster, topic, found, windows)
+        floors = _floors(context, cluster, topic, description, windows)
         if not floors and window_of(topic, cluster.spec) is None:
             opened.rest.append(topic)
             return
-        allowed, seen = allows_namespace(cluster, topic.namespace), InKafka(found, elsewhere.get(found.id))
+        allowed, seen = allows_namespace(cluster, topic.namespace), InKafka(description, elsewhere.get(description.id))
         why = why_kept(topic, allowed=allowed, successor=_successor(context, cluster, topic), seen=seen)
-        if why is None and not Tenancy(cluster).may_claim(topic.key.kind, topic.namespace, found.name):
+        if why is None and not Tenancy(cluster).may_claim(topic.key.kind, topic.namespace, description.name):
             why = not_the_tenants(topic)
         if why:
-            tell(topic, why, found)
+            tell(topic, why, description)
         if why is None or floors:
-            await _create(context, cluster, _having(topic, found), floors, retained=why is not None)
+            await _create(context, cluster, _having(topic, description), floors, retained=why is not None)
 
     for topic, answer in zip(concerned, await each(concerned, leave_behind), strict=True):
         if isinstance(answer, Exception):
@@ -99,8 +99,8 @@ async def open_windows(
 
 async def pass_floors_on(context: Context, cluster: Cluster, keys: Sequence[Key]) -> Errors:
     """Have DeletedTopics remember the floors of Topics that lose their topics to others; returns what failed."""
-    found: list[Topic | None] = [readable(context, key) for key in keys]
-    having = [topic for topic in found if topic is not None and topic.status.floors]
+    topics: list[Topic | None] = [readable(context, key) for key in keys]
+    having = [topic for topic in topics if topic is not None and topic.status.floors]
     answers = await each(having, lambda topic: _create(context, cluster, topic, topic.status.floors, retained=True))
     return {topic.key: answer for topic, answer in zip(having, answers, strict=True) if isinstance(answer, Exception)}
 

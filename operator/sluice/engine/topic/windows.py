@@ -43,8 +43,8 @@ def claiming(context: Context, cluster: Key, names: Iterable[str]) -> list[Mappi
 
 def with_restored(context: Context, cluster: Key, topics: Sequence[Topic]) -> list[Topic]:
     """Topics, of which those that restore their topic know what the former ones knew."""
-    windows, found = Windows(context.index.list(KIND)), readable(context, cluster)
-    return [taken_over(topic, windows.of(cluster, kafka_name(topic), None), found) for topic in topics]
+    windows, cluster_object = Windows(context.index.list(KIND)), readable(context, cluster)
+    return [taken_over(topic, windows.of(cluster, kafka_name(topic), None), cluster_object) for topic in topics]
 
 
 async def with_windows(
@@ -52,26 +52,28 @@ async def with_windows(
 ) -> tuple[list[Topic], dict[Key, Exception]]:
     """Topics with their floors and windows, and the errors of those that mustn't have their topic.
 
-    What was ``seen`` of a topic that has just been restored is changed to what its spec is to be compared with.
+    What was ``seen`` of a topic that has just been restored is changed to what its spec will be compared with.
     """
     windows, now = Windows(context.index.list(KIND)), context.clock().replace(microsecond=0)
     ready: list[Topic] = []
     errors: dict[Key, Exception] = {}
-    leaving = [found for topic in topics if (found := seen.topics[topic.key].topic) and _leaves_floor(topic)]
+    leaving = [
+        description for topic in topics if (description := seen.topics[topic.key].topic) and _leaves_floor(topic)
+    ]
     written = await ever_written(admin, leaving)
     for topic in topics:
         observed = seen.topics[topic.key]
-        found = observed.topic
-        known = windows.of(cluster.key, kafka_name(topic), found.id if found else None)
-        if (error := _refusal(context, topic, found, open_one(known))) is not None:
+        description = observed.topic
+        known = windows.of(cluster.key, kafka_name(topic), description.id if description else None)
+        if (error := _refusal(context, topic, description, open_one(known))) is not None:
             errors[topic.key] = error
             continue
         if known and ((of := class_of(topic.spec, cluster.spec)) is None or of.at_most is None):
             seen.topics[topic.key] = after_restore(topic, observed, known)
         former = []
-        if found is not None and written.get(found.name) is not False:
-            own = topic.status.floors if found.id == (topic.status.topic_id or "") else []
-            former = [*own, *inherited(known, found.id)]
+        if description is not None and written.get(description.name) is not False:
+            own = topic.status.floors if description.id == (topic.status.topic_id or "") else []
+            former = [*own, *inherited(known, description.id)]
         floors, window = floors_of(topic, cluster.spec, former, now), window_of(topic, cluster.spec)
         if why := next(filter(None, (drops_remote(topic.spec, one.class_, one.at_least) for one in floors)), None):
             errors[topic.key] = UserError(Reason.BELOW_FLOOR, f"{why}. Until then the topic in Kafka stays as it is")

@@ -18,7 +18,7 @@ _PAUSE: Final = 0.05
 
 
 class Hearing:
-    """Brokers of one cluster. Whoever waits at the same time as others waits for all: what was made last is heard of
+    """Brokers of one cluster. Whoever waits at the same time as others waits for all: the newest ACL propagates
     last."""
 
     def __init__(self, admin: KafkaAdmin) -> None:

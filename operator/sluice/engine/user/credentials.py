@@ -83,8 +83,8 @@ class Held:
 
     def listener_in(self, cluster: Cluster) -> str | None:
         """Name of the cluster's listener whose addresses the Secret has."""
-        said: str | None = _annotations(self.body).get(labels.LISTENER)
-        return said or listener_at(cluster, self.data.get("bootstrap.servers"))
+        listener: str | None = _annotations(self.body).get(labels.LISTENER)
+        return listener or listener_at(cluster, self.data.get("bootstrap.servers"))
 
     def kafka_has_password(self, access: ClientAccess, cluster_id: str) -> bool:
         """Whether Sluice has set this password in the Kafka with this id."""
@@ -104,29 +104,29 @@ async def held(context: Context, user: User) -> Held:
         UserError: the Secret of that name is somebody else's.
     """
     name, former = secret_name(user), user.status.secret_name
-    found = await _secret(context, user.namespace, name)
-    if found is not None and not belongs_to(found, user.namespace, user.name):
+    secret = await _secret(context, user.namespace, name)
+    if secret is not None and not belongs_to(secret, user.namespace, user.name):
         raise UserError(
             Reason.CONFLICT,
             f"Secret {name} exists and isn't this User's, so Sluice doesn't change it. Delete it, or set "
             "another name in spec.secretName",
         )
-    if found is None and former and former != name:  # renamed: the credentials stay the same
-        found = await own(context, user, former)
-    return Held(name, found)
+    if secret is None and former and former != name:  # renamed: the credentials stay the same
+        secret = await own(context, user, former)
+    return Held(name, secret)
 
 
 async def own(context: Context, user: User, name: str) -> Body | None:
     """The Secret of that name, if it is the User's."""
-    found = await _secret(context, user.namespace, name)
-    return found if found is not None and belongs_to(found, user.namespace, user.name) else None
+    secret = await _secret(context, user.namespace, name)
+    return secret if secret is not None and belongs_to(secret, user.namespace, user.name) else None
 
 
 async def remove(context: Context, user: User, name: str) -> None:
     """Delete a Secret, if it is the User's."""
-    found = await own(context, user, name)
-    if found is not None:
-        await context.kube.delete("v1", "Secret", user.namespace, name, uid=found["metadata"]["uid"])
+    secret = await own(context, user, name)
+    if secret is not None:
+        await context.kube.delete("v1", "Secret", user.namespace, name, uid=secret["metadata"]["uid"])
 
 
 async def store(
@@ -227,7 +227,7 @@ async def _where(context: Context, cluster: Cluster, user: User, secret: Held) -
             f" {user.spec.authentication.value}: add one to its spec.listeners, or choose another authentication",
             retry_after=NO_LISTENER_SECONDS,
         )
-    servers = next((found.bootstrap_servers for found in cluster.status.listeners if found.name == listener), None)
+    servers = next((status.bootstrap_servers for status in cluster.status.listeners if status.name == listener), None)
     if not servers:
         why = f"listener {listener} has no address yet, or not every broker has it"
         raise ClusterNotReadyError(cluster.namespace, cluster.name, why)

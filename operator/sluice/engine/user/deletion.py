@@ -26,7 +26,7 @@ logger = logging.getLogger(__name__)
 
 
 async def leave(context: Context, users: Sequence[User]) -> Errors:
-    """Take from users what they have, if their cluster lives; then let the objects go.
+    """Take from users what they have, if their cluster lives; then remove the objects' finalizers.
 
     Returns what failed, as errors that are tried again soon.
     """
@@ -69,8 +69,8 @@ async def _take(context: Context, cluster: Cluster, admin: KafkaAdmin, user: Use
 
 async def secrets_of(context: Context, user: User) -> list[Held]:
     """The User's Secrets: after another name was set there may be two."""
-    found = sorted({secret_name(user), user.status.secret_name or secret_name(user)})
-    return [Held(name, await own(context, user, name)) for name in found]
+    secret_names = sorted({secret_name(user), user.status.secret_name or secret_name(user)})
+    return [Held(name, await own(context, user, name)) for name in secret_names]
 
 
 async def take_back(

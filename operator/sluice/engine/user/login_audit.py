@@ -46,11 +46,14 @@ async def audit(
 
 
 def _of_act(user: User, act: Act) -> AuditRecord:
-    whose, asked = principal(user_name(user)), f" at the request of {act.by}" if act.by else ""
+    whose, requested_by = principal(user_name(user)), f" at the request of {act.by}" if act.by else ""
     if act.cause is Cause.REVOCATION:
-        fact, what = Fact.LOGINS_REVOKED, f"all logins of {whose} were revoked{asked}, and it got the login {act.login}"
+        fact, what = (
+            Fact.LOGINS_REVOKED,
+            f"all logins of {whose} were revoked{requested_by}, and it got the login {act.login}",
+        )
     else:
-        fact, what = Fact.LOGIN_ROTATED, f"{whose} got the login {act.login}{asked}"
+        fact, what = Fact.LOGIN_ROTATED, f"{whose} got the login {act.login}{requested_by}"
     return _record(user, fact, act.at, act.login, f"{what}: {act.why}", act.by)
 
 

@@ -94,18 +94,18 @@ class UserLogins:
         """
         user, name = self.user, user_name(self.user)
         adopting = bool(self.observed.traces) and not ours
-        found = Found(await self._issued(), self.observed.logins.keys(), ours, adopting, self.observed.revoked)
-        replacement = rotation.forced(user, found)
-        if replacement is None and found.issued is not None:
-            replacement = await self._due(found.issued)
+        login_state = Found(await self._issued(), self.observed.logins.keys(), ours, adopting, self.observed.revoked)
+        replacement = rotation.forced(user, login_state)
+        if replacement is None and login_state.issued is not None:
+            replacement = await self._due(login_state.issued)
             if replacement is None:
-                return await self._keep(found, found.issued, origin)
+                return await self._keep(login_state, login_state.issued, origin)
         assert replacement is not None  # noqa: S101 - a User without a login is given one
-        login = rotation.begun_as(user, found, replacement) or login_name(name, secrets.token_bytes(ID_BYTES))
+        login = rotation.begun_as(user, login_state, replacement) or login_name(name, secrets.token_bytes(ID_BYTES))
         begun = NextLogin(name=login, cause=replacement.cause, revoke=user.annotations.get(REVOKE_ANNOTATION))
         await self._claim(origin, begun)
-        former = await self._list(found, replacement, login)
-        if replacement.cause is Cause.REVOCATION and not found.revoked:
+        former = await self._list(login_state, replacement, login)
+        if replacement.cause is Cause.REVOCATION and not login_state.revoked:
             await self.admin.create_acls([revocation_acl(name)])
         if replacement.ends_others:
             await end_logins(self.admin, name, {**self.observed.logins, name: self.observed.scram}, but=login)
@@ -114,7 +114,7 @@ class UserLogins:
         if access.password:
             await self.admin.upsert_scram(login, access.password, SCRAM)
         await self._confirm(login, replacement, password=bool(access.password))
-        issued = rotation.issued_now(user, found.issued, replacement, login, self._now)
+        issued = rotation.issued_now(user, login_state.issued, replacement, login, self._now)
         return await self._store(Present(issued, access, times, former))
 
     async def follow(self, present: Present) -> Told:

@@ -88,8 +88,8 @@ class OpenAccess:
         return "" if certain is False else lockout_warning(alone, certain=bool(certain))
 
     def _known(self, cluster: Key) -> bool | None:
-        asked = self._answers.get(cluster)
-        return asked[1] if asked is not None and self._context.clock() - asked[0] < _VALID else None
+        cached = self._answers.get(cluster)
+        return cached[1] if cached is not None and self._context.clock() - cached[0] < _VALID else None
 
     async def _ask(
         self, cluster: Key, login: ConnectionSettings, acls: Collection[AclBinding], wanted: AbstractSet[AclBinding]

@@ -102,10 +102,10 @@ async def _login(context: Context, cluster: Cluster, data: Mapping[str, str]) ->
         where = await context.clusters.settings_of(cluster)
     else:
         listener = listener_for(cluster, AuthenticationType.SCRAM_SHA_512)
-        found = [one.bootstrap_servers for one in cluster.status.listeners if one.name == listener]
-        if not found:
+        servers = [one.bootstrap_servers for one in cluster.status.listeners if one.name == listener]
+        if not servers:
             return None
-        where = ConnectionSettings(tuple(found[0].split(",")), tls=True, ca_pem=await trusted_ca(context, cluster))
+        where = ConnectionSettings(tuple(servers[0].split(",")), tls=True, ca_pem=await trusted_ca(context, cluster))
     return dataclasses.replace(
         where,
         cert_pem=None,

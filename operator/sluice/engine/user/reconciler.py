@@ -150,9 +150,9 @@ class UserReconciler:
             for user in users
             if user.paused and refusal(self._context, user.spec.cluster_ref, user.namespace) is None
         }
-        told = await each(paused.values(), lambda user: conditions.write_paused(self._context, user))
+        answers = await each(paused.values(), lambda user: conditions.write_paused(self._context, user))
         unwritten: Results = {
-            key: answer for key, answer in zip(paused, told, strict=True) if isinstance(answer, Exception)
+            key: answer for key, answer in zip(paused, answers, strict=True) if isinstance(answer, Exception)
         }
         return [user for user in users if user.key not in paused], unwritten
 
@@ -271,17 +271,17 @@ class UserReconciler:
             await fresh(self._context, user)
             await note_principal(self._context, logins.cluster, user, kafka.cluster_id, origin)
         await _change_rights(kafka, user, rights, quotas)
-        told = await logins.follow(present)
-        notes = [*told.notes, not_done(user, logins.cluster), *problems_of(user.spec.acls)]
+        login_report = await logins.follow(present)
+        notes = [*login_report.notes, not_done(user, logins.cluster), *problems_of(user.spec.acls)]
         status = UserStatus(
             user_name=name,
             cluster_id=kafka.cluster_id,
             origin=origin,
             secret_name=logins.secret.name,
             certificate_not_after=present.times[1] if present.times else None,
-            **told.fields,
+            **login_report.fields,
         )
-        return await self._report(user, status, present.times, ". ".join(filter(None, notes)), told.look_at)
+        return await self._report(user, status, present.times, ". ".join(filter(None, notes)), login_report.look_at)
 
     async def _lockout_warning(
         self, cluster: Cluster, access: ClientAccess, acls: set[AclBinding], existing: Existing

@@ -122,7 +122,7 @@ def _again(error: Exception, before: Outcome | Exception | None) -> Exception:
         return before
     if not isinstance(error, (KafkaError, WaitingError)):
         return error
-    told = f"Sluice can't check this User's ACLs against spec.tenants, and tries again: {error.message}"
+    message = f"Sluice can't check this User's ACLs against spec.tenants, and tries again: {error.message}"
     if isinstance(before, UserError):
-        return UserError(before.reason, f"{before.message}. {told}", AGAIN_SECONDS)
-    return WaitingError(Reason.KAFKA_UNREACHABLE, told, AGAIN_SECONDS)
+        return UserError(before.reason, f"{before.message}. {message}", AGAIN_SECONDS)
+    return WaitingError(Reason.KAFKA_UNREACHABLE, message, AGAIN_SECONDS)

@@ -44,8 +44,10 @@ async def mirror(context: Context, copy: DeletedTopic) -> None:
         patch = {"metadata": {"uid": copy.uid}, "spec": changes}
         context.index.put(await context.kube.patch(API_VERSION, KIND, copy.namespace, copy.name, patch))
         return  # the change has it looked at again
-    told = [one.model_copy(update={"observed_generation": copy.generation}) for one in original.status.conditions]
-    await conditions.write_status(context, copy, original.status.model_copy(update={"conditions": told}))
+    new_conditions = [
+        one.model_copy(update={"observed_generation": copy.generation}) for one in original.status.conditions
+    ]
+    await conditions.write_status(context, copy, original.status.model_copy(update={"conditions": new_conditions}))
 
 
 async def remove(context: Context, key: Key, uid: str) -> None:

@@ -59,10 +59,10 @@ class Journal:
             await self._protect()
             await Audit(self._admin, self._context.fence).write([record])
         except KafkaRefusedError as error:
-            said = (
+            explanation = (
                 f"topic {spec.topic_name} stays as it is, because Sluice can't write to the audit log: {error.message}"
             )
-            raise KafkaRefusedError(error.reason, said, code=error.code) from error
+            raise KafkaRefusedError(error.reason, explanation, code=error.code) from error
 
     async def keep_offsets(self, window: DeletedTopic) -> tuple[int, list[str]]:
         """Save the offsets of the topic's groups, and commit again those that have expired.
@@ -104,8 +104,8 @@ class Journal:
             if self._values is None:
                 self._values = await self._ledger.values()
         spec = window.spec
-        found = snapshots_from(self._values, spec.former.namespace, snapshot_prefix(window))
-        return {one.group: one for one in found if one.topic_ids == {spec.topic_name: spec.topic_id}}
+        snapshots = snapshots_from(self._values, spec.former.namespace, snapshot_prefix(window))
+        return {one.group: one for one in snapshots if one.topic_ids == {spec.topic_name: spec.topic_id}}
 
     async def _groups(self) -> Mapping[str, Positions]:
         """Offsets of all groups that Sluice may see. Share groups have none that expire."""

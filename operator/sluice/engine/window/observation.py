@@ -32,8 +32,8 @@ class Seen:
         name = window.spec.topic_name
         if name in self.topics.errors:
             raise self.topics.errors[name]
-        found = self.topics.found.get(name)
-        return found if found is not None and found.id == window.spec.topic_id else None
+        description = self.topics.found.get(name)
+        return description if description is not None and description.id == window.spec.topic_id else None
 
     def config(self, name: str) -> dict[str, ConfigValue]:
         """Settings of a topic that exists. Raises as `topic`."""

@@ -42,8 +42,8 @@ class DeletedTopicReconciler:
 
     async def reconcile(self, keys: Sequence[Key]) -> Mapping[Key, Outcome | Exception]:
         """See `sluice.engine.runtime.reconciler.Reconciler`."""
-        found: list[DeletedTopic] = [one for key in keys if (one := readable(self._context, key)) is not None]
-        originals = [one for one in found if is_original(one)]
+        deleted_topics: list[DeletedTopic] = [one for key in keys if (one := readable(self._context, key)) is not None]
+        originals = [one for one in deleted_topics if is_original(one)]
         # Without our finalizer there is nothing to undo.
         going = [one for one in originals if one.deleting and finalizer_of(KIND) in one.finalizers]
         staying = [one for one in originals if not one.deleting]
@@ -54,7 +54,7 @@ class DeletedTopicReconciler:
         results |= zip((one.key for one in retained), await each(retained, self._remember), strict=True)
         still = [one for one in staying if self._context.index.get(one.key) is not None]
         results |= _failed(still, await each(still, lambda one: ensure_copy(self._context, one)))
-        copies = [one for one in found if not is_original(one)]
+        copies = [one for one in deleted_topics if not is_original(one)]
         results |= _failed(copies, await each(copies, lambda one: mirror(self._context, one)))
         known = {body["metadata"]["uid"] for body in self._context.index.list(KIND)}
         self._saved_at = {uid: at for uid, at in self._saved_at.items() if uid in known}
@@ -85,8 +85,8 @@ class DeletedTopicReconciler:
         context = self._context
         cluster, admin = await context.clusters.to_take_back(_cluster_of(windows[0]))
         if is_read_only(cluster):
-            said = pending(["keep, restore or delete the topic in its deletion window"])
-            raise WaitingError(Reason.READ_ONLY, said, retry_after=CHECK_SECONDS)
+            message = pending(["keep, restore or delete the topic in its deletion window"])
+            raise WaitingError(Reason.READ_ONLY, message, retry_after=CHECK_SECONDS)
         seen = await observe(cluster, admin, {one.spec.topic_name for one in windows})
         journal, known = Journal(context, cluster, admin), Windows(context.index.list(KIND))
         return Look(context, cluster, admin, seen, journal, known, self._saved_at, self._now())

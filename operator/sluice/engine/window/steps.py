@@ -57,31 +57,31 @@ class Look:
 
     async def advance(self, window: DeletedTopic) -> Outcome:
         """Do what is due for a window."""
-        found, restored = self.seen.topic(window), window.status.restored
+        description, restored = self.seen.topic(window), window.status.restored
         if restored is not None and restored.complete:
-            return await self._catch_up(window, found, restored)
+            return await self._catch_up(window, description, restored)
         first = open_one(self._of_topic(window))
         if first is not None and first.key != window.key:  # deleted again while it was being restored
             raise WaitingError(Reason.PROGRESSING, f"the topic's former window, {first.key}, is still being closed")
-        window = await self._write(window, self._recalled(window, found))
-        if found is None:
+        window = await self._write(window, self._recalled(window, description))
+        if description is None:
             return await self._gone(window)
         if restored is None and (topic := self._claimant(window)) is not None:
-            window = await self._decide_for(window, topic, found)
+            window = await self._decide_for(window, topic, description)
         if (restored := window.status.restored) is not None:
             return await self._restore(window, restored)
-        return await self._keep(window, found)
+        return await self._keep(window, description)
 
     async def give_up(self, window: DeletedTopic) -> None:
         """Undo a window whose DeletedTopic is being deleted: the topic stays, as if it had been retained."""
-        found = self.seen.topic(window)
+        description = self.seen.topic(window)
         if not is_open(window):
-            await self._own_retention(window, found)
+            await self._own_retention(window, description)
             return
-        window = dataclasses.replace(window, status=self._recalled(window, found))
+        window = dataclasses.replace(window, status=self._recalled(window, description))
         message = f"{window.key} was deleted, so topic {window.spec.topic_name} stays, with its former settings"
         await self.journal.tell(window, Fact.WINDOW_CANCELLED, message)
-        if found is not None:
+        if description is not None:
             await self._configure(window, keeping.former_settings(window.status.settings))
         await self._allow(window)
 
@@ -245,8 +245,8 @@ class Look:
 
     def _of_topic(self, window: DeletedTopic) -> list[DeletedTopic]:
         spec = window.spec
-        found = self.windows.of(self.cluster.key, spec.topic_name, spec.topic_id)
-        return [one for one in found if one.spec.topic_id == spec.topic_id]
+        windows = self.windows.of(self.cluster.key, spec.topic_name, spec.topic_id)
+        return [one for one in windows if one.spec.topic_id == spec.topic_id]
 
     async def _configure(self, window: DeletedTopic, changes: Mapping[str, str | None]) -> None:
         if changes:
@@ -275,8 +275,10 @@ class Look:
 async def report(context: Context, window: DeletedTopic, reason: Reason, message: str, now: datetime) -> DeletedTopic:
     """Write the status, with the countdown."""
     until = window.status.until
-    told = conditions.ready(window, now, message, reason=reason)
-    status = window.status.model_copy(update={"conditions": told, "remaining": until and text.remaining(until, now)})
+    new_conditions = conditions.ready(window, now, message, reason=reason)
+    status = window.status.model_copy(
+        update={"conditions": new_conditions, "remaining": until and text.remaining(until, now)}
+    )
     await conditions.write_status(context, window, status)
     return dataclasses.replace(window, status=status)
 

@@ -55,14 +55,14 @@ class LastWills:
         """A pod has been listed, made, changed or deleted."""
         metadata = pod["metadata"]
         name = (metadata.get("labels") or {}).get(labels.CLUSTER)
-        found = read(pod, self._known, self._context.clock())
-        if name is None or not isinstance(found, Will):
+        fencing = read(pod, self._known, self._context.clock())
+        if name is None or not isinstance(fencing, Will):
             return
-        self._known[found.container] = None
+        self._known[fencing.container] = None
         while len(self._known) > _REMEMBERED:
             self._known.popitem(last=False)
         key = Key("MessagingCluster", metadata["namespace"], name)
-        task = asyncio.get_running_loop().create_task(self._see_to(key, metadata["name"], found))
+        task = asyncio.get_running_loop().create_task(self._see_to(key, metadata["name"], fencing))
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
@@ -78,24 +78,24 @@ class LastWills:
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
     async def _see_to(self, key: Key, pod: str, will: Will) -> None:
-        """Send a will and tell of it; a failure is told, and changes nothing: sessions time out."""
+        """Fence a dead broker and report it; a failure is reported, and changes nothing: sessions time out."""
         try:
             async with asyncio.timeout(_PATIENCE):
                 await self._until_leading()
-                outcome, said = await self._send(key, will)
+                outcome, message = await self._send(key, will)
         except TimeoutError:
-            outcome, said = "failed", f"no controller has decided within {_PATIENCE:g} s"
+            outcome, message = "failed", f"no controller has decided within {_PATIENCE:g} s"
         except KafkaError as error:
-            outcome, said = "failed", error.message
+            outcome, message = "failed", error.message
         except ClusterNotFoundError as error:
-            outcome, said = "left", error.message
+            outcome, message = "left", error.message
         except NotLeaderError:
             return
         except Exception as error:  # noqa: BLE001 - nobody else would hear of it
-            outcome, said = "failed", f"internal error of Sluice: {error!r}"
+            outcome, message = "failed", f"internal error of Sluice: {error!r}"
             _LOG.error("%s: %s couldn't be fenced", key, pod, exc_info=error)
         if self._leads():
-            self._tell_of_it(key, f"the container of {pod} died ({will.how})", outcome, said)
+            self._tell_of_it(key, f"the container of {pod} died ({will.how})", outcome, message)
 
     def _tell_of_it(self, key: Key, what: str, outcome: str, said: str) -> None:
         _LOG.info("%s: %s: %s", key, what, said, extra={"outcome": outcome})
@@ -206,19 +206,19 @@ async def _resign(controller: Controller, node: int, epoch: int, turn: int, begu
 
 async def _first(tasks: list[asyncio.Task[tuple[str, str] | None]]) -> tuple[str, str]:
     """The first decisive answer of a controller. Raise the last error if every controller failed."""
-    told, refused = 0, None
+    notified, refused = 0, None
     for done in asyncio.as_completed(tasks):
         try:
             if (answer := await done) is not None:
                 return answer
-            told += 1
+            notified += 1
         except KafkaError as error:
             refused = error
-    if refused is not None and not told:
+    if refused is not None and not notified:
         raise refused
     return (
         "resigned",
-        f"it wasn't registered as a broker; {count(told, 'other controller', 'know')} that it no longer leads",
+        f"it wasn't registered as a broker; {count(notified, 'other controller', 'know')} that it no longer leads",
     )
 
 

@@ -42,15 +42,15 @@ async def recover(
     homeless = [n for n in absent if n.id not in desired.leaving and unschedulable(pods[n.id]) is not None]
     try:
         silent = await _let_go(context, objects, absent, now)
-        lost = [found for node in homeless if (found := await _lost(objects, seen.view, node)) is not None]
+        lost = [loss for node in homeless if (loss := await _lost(objects, seen.view, node)) is not None]
     except ForbiddenError as error:
         if homeless and policy is LostVolume.REPLACE:
             name = homeless[0].name
-            told = (
+            message = (
                 f"can't check whether the volume of {name} is lost: the operator lacks the right to get and list "
                 f"nodes, and to get persistentvolumes ({error})"
             )
-            return [Problem(Reason.MACHINE_LOST, told, waiting=True)]
+            return [Problem(Reason.MACHINE_LOST, message, waiting=True)]
         return []
     may_ask = policy is LostVolume.REPLACE and kafka.answers and kafka.identity.bootstrapped
     state = await _ask(context, cluster) if lost and may_ask else None

@@ -72,7 +72,7 @@ async def _go_on(
     """Elect a leader, unless there has been one since: an operator that died may have done it.
 
     Returns:
-        The record as it is then; None if nothing was given up: the consent was withdrawn in time, or isn't needed.
+        The record as it is then; None if no records were discarded: the consent was withdrawn in time, or isn't needed.
     """
     place = _place(record)
     now = outcome(record, await admin.describe_candidates(place))

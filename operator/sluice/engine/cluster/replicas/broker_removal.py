@@ -46,7 +46,7 @@ class Remover:
             may_stop: brokers can go.
 
         Returns:
-            What controllers wait for before they stop; None if nothing is to be done for any node.
+            What controllers wait for before they stop; None if no node needs any work.
         """
         observed = {
             node: (stateful_set, self._observe(node, name, stateful_set, known, seen))
@@ -96,8 +96,8 @@ class Remover:
                 # The volume first: it counts as long as there is a StatefulSet, or it says nothing else.
                 kept = await self._retire(cluster, names.volume_claim(name))
                 await self._objects.delete(stateful_set)
-                told = f"{name} was removed: it had no replicas left, and {kept}"
-                self._context.events.publish(cluster, "Normal", Reason.BROKER_REMOVED, told)
+                message = f"{name} was removed: it had no replicas left, and {kept}"
+                self._context.events.publish(cluster, "Normal", Reason.BROKER_REMOVED, message)
 
     async def _retire(self, cluster: Cluster, name: str) -> str:
         claim = self._objects.get("PersistentVolumeClaim", name)

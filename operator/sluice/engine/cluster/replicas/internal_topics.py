@@ -38,8 +38,8 @@ class InternalTopics:
         topics = (await admin.each_topic(sorted(wanted))).all()
         if moves := more_copies(topics, wanted, takers(cluster, await admin.describe_cluster())):
             growing = named("topic", sorted({place.topic for place in moves}), "get")
-            told = f"{growing} more replicas, because there are more brokers than when they were created"
-            self._context.events.publish(cluster, "Normal", Reason.REASSIGNING, told)
+            message = f"{growing} more replicas, because there are more brokers than when they were created"
+            self._context.events.publish(cluster, "Normal", Reason.REASSIGNING, message)
             return [str(error) for error in (await resize(self._context, cluster, admin, moves)).values()]
         if not complete(topics, wanted):
             return []  # some are being copied, or a broker is missing

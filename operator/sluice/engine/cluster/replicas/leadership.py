@@ -71,18 +71,18 @@ class Leaderships:
         topics = (await admin.describe_topics()).values()
         if wanted and await _spread_out(admin, topics):
             return False  # brokers hear of it a moment later
-        found = leadership(topics)
-        if wanted and found.electable:
-            await admin.elect_preferred(found.electable)
-            found, before = leadership((await admin.describe_topics()).values()), found
-            if told := _told(before, found):
-                self._context.events.publish(cluster, "Normal", Reason.LEADERS_RESTORED, told)
+        leaders = leadership(topics)
+        if wanted and leaders.electable:
+            await admin.elect_preferred(leaders.electable)
+            leaders, before = leadership((await admin.describe_topics()).values()), leaders
+            if message := _told(before, leaders):
+                self._context.events.publish(cluster, "Normal", Reason.LEADERS_RESTORED, message)
         metrics = self._context.metrics
         series: dict[Labels, float] = {
-            (cluster.namespace, cluster.name, str(broker)): count for broker, count in found.astray.items()
+            (cluster.namespace, cluster.name, str(broker)): count for broker, count in leaders.astray.items()
         }
         metrics.replace(cluster.key, metrics.leaders_astray, series)
-        if found.restored or not wanted:
+        if leaders.restored or not wanted:
             self._restored[cluster.key] = dict(ready), now
             return True
         return False
@@ -94,7 +94,7 @@ class Leaderships:
 
 
 async def _spread_out(admin: KafkaAdmin, topics: Iterable[TopicDescription]) -> bool:
-    """Give each broker its share of Kafka's own topics; whether anything was to be done."""
+    """Give each broker its share of Kafka's own topics; whether any work was needed."""
     orders = {place: order for topic in topics if topic.internal for place, order in spread(topic).items()}
     if orders:
         for error in (await admin.reassign(orders, resizes=False)).values():

@@ -61,7 +61,7 @@ def wanted_transfers(
 class Reassignments:
     """Moves replicas off brokers that go or are gone, back to those that return, and to new ones.
 
-    A large cluster has many partitions to ask for, so that this is done only while something is to be moved, or was.
+    A large cluster has many partitions to ask for, so that this is done only while a move is needed, or was.
     """
 
     def __init__(self, context: Context) -> None:
@@ -120,12 +120,12 @@ class Reassignments:
             was, is_ = before.get(node.id), node.transfer
             template = _BEGINS[is_] if is_ is not None else _ENDS.get(was) if was is not None else None
             if was is not is_ and template is not None:
-                told = template.format(node.name)
+                message = template.format(node.name)
                 if is_ is None and was is Transfer.BALANCING and REBALANCE_ANNOTATION not in cluster.annotations:
-                    told = "replicas are no longer being balanced, because the annotation was removed"
-                events[told] = "Warning" if is_ is Transfer.REPLACED else "Normal"
-        for told, type_ in events.items():  # once, where it is about all brokers
-            self._context.events.publish(cluster, type_, Reason.REASSIGNING, told)
+                    message = "replicas are no longer being balanced, because the annotation was removed"
+                events[message] = "Warning" if is_ is Transfer.REPLACED else "Normal"
+        for message, type_ in events.items():  # once, where it is about all brokers
+            self._context.events.publish(cluster, type_, Reason.REASSIGNING, message)
 
     def unknown(self, key: Key) -> None:
         """Nothing is moved, or it can't be told."""
@@ -227,10 +227,10 @@ def recorded(objects: ClusterObjects) -> dict[int, Placements]:
 
 
 def _by_topic(record: Placements) -> Mapping[str, Mapping[int, tuple[int, ...]]]:
-    found: dict[str, dict[int, tuple[int, ...]]] = {}
+    by_topic: dict[str, dict[int, tuple[int, ...]]] = {}
     for name, replicas in record.items():
-        found.setdefault(name.topic, {})[name.partition] = replicas
-    return found
+        by_topic.setdefault(name.topic, {})[name.partition] = replicas
+    return by_topic
 
 
 def _raise_first(answers: Iterable[Exception | None]) -> None:

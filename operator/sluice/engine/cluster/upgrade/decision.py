@@ -53,12 +53,12 @@ def restart_permission(cluster: Cluster, now: datetime) -> Permission:
 
 def _vetoes(seen: Observation, kafka: KafkaView, cold: Mapping[int, str]) -> dict[int, str]:
     """Reasons to leave nodes alone for a moment, by node id."""
-    found = {}
+    vetoes = {}
     for node in (member.node for member in seen.view.members):
         if node.cut_off and kafka.may_answer:
-            found[node.id] = f"{node.name}: {node.trouble}; Sluice restarts it if Kafka doesn't answer within a minute"
+            vetoes[node.id] = f"{node.name}: {node.trouble}; Sluice restarts it if Kafka doesn't answer within a minute"
         elif node.health is Health.READY and seen.settling and node.id in kafka.fenced:
-            found[node.id] = f"{node.name} may just have started: Kafka doesn't list it as a broker yet"
+            vetoes[node.id] = f"{node.name} may just have started: Kafka doesn't list it as a broker yet"
         elif node.health is Health.READY and cold:
-            found[node.id] = f"{', '.join(cold.values())} has just come back, and is warmed up first"
-    return found
+            vetoes[node.id] = f"{', '.join(cold.values())} has just come back, and is warmed up first"
+    return vetoes

@@ -34,14 +34,14 @@ async def finalise(
         ChangedError: others have raised them, and this look began with a version that isn't possible since.
     """
     wanted, _ = target_version(cluster.spec, view.identity)
-    found = await admin.describe_features()
-    known = await _rule_out(objects, view.identity, found)
+    features = await admin.describe_features()
+    known = await _rule_out(objects, view.identity, features)
     if target_version(cluster.spec, known)[0] != wanted:
         raise ChangedError(f"feature {feature_levels.METADATA_VERSION}")
     if not at_rest or version_key(wanted) < version_key(known.version):
         return replace(view, identity=known)
     token, problems = cluster.annotations.get(FINALIZE_ANNOTATION) or None, list(view.problems)
-    asked = token is not None and token != cluster.status.finalize
+    is_requested = token is not None and token != cluster.status.finalize
     left = [
         FeatureChange(
             name=feature.name,
@@ -49,20 +49,20 @@ async def finalise(
             to=feature.highest,
             irreversible=feature_levels.irreversible(feature),
         )
-        for feature in feature_levels.pending(found)
+        for feature in feature_levels.pending(features)
     ]
-    if asked or (cluster.spec.upgrade or Upgrade()).finalize is Finalize.AFTER_SOAK:
+    if is_requested or (cluster.spec.upgrade or Upgrade()).finalize is Finalize.AFTER_SOAK:
         try:
             for change in [change for change in left if change in cluster.status.features]:
                 # Written down first: from the next request on older versions can't read the metadata.
                 known = await _rule_out(objects, known, [Feature(change.name, change.to, change.to)])
                 await admin.raise_feature(change.name, change.to)
                 left.remove(change)
-                told = f"feature {change.name} was raised from level {change.level} to {change.to}"
-                context.events.publish(cluster, "Normal", Reason.FINALIZED, told)
+                message = f"feature {change.name} was raised from level {change.level} to {change.to}"
+                context.events.publish(cluster, "Normal", Reason.FINALIZED, message)
         except KafkaRefusedError as error:
             problems.append(Problem(error.reason, f"Kafka refuses to raise a feature level: {error.message}"))
-    finalized = token if asked and not left else None
+    finalized = token if is_requested and not left else None
     return replace(view, identity=known, features=left, finalized=finalized, problems=problems)
 
 

@@ -80,10 +80,10 @@ class UpgradeWatches:
             return Window({}, kafka)
         upgraded = in_order(members)
         latest = now - timedelta(seconds=soak_seconds(upgraded, members, policy))
-        found = None if measured is None else lately(measured(since), measured(max(since, latest)))
+        probes = None if measured is None else lately(measured(since), measured(max(since, latest)))
         ids = {member.node.id for member in upgraded}
         loads, answers = await self.look(cluster, seen.desired.nodes, ids, since, policy.analysis)
-        return Window(found, kafka, loads, answers)
+        return Window(probes, kafka, loads, answers)
 
     async def look(
         self, cluster: Cluster, nodes: Sequence[Node], upgraded: Collection[int], since: datetime, analysis: Analysis
@@ -92,18 +92,18 @@ class UpgradeWatches:
         watch = self._watches.get(cluster.key)
         if watch is None or watch.since != since:
             watch = self._watches[cluster.key] = _Watch(since)
-        asked = self._questions(cluster, nodes, upgraded, analysis.prometheus)
+        questions = self._questions(cluster, nodes, upgraded, analysis.prometheus)
         due: list[Awaitable[None]] = []
         if analysis.load.enabled and self._due(watch.read_at, _READ_AGAIN):
             watch.read_at = self._context.clock()
             due += [self._read_one(watch, node) for node in nodes]
         prometheus = analysis.prometheus
-        if prometheus and asked and self._due(watch.asked_at, timedelta(seconds=prometheus.interval_seconds)):
+        if prometheus and questions and self._due(watch.asked_at, timedelta(seconds=prometheus.interval_seconds)):
             watch.asked_at = self._context.clock()
-            due.append(self._ask(watch, cluster, prometheus, asked))
+            due.append(self._ask(watch, cluster, prometheus, questions))
         await asyncio.gather(*due)
         loads = _loads(watch) if analysis.load.enabled else None
-        return loads, [watch.answers.get(question, Answers(question)) for question in asked]
+        return loads, [watch.answers.get(question, Answers(question)) for question in questions]
 
     def _due(self, last: datetime | None, interval: timedelta) -> bool:
         return last is None or self._context.clock() - last >= interval
@@ -168,7 +168,7 @@ class UpgradeWatches:
 
 
 def _loads(watch: _Watch) -> Loads:
-    found = {
+    load_by_node = {
         node: load(readings[0], readings[-1]) for node, readings in watch.readings.items() if node not in watch.trouble
     }
-    return Loads({node: known for node, known in found.items() if known is not None}, dict(watch.trouble))
+    return Loads({node: known for node, known in load_by_node.items() if known is not None}, dict(watch.trouble))

@@ -191,12 +191,12 @@ def unready_since(pod: Mapping[str, Any] | None) -> datetime | None:
 
 def readiness(objects: ClusterObjects, nodes: Sequence[Node]) -> dict[str, datetime]:
     """Times since which nodes are ready, or aren't, by the node's name."""
-    found = {}
+    ready_since = {}
     for node in nodes:
         pod = objects.get("Pod", node.pod)
         if (since := serving_since(pod) or unready_since(pod)) is not None:
-            found[node.name] = since
-    return found
+            ready_since[node.name] = since
+    return ready_since
 
 
 def recently_started(objects: ClusterObjects, nodes: Sequence[Node], now: datetime) -> bool:

@@ -35,7 +35,7 @@ from sluice.worker.assignment import Access
 logger = logging.getLogger(__name__)
 
 LOOK: Final = timedelta(seconds=10)
-"""Between two looks at what lets workers in: they bear with what somebody has deleted for twice as long."""
+"""Between two checks of the workers' credentials: they bear with what somebody has deleted for twice as long."""
 _OWN_SCRAM: Final = "SCRAM-SHA-512"
 """Mechanism of the listeners that Sluice makes."""
 _SHARED: Final = (
@@ -113,7 +113,7 @@ class ReplayAccess:
     async def credentials(
         self, admin: KafkaAdmin, name: str, route: Route, secret: Mapping[str, Any] | None
     ) -> Credentials:
-        """Files that let the workers in; those of ``secret``, which they have, are kept while they are good.
+        """The workers' credential files; those of ``secret``, which they have, are kept while they are good.
 
         Raises:
             KafkaRefusedError: Sluice may not make (or look after) a password, and there is no other.
@@ -129,7 +129,7 @@ class ReplayAccess:
             return Credentials(files, name, min(due, now + LOOK))
         present = login_of(secret)
         try:
-            made = await let_in(admin, name, route.access.sasl_mechanism or _OWN_SCRAM, present, lifetime, now)
+            login = await let_in(admin, name, route.access.sasl_mechanism or _OWN_SCRAM, present, lifetime, now)
         except KafkaRefusedError as error:
             # Who has a login of the replay's own isn't given a mightier one.
             if present and generation_of(name, present.user) is not None:
@@ -144,12 +144,12 @@ class ReplayAccess:
             note = f"{_SHARED} ({error.message})"
             return Credentials({**trusted, **route.shared}, name, now + LOOK, own=False, note=note)
         return Credentials(
-            {**trusted, "username": made.user, "password": made.password},
-            made.user,
-            min(made.due, now + LOOK),
-            made.since,
-            made.fresh,
-            ("its password in Kafka",) if made.lost else (),
+            {**trusted, "username": login.user, "password": login.password},
+            login.user,
+            min(login.due, now + LOOK),
+            login.since,
+            login.fresh,
+            ("its password in Kafka",) if login.lost else (),
         )
 
     @property
@@ -195,7 +195,9 @@ class ReplayAccess:
         return True
 
     async def _listener(self, cluster: Cluster, listener: str, authentication: AuthenticationType) -> Route:
-        servers = next((found.bootstrap_servers for found in cluster.status.listeners if found.name == listener), None)
+        servers = next(
+            (status.bootstrap_servers for status in cluster.status.listeners if status.name == listener), None
+        )
         if not servers:
             raise ClusterNotReadyError(cluster.namespace, cluster.name, f"listener {listener} has no address yet")
         trusted = await self._secret(cluster, names.ca_cert_secret(cluster.name), "ca.crt")
@@ -290,14 +292,14 @@ def login_settings(route: Route, made: Credentials) -> ConnectionSettings:
 
 def not_own(warnings: Iterable[str]) -> str | None:
     """The plan's warning that the workers' credentials aren't the replay's own, or None."""
-    return next((said for said in warnings if said.startswith((_SHARED, _NO_LOGIN))), None)
+    return next((warning for warning in warnings if warning.startswith((_SHARED, _NO_LOGIN))), None)
 
 
 def _files(settings: ConnectionSettings) -> dict[str, str]:
-    found = {
+    files = {
         "user.crt": settings.cert_pem,
         "user.key": settings.key_pem,
         "username": settings.username,
         "password": settings.password,
     }
-    return {name: value for name, value in found.items() if value}
+    return {name: value for name, value in files.items() if value}

@@ -68,7 +68,7 @@ class LetIn:
 
 
 class WorkerCredentials:
-    """Lets workers in: their credentials, their rights, and the Secrets that they mount."""
+    """The workers' access: their credentials, their rights, and the Secrets that they mount."""
 
     def __init__(self, context: Context, access: ReplayAccess) -> None:
         self._context = context
@@ -85,7 +85,7 @@ class WorkerCredentials:
 
         A dry run has no workers, so withheld credentials are only a note there.
         """
-        found = Foreseen()
+        forecast = Foreseen()
         for side in sides(job):
             cluster = self._context.clusters.resolve(side.cluster, job.namespace)
             try:
@@ -95,58 +95,58 @@ class WorkerCredentials:
             except CredentialsWithheldError as error:
                 if not job.spec.dry_run:
                     raise
-                found.withheld = True
-                found.notes.append(_of(side, error.message))
+                forecast.withheld = True
+                forecast.notes.append(_of(side, error.message))
             else:
-                found.notes += [_of(side, route.note)] if route.note else []
-        return found
+                forecast.notes += [_of(side, route.note)] if route.note else []
+        return forecast
 
     async def let_in(self, job: ReplayJob, kafkas: Kafkas, routes: Routes) -> LetIn:
-        """All that lets the workers in; what is missing is made, and what is past its time followed by another.
+        """All of the workers' credentials; what is missing is made, and what is past its time followed by another.
 
         Raises:
             KafkaUnreachableError, KafkaRefusedError: it can't be made in one of the clusters, which the text names.
         """
-        made: list[tuple[Side, Credentials, Sequence[str]]] = []
+        grants: list[tuple[Side, Credentials, Sequence[str]]] = []
         for side, route in routes.ways:
             with about(side.told):
-                made.append((side, *await self._at(job, kafkas, side, route)))
+                grants.append((side, *await self._at(job, kafkas, side, route)))
         return LetIn(
-            min(found.renew_at for _, found, _ in made),
-            [_of(side, lost) for side, found, _ in made for lost in found.lost],
-            [_of(side, note) for side, _, notes in made for note in notes],
+            min(credentials.renew_at for _, credentials, _ in grants),
+            [_of(side, lost) for side, credentials, _ in grants for lost in credentials.lost],
+            [_of(side, note) for side, _, notes in grants for note in notes],
         )
 
     async def _at(self, job: ReplayJob, kafkas: Kafkas, side: Side, route: Route) -> tuple[Credentials, Sequence[str]]:
         """Credentials in one cluster, and what to know of them."""
         objects, name = objects_of(job), run_of(job)
         admin, secret = await _admin(kafkas, side), side.secret(objects)
-        found = await self._context.kube.get("v1", "Secret", job.namespace, secret)
+        existing_secret = await self._context.kube.get("v1", "Secret", job.namespace, secret)
         # Before the first workers, a Secret of this name may be somebody else's, who would know the password in it.
-        trusted = found if job.status.start_time is not None else None
-        made = await self._access.credentials(admin, name, route, trusted)
-        lost = [*made.lost, *(["its Secret"] if found is None else [])]
-        notes = [made.note] if made.note else []
-        if made.own:
+        trusted = existing_secret if job.status.start_time is not None else None
+        credentials = await self._access.credentials(admin, name, route, trusted)
+        lost = [*credentials.lost, *(["its Secret"] if existing_secret is None else [])]
+        notes = [credentials.note] if credentials.note else []
+        if credentials.own:
             if side.commits:
-                notes += [note] if (note := await cap(admin, made.user, job.spec)) else []
+                notes += [note] if (note := await cap(admin, credentials.user, job.spec)) else []
             # Whose transactions are open in a topic, only those see who may read it (`unended`).
             reads = (*side.reads, *side.writes) if route.foreign else side.reads
-            wanted = rights(name, made.user, reads, side.writes, side.watched, commits=side.commits)
+            wanted = rights(name, credentials.user, reads, side.writes, side.watched, commits=side.commits)
             refused = None
             if route.foreign:
                 cluster = self._context.clusters.resolve(side.cluster, job.namespace)
-                login = login_settings(route, made)
+                login = login_settings(route, credentials)
                 refused = await self._open_access.locking_out(cluster.key, admin, login, wanted)
             if refused is not None:
                 notes.append(OPEN)
-            more = await self._access.allow(admin, made.user, wanted - (refused or set()))
+            more = await self._access.allow(admin, credentials.user, wanted - (refused or set()))
             # Where others' first ACLs call for ours, nobody has deleted any.
-            lost += ["rights"] if more and not made.fresh and refused is None else []
+            lost += ["rights"] if more and not credentials.fresh and refused is None else []
         # Without any credentials it is empty, and mounted all the same.
-        if found is None or made.fresh or dict(made.files) != decode(found):
-            await self._context.kube.apply(credentials_secret(objects, made.files, made.since, secret))
-        return replace(made, lost=tuple(lost)), notes
+        if existing_secret is None or credentials.fresh or dict(credentials.files) != decode(existing_secret):
+            await self._context.kube.apply(credentials_secret(objects, credentials.files, credentials.since, secret))
+        return replace(credentials, lost=tuple(lost)), notes
 
 
 async def _admin(kafkas: Kafkas, side: Side) -> KafkaAdmin:

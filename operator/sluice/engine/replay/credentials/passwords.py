@@ -1,7 +1,7 @@
 """Passwords of a replay's workers: made, kept while they are good, followed by others, and taken away.
 
 Rights are given after the password, and taken before it: who has rights has a password, so that Kafka's list of
-passwords names everybody who may have been let in.
+passwords names everybody who may have been given credentials.
 """
 
 from __future__ import annotations
@@ -79,7 +79,7 @@ async def let_in(
 
 
 async def take_all(admin: KafkaAdmin, run: str, present: Login | None) -> None:
-    """Take rights and passwords of everybody who was let in, also by an operator that died in between."""
+    """Revoke rights and passwords of everybody who was given credentials, also by an operator that died in between."""
     known = await admin.describe_scram_of(run)
     generation = (generation_of(run, present.user) if present else None) or 1
     # One whose password somebody has deleted may have its rights still.

@@ -21,7 +21,7 @@ logger = logging.getLogger(__name__)
 
 _KEY: Final = "producer_byte_rate"
 _ROOM: Final = 10
-"""A tenth: Kafka counts requests, workers the batches in them, and who keeps to the limit isn't to be throttled."""
+"""A tenth: Kafka counts requests, workers the batches in them, and who keeps to the limit mustn't be throttled."""
 _TOGETHER_SECONDS: Final = 20
 """In so long a quota lets through what all workers write together: a third of their transactions' timeout."""
 
@@ -57,7 +57,7 @@ def quota(spec: ReplayJobSpec) -> float | None:
 
 
 def _writes_together(spec: ReplayJobSpec) -> bool:
-    """Whether records are shared out, to partitions or between the target and the dead-letter topic."""
+    """Whether records are distributed, to partitions or between the target and the dead-letter topic."""
     if spec.mode is Mode.REDRIVE or (spec.validation and spec.validation.on_invalid is OnInvalid.DEAD_LETTER):
         return True
     return spec.target.partitioning is TargetPartitioning.BY_KEY

@@ -1,7 +1,7 @@
-"""Revoking a running replay's credentials: its workers are cut off first, and asked afterwards.
+"""Revoking a running replay's credentials: its workers lose their access first, and are asked afterwards.
 
 The order makes it certain: without rights nothing can be written or committed any more, whatever a worker does that
-nobody can stop; then what it has left open is aborted under its own transactional id, as for a replay that is given up.
+nobody can stop; then what it has left open is aborted under its own transactional id, as for a cancelled replay.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ AUDIT_SECONDS: Final = 2.0
 
 
 class Revocation:
-    """Cuts workers off. Each step may be an operator's last, and doing it again does no harm."""
+    """Revocation of the workers' access. Each step may be an operator's last, and doing it again does no harm."""
 
     def __init__(self, context: Context, access: ReplayAccess, trail: ReplayTrail) -> None:
         self._context = context

@@ -58,16 +58,16 @@ async def rest_of(context: Context, admin: KafkaAdmin, job: ReplayJob, planned: 
     """
     if planned.plan is None:
         return planned
-    found, unreadable = await _look(context, admin, job, planned.plan)
-    earlier = [one.earlier for one in found]
+    runs, unreadable = await _look(context, admin, job, planned.plan)
+    earlier = [one.earlier for one in runs]
     own = [one for one in earlier if same_run(key_of(job), one.key)]
     left = rest(job.spec, likeness_of(job), planned, own)
     if left.plan is None:
         return left
     # Earlier specs of this ReplayJob copy no more: what they have left is taken from them before anything begins.
     others = [replace(one, open=one.open and one not in own) for one in earlier]
-    told = warnings(job.spec, left.plan, others, unreadable)
-    return replace(left, plan=left.plan.model_copy(update={"warnings": [*left.plan.warnings, *told]}))
+    new_warnings = warnings(job.spec, left.plan, others, unreadable)
+    return replace(left, plan=left.plan.model_copy(update={"warnings": [*left.plan.warnings, *new_warnings]}))
 
 
 async def take_over(context: Context, admin: KafkaAdmin, job: ReplayJob, entry: LedgerEntry) -> bool:
@@ -76,17 +76,17 @@ async def take_over(context: Context, admin: KafkaAdmin, job: ReplayJob, entry: 
     Their workers have gone with their object. But one may live on a node that nobody reaches, and start again there.
     Doing it again does no harm. Raises as `rest_of`.
     """
-    found, _ = await _look(context, admin, job, entry.plan)
+    runs, _ = await _look(context, admin, job, entry.plan)
     taken = False
-    for one in _rivals(job, entry.plan, found):
+    for one in _rivals(job, entry.plan, runs):
         for shard, owners in withdrawn(one.entry.plan, {p: one.committed[at] for p, at in one.places.items()}).items():
             given = {shard: {one.places[place]: owner for place, owner in owners.items()}}
             written = await _written(admin, job, entry.plan, one.entry.plan)
             await hand_over(admin, context.fence, run_name(one.entry.key), given, written)
             taken = True
     if taken:
-        found, _ = await _look(context, admin, job, entry.plan)
-    earlier = [one.earlier for one in found if same_run(key_of(job), one.earlier.key)]
+        runs, _ = await _look(context, admin, job, entry.plan)
+    earlier = [one.earlier for one in runs if same_run(key_of(job), one.earlier.key)]
     # A plan of an earlier release was accepted with what it copies again, unless only judgements differ.
     old = entry.likeness is None
     return bool(in_the_way(job.spec, likeness_of(job), entry.plan, earlier, alike=old))
@@ -97,9 +97,9 @@ async def retire(context: Context, admin: KafkaAdmin, job: ReplayJob, plan: Repl
 
     Returns the run names of all that it goes on with.
     """
-    found, _ = await _look(context, admin, job, plan)
-    runs = [run_name(one.entry.key) for one in found if one.entry.successor == key_of(job)]
-    for one in _rivals(job, plan, found):
+    earlier_runs, _ = await _look(context, admin, job, plan)
+    runs = [run_name(one.entry.key) for one in earlier_runs if one.entry.successor == key_of(job)]
+    for one in _rivals(job, plan, earlier_runs):
         ended = one.entry.ended(LedgerState.CANCELLED, job.uid, conditions.stamp(context.clock()), None)
         positions = tuple(one.earlier.copied[p.place] for p in one.entry.plan.partitions)
         counts = replace(one.earlier.counts, samples=())  # whoever goes on says what stays left out
@@ -127,14 +127,14 @@ async def _look(
         return [], []
     known, unreadable = await Ledger(admin, context.fence).written_to(ids)
     like, wanted = judged_otherwise(job.namespace, job.name, job.spec), stretches(plan)
-    found = []
+    runs = []
     for one in known:
         entry, own = one.entry, same_run(key_of(job), one.entry.key)
         if entry.key == key_of(job) or not (own or common(wanted, stretches(entry.plan))):
             continue
         likeness = entry.likeness or (like.get(entry.key) if own else None)
-        found.append(await _how_far(context, admin, replace(one, entry=replace(entry, likeness=likeness)), job, own))
-    return found, unreadable
+        runs.append(await _how_far(context, admin, replace(one, entry=replace(entry, likeness=likeness)), job, own))
+    return runs, unreadable
 
 
 async def _how_far(context: Context, admin: KafkaAdmin, known: Known, job: ReplayJob, own: bool) -> _Found:
@@ -186,8 +186,8 @@ def _places(plan: ReplayPlan, committed: Collection[TopicPartition], elsewhere: 
     A replay that shares a source and a target with another one has its source in the same cluster as that.
     """
     names = {(topic.target if elsewhere else topic.source): topic.source for topic in plan.topics or ()}
-    found = {((names.get(at.topic, "") if plan.topics else ""), at.partition): at for at in committed}
-    return {p.place: found[p.place] for p in plan.partitions if p.place in found}
+    by_place = {((names.get(at.topic, "") if plan.topics else ""), at.partition): at for at in committed}
+    return {p.place: by_place[p.place] for p in plan.partitions if p.place in by_place}
 
 
 async def _written(admin: KafkaAdmin, job: ReplayJob, plan: ReplayPlan, other: ReplayPlan) -> list[str]:

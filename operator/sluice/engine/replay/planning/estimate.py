@@ -96,18 +96,18 @@ async def expected(
     if not specimens:
         why = "no records were found in the range: Kafka may have deleted them meanwhile"
         return None, f"there is no estimate, since {why}. {_RETRY}"
-    asked = {topic: _asked(job.spec, by) for topic, by in zip(sources, schemas, strict=True)}
+    rules_by_topic = {topic: _asked(job.spec, by) for topic, by in zip(sources, schemas, strict=True)}
     full = job.spec.validation is not None and job.spec.validation.samples is Samples.FULL
     try:
-        found = await _judged(Trial(asked, _few(specimens), full, _ways(job, plan)))
+        trial_result = await _judged(Trial(rules_by_topic, _few(specimens), full, _ways(job, plan)))
     except TimeoutError:  # the plan is there all the same
         logger.error("%s: some records of it can't be judged: no answer within %g s", job.key, _SECONDS)
         return None, f"there is no estimate, since judging some of the records took more than {_SECONDS:g} s. {_SLOW}"
     except (RuntimeError, OSError) as error:  # which may tell what is in records, so that only the log has it
         logger.error("%s: some records of it can't be judged: %s", job.key, error)
         return None, f"there is no estimate, since the process that judges some of the records failed. {_FAILED}"
-    samples = [SampleRecord.model_validate(one) for one in found.samples]
-    return estimate(job.spec, plan.offsets, shard_count(plan), found.looks, samples, found.problem), None
+    samples = [SampleRecord.model_validate(one) for one in trial_result.samples]
+    return estimate(job.spec, plan.offsets, shard_count(plan), trial_result.looks, samples, trial_result.problem), None
 
 
 def _asked(spec: ReplayJobSpec, schemas: Schemas) -> RecordRules:
@@ -125,20 +125,22 @@ def _asked(spec: ReplayJobSpec, schemas: Schemas) -> RecordRules:
 
 def _ways(job: ReplayJob, plan: ReplayPlan) -> RedriveRules | None:
     """Rules that route dead letters, or None. Pointers aren't resolved: such letters count as they are."""
-    found = ways_back(job, plan, defaultdict(int))
-    return found and replace(found, ways=tuple(replace(way, origin_id=None) for way in found.ways))
+    redrive_rules = ways_back(job, plan, defaultdict(int))
+    return redrive_rules and replace(
+        redrive_rules, ways=tuple(replace(way, origin_id=None) for way in redrive_rules.ways)
+    )
 
 
 def _few(specimens: Sequence[Specimen]) -> tuple[Specimen, ...]:
     """As many as are no more than a process should be given; one at least."""
-    found: list[Specimen] = []
+    selected: list[Specimen] = []
     size = 0
     for one in specimens:
         size += len(one.data)
-        if found and size > _MOST_BYTES:
+        if selected and size > _MOST_BYTES:
             break
-        found.append(one)
-    return tuple(found)
+        selected.append(one)
+    return tuple(selected)
 
 
 async def _judged(trial: Trial) -> Verdict:
@@ -160,6 +162,8 @@ async def _judged(trial: Trial) -> Verdict:
                 process.kill()
             await process.wait()
     if process.returncode:
-        said = errors.decode(errors="replace").strip().splitlines()
-        raise RuntimeError(f"judging some records ended with {process.returncode}: {said[-1] if said else 'no word'}")
+        error_lines = errors.decode(errors="replace").strip().splitlines()
+        raise RuntimeError(
+            f"judging some records ended with {process.returncode}: {error_lines[-1] if error_lines else 'no word'}"
+        )
     return Verdict.from_json(out.decode())

@@ -61,14 +61,14 @@ async def plan_of(
         WaitingError: a topic doesn't exist (yet).
     """
     now = context.clock()
-    found = await _look(context, kafkas, job, notes, now, everywhere=everywhere)
-    schemas, whole = tuple(one.schemas for one in found), make(job.spec, found, now)
+    observations = await _look(context, kafkas, job, notes, now, everywhere=everywhere)
+    schemas, whole = tuple(one.schemas for one in observations), make(job.spec, observations, now)
     planned = whole if whole_range else await rest_of(context, kafkas.target, job, whole)
     if whole.plan is None or planned.plan is None:
         return Made(planned, schemas)
     if (why := too_large(planned.plan)) is not None:
         return Made(Planned(None, why), schemas)
-    present = present_warnings(job.spec, whole.plan, found, now)
+    present = present_warnings(job.spec, whole.plan, observations, now)
     return Made(planned, schemas, tuple(text for text in planned.plan.warnings if text not in present))
 
 
@@ -78,10 +78,12 @@ async def _look(
     known, parts = await known_snapshots(kafkas, job, context.fence), parts_of(job)
 
     async def look(part: ReplayJob) -> Observed:
-        found = await observe(kafkas, part, notes, now, known, len(parts))
-        found = replace(found, target_keep_ms=trimmed_after(found.target.id, context.index.list("Topic")))
+        observation = await observe(kafkas, part, notes, now, known, len(parts))
+        observation = replace(
+            observation, target_keep_ms=trimmed_after(observation.target.id, context.index.list("Topic"))
+        )
         schemas = schemas_of(context, part, everywhere=everywhere)
-        return replace(found, schemas=schemas, boundary=boundary_of(context, part, everywhere=everywhere))
+        return replace(observation, schemas=schemas, boundary=boundary_of(context, part, everywhere=everywhere))
 
     return await run_concurrently(*map(look, parts))
 
@@ -97,8 +99,8 @@ async def taken_up(context: Context, kafkas: Kafkas, ledger: Ledger, job: Replay
     if entry.lasting is None:
         return entry
     now = context.clock()
-    found = await _look(context, kafkas, job, (), now)
-    warnings = [*entry.lasting, *present_warnings(job.spec, entry.plan, found, now)]
+    observations = await _look(context, kafkas, job, (), now)
+    warnings = [*entry.lasting, *present_warnings(job.spec, entry.plan, observations, now)]
     if warnings != entry.plan.warnings:
         entry = replace(entry, plan=entry.plan.model_copy(update={"warnings": warnings}))
         await ledger.write(entry)
@@ -124,14 +126,14 @@ async def planned_again(
         return entry, None
     # What earlier specs have copied was judged when the range was frozen, perhaps by an earlier release.
     # The first release, which stored no lasting warnings, looked at the Topics of one MessagingCluster alone.
-    made = await plan_of(context, kafkas, job, (), whole_range=not moved, everywhere=entry.lasting is not None)
-    planned, schemas = made.planned, made.schemas
+    new_plan = await plan_of(context, kafkas, job, (), whole_range=not moved, everywhere=entry.lasting is not None)
+    planned, schemas = new_plan.planned, new_plan.schemas
     if planned.plan is None:
         why = f"it was planned at {conditions.stamp(plan.planned_at)}, and is refused now: {planned.refusal}"
         return (_closed(entry, planned, why, context.clock()) if isinstance(planned, Done) else entry), why
     if moved:
         epochs = planned.leader_epochs
-        return replace(entry, plan=planned.plan, schemas=schemas, lasting=made.lasting, leader_epochs=epochs), None
+        return replace(entry, plan=planned.plan, schemas=schemas, lasting=new_plan.lasting, leader_epochs=epochs), None
     if (anew := with_schemas_of(job.spec, plan, planned.plan)) is plan:
         return entry, None
     added = anew.warnings[len(plan.warnings) :]

@@ -105,7 +105,7 @@ async def _look(admin: KafkaAdmin, places: Sequence[TopicPartition], at: datetim
     return Look(
         at,
         ends,
-        {place: {producer.producer_id: producer for producer in found} for place, found in producers.items()},
+        {place: {producer.producer_id: producer for producer in states} for place, states in producers.items()},
         frozenset(t.producer_id for t in transactions if t.transactional_id.startswith(RUN_PREFIX)),
         frozenset(t.producer_id for t in transactions),
     )
@@ -116,5 +116,5 @@ async def _newest(admin: KafkaAdmin, look: Look) -> Mapping[TopicPartition, int]
     positions = {place: look.ends[place] - 1 for place in dated_now(look) if look.ends.get(place)}
     if not positions:
         return {}
-    found = (await admin.each_batch_time(positions)).found
-    return {place: batch.timestamp_ms for place, batch in found.items()}
+    batches = (await admin.each_batch_time(positions)).found
+    return {place: batch.timestamp_ms for place, batch in batches.items()}

@@ -66,17 +66,17 @@ async def observe(
     there = {partition.id for partition in source.partitions}
     wanted = [TopicPartition(source.name, n) for n in wanted_partitions(job.spec, source) if n in there]
     looking = asyncio.gather(*(_target(admin, topics[name], now) for name in targets))
-    found = await looking
-    target, *others = (one for one, _ in found)
-    unnoticed = [warning for _, warning in found if warning] if job.spec.ordering is Ordering.REFUSE else []
-    asked: dict[TopicPartition, Asked] = {}
+    target_checks = await looking
+    target, *others = (one for one, _ in target_checks)
+    unnoticed = [warning for _, warning in target_checks if warning] if job.spec.ordering is Ordering.REFUSE else []
+    ranges: dict[TopicPartition, Asked] = {}
     if range_refusal(job.spec.source.range, source, known) is None:
-        asked = {place: asked_for(job.spec, place.partition, now, known) for place in wanted}
+        ranges = {place: asked_for(job.spec, place.partition, now, known) for place in wanted}
     taken = [_latest_taken(one.config, now) for one in (target, *others)]
     latest_taken = min((time for time in taken if time is not None), default=None)
     with about(kafkas.source_told):
-        partitions = await _partitions(reading, job, asked, latest_taken, beside)
-        pinned = [place for place in asked if (p := partitions[place.partition]).stable < p.latest]
+        partitions = await _partitions(reading, job, ranges, latest_taken, beside)
+        pinned = [place for place in ranges if (p := partitions[place.partition]).stable < p.latest]
         open_transactions = await _open_transactions(reading, pinned)
     return Observed(
         source=source,
@@ -84,7 +84,7 @@ async def observe(
         partitions=partitions,
         target_config=target.config,
         target_writers=target.writers,
-        looked_through=await _looked_through(admin, job.spec, target.topic, asked),
+        looked_through=await _looked_through(admin, job.spec, target.topic, ranges),
         others=tuple(others),
         origins={name: topics[name] for name in pointed},
         open_transactions=open_transactions,
@@ -108,22 +108,22 @@ async def _looked_through(
     # What is older than all that is copied supersedes none of it.
     late = {} if ids else {p: milliseconds(one.from_time) for p, one in wanted.items() if one.from_time is not None}
     if late:
-        found = await admin.offsets_for_times(late)
-        starts |= {place: ends[place] if at.offset is None else at.offset for place, at in found.items()}
+        offsets = await admin.offsets_for_times(late)
+        starts |= {place: ends[place] if at.offset is None else at.offset for place, at in offsets.items()}
     return {place.partition: max(0, ends[place] - starts[place]) for place in wanted}
 
 
 async def _topics(admin: KafkaAdmin, names: Sequence[str], where: str | None) -> Mapping[str, TopicDescription]:
-    found = await admin.describe_topics(list(dict.fromkeys(names)))
+    descriptions = await admin.describe_topics(list(dict.fromkeys(names)))
     for name in names:
-        if name not in found:
+        if name not in descriptions:
             raise WaitingError(
                 Reason.TOPIC_NOT_FOUND,
                 f"topic {name} doesn't exist{f' in {where}' if where else ''}: create it as a Topic, or create"
                 " another ReplayJob with the right name",
                 _TOPIC_RETRY,
             )
-    return found
+    return descriptions
 
 
 async def _target(admin: KafkaAdmin, topic: TopicDescription, now: datetime) -> tuple[TargetTopic, str | None]:
@@ -161,13 +161,13 @@ async def _partitions(
     stable = await admin.stable_offsets(wanted)
     candidates = {
         place: Candidate(begin, stable[place], milliseconds(to_time), late)
-        for place, found in ends.items()
-        if found.offset is not None
-        if (begin := max(found.offset, earliest[place], asked[place].from_offset or 0)) < stable[place]
+        for place, timed_offset in ends.items()
+        if timed_offset.offset is not None
+        if (begin := max(timed_offset.offset, earliest[place], asked[place].from_offset or 0)) < stable[place]
         if (to_time := asked[place].to_time) is not None and (late := times[place][1]) is not None
     }
     found_tails = await tails(admin, candidates, beside)
-    oldest = {place: found.timestamp_ms for place, found in starts.items()}
+    oldest = {place: timed_offset.timestamp_ms for place, timed_offset in starts.items()}
     firsts = {
         place: max(one.from_offset, earliest[place]) for place, one in asked.items() if one.from_offset is not None
     }

@@ -61,9 +61,9 @@ async def tails(admin: KafkaAdmin, ends: Mapping[TopicPartition, Candidate], bes
         for offset in sample_offsets(stretch.end, end.stable, each)
     ]
     samples: dict[TopicPartition, list[Stretch]] = defaultdict(list)
-    for (place, _), found in zip(places, await admin.read_at(places, read), strict=True):
-        if found is not None:
-            samples[place].append(found)
+    for (place, _), sample in zip(places, await admin.read_at(places, read), strict=True):
+        if sample is not None:
+            samples[place].append(sample)
     return {
         place: tail_of(end.found, end.stable, end.to_ms, end.late_ms, behind[place], samples[place])
         for place, end in ends.items()

@@ -34,14 +34,14 @@ def boundary_of(context: Context, job: ReplayJob, *, everywhere: bool) -> Bounda
 
 def leaves_its_regions(context: Context, job: ReplayJob, *, everywhere: bool) -> str | None:
     """The reason that a Copy or a Redrive would violate its records' residency, or None. See `boundary_of`."""
-    found = (boundary_of(context, part, everywhere=everywhere).refusal for part in parts_of(job))
-    return next((why for why in found if why is not None), None)
+    refusals = (boundary_of(context, part, everywhere=everywhere).refusal for part in parts_of(job))
+    return next((why for why in refusals if why is not None), None)
 
 
 def _held(context: Context, cluster: Cluster, names: Iterable[str], *, everywhere: bool) -> dict[str, list[Held]]:
     """The residency that each Topic requires of its topic, by the topic's name in Kafka."""
-    found = topics_with(context, cluster, names, "residency", everywhere=everywhere)
+    bodies_by_topic = topics_with(context, cluster, names, "residency", everywhere=everywhere)
     return {
         name: [Held(name, tuple(body["spec"]["residency"]), str(key_of(body))) for body in bodies]
-        for name, bodies in found.items()
+        for name, bodies in bodies_by_topic.items()
     }

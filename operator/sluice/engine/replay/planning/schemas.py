@@ -53,18 +53,18 @@ def _said(
 ) -> dict[str, Schema]:
     """The schemas of ``topics``, of those that have one."""
     cluster = context.clusters.resolve(reference, job.namespace)
-    found: dict[str, Schema] = {}
+    schemas: dict[str, Schema] = {}
     for topic, bodies in topics_with(context, cluster, topics, "schema", everywhere=everywhere).items():
         if not bodies:
             continue
         try:
-            found[topic] = Schema.of(TopicSchema.model_validate(bodies[0]["spec"]["schema"]))
+            schemas[topic] = Schema.of(TopicSchema.model_validate(bodies[0]["spec"]["schema"]))
         except ValidationError as error:
             raise UserError(
                 Reason.SCHEMA_INVALID,
                 f"the schema of topic {topic} ({key_of(bodies[0])}) can't be read, but the replay needs it: {error}",
             ) from error
-    return found
+    return schemas
 
 
 def same_schemas(context: Context, job: ReplayJob, plan: ReplayPlan) -> tuple[Schemas, ...]:

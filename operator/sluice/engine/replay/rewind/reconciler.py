@@ -72,10 +72,10 @@ class Rewinds:
             return await self._advance(job)
 
     async def _heed(self, job: ReplayJob, *, undo: bool) -> ReplayJob:
-        found = heed(job.annotations, job.status.control, (Act.UNDO,) if undo else STEERING)
-        if found is None or found is job.status.control:
+        new_control = heed(job.annotations, job.status.control, (Act.UNDO,) if undo else STEERING)
+        if new_control is None or new_control is job.status.control:
             return job
-        return await (self._report.asked(job, found) if undo else self._report.wanted(job, found))
+        return await (self._report.asked(job, new_control) if undo else self._report.wanted(job, new_control))
 
     async def _advance(self, job: ReplayJob) -> Outcome:
         if (read_only := await stopped_by_read_only(self._context, job)) is not None:
@@ -91,9 +91,9 @@ class Rewinds:
         if (waits := await self._wait_on(job, admin)) is not None:
             return waits
         ledger, group = RewindLedger(Ledger(admin, self._context.fence)), job.spec.rewind.group
-        found = await look(admin, group)
-        if found.mark is not None:  # somebody died right after the commit
-            await ledger.settle(found.mark, self._stamp())
+        group_state = await look(admin, group)
+        if group_state.mark is not None:  # somebody died right after the commit
+            await ledger.settle(group_state.mark, self._stamp())
             await unmark(admin, group)
         name = job.spec.rewind.to.snapshot
         entries = await ledger.read(key_of(job), snapshot_key(job.namespace, name) if name else None)
@@ -102,7 +102,7 @@ class Rewinds:
             await self._report.undone(job, entry, entry.plan)
         elif done is not None and done.plan is not None:
             if wish is Wanted.UNDO:
-                return await self._undo(job, admin, ledger, entries, done.plan, found)
+                return await self._undo(job, admin, ledger, entries, done.plan, group_state)
             await self._report.rewound(job, done, done.plan)
         elif wish is Wanted.UNDO:
             missing = (
@@ -120,7 +120,7 @@ class Rewinds:
             await self._report.rewind_suspended(job)
             return Outcome(requeue_after=_REST_SECONDS)
         else:
-            return await self._go(job, admin, ledger, entries, found)
+            return await self._go(job, admin, ledger, entries, group_state)
         return Outcome(requeue_after=0.0)
 
     # -- there --------------------------------------------------------------------------------------------------------
@@ -223,7 +223,7 @@ class Rewinds:
         return Outcome(requeue_after=0.0)
 
     async def _wait_on(self, job: ReplayJob, admin: KafkaAdmin) -> Outcome | None:
-        """Wait on, without a look into the ledger, if nothing else is to be done."""
+        """Wait on, without a look into the ledger, if no other work is pending."""
         waits = job.status.phase is ReplayPhase.PENDING and wanted(job.status.control, paused=job.paused) is Wanted.RUN
         if not waits or self._overdue(job):
             return None

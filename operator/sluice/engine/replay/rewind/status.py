@@ -36,9 +36,9 @@ class RewindReport(ReplayReport):
         own = [holds(ConditionType.COMPLETE, Reason.COMPLETED, "it will be undone")] if undoes else []
         if not any(condition.reason == Reason.GROUP_ACTIVE.value for condition in job.status.conditions):
             self.tell(job, Reason.GROUP_ACTIVE, message)
-        found = conditions.reconciling(job, self._now(), Reason.GROUP_ACTIVE, message, own=own)
+        new_conditions = conditions.reconciling(job, self._now(), Reason.GROUP_ACTIVE, message, own=own)
         phase = job.status.phase if undoes else ReplayPhase.PENDING
-        await self._write(job, found, phase=phase, start_time=self.begun(job))
+        await self._write(job, new_conditions, phase=phase, start_time=self.begun(job))
 
     def begun(self, job: ReplayJob) -> datetime:
         """Since when it waits for its group: the time that it rested, or that people took to approve, doesn't count."""
@@ -48,19 +48,21 @@ class RewindReport(ReplayReport):
         """The plan is frozen, or shown: ``notes`` is what would stand against it."""
         status = shown(plan, snapshot=False)
         status = status.model_copy(update={"warnings": [*status.warnings, *notes]})
-        told = "; ".join([f"{sentence(plan, done=False)} (plan {plan.hash})", *status.warnings])
-        own, ended = [holds(ConditionType.PLANNED, Reason.PLANNED, told)], {}
+        summary = "; ".join([f"{sentence(plan, done=False)} (plan {plan.hash})", *status.warnings])
+        own, ended = [holds(ConditionType.PLANNED, Reason.PLANNED, summary)], {}
         if job.spec.dry_run:
-            message = f"{told}; it is a dry run, so nothing moves"
-            found = conditions.ready(job, self._now(), message, reason=Reason.PLANNED, own=own)
+            message = f"{summary}; it is a dry run, so nothing moves"
+            new_conditions = conditions.ready(job, self._now(), message, reason=Reason.PLANNED, own=own)
             ended = {"completion_time": self._now()}
         else:
-            found = conditions.reconciling(job, self._now(), Reason.PLANNED, told, own=own)
-        self.tell(job, Reason.PLANNED, told, "Warning" if status.warnings else "Normal")
-        await self._write(job, found, phase=ReplayPhase.PLANNED, rewind=status, start_time=self.begun(job), **ended)
+            new_conditions = conditions.reconciling(job, self._now(), Reason.PLANNED, summary, own=own)
+        self.tell(job, Reason.PLANNED, summary, "Warning" if status.warnings else "Normal")
+        await self._write(
+            job, new_conditions, phase=ReplayPhase.PLANNED, rewind=status, start_time=self.begun(job), **ended
+        )
 
     async def rewind_suspended(self, job: ReplayJob) -> None:
-        """It rests, and nothing has been moved."""
+        """The rewind is suspended, and nothing has been moved."""
         reason, waits = rests(job)
         message = f"nothing has been moved, and it waits {waits}"
         if job.status.phase is not ReplayPhase.SUSPENDED:
@@ -83,8 +85,8 @@ class RewindReport(ReplayReport):
         own = [holds(ConditionType.COMPLETE, reason, message)]
         self.tell(job, reason, message)
         self._measure_moved(job, len(plan.moved))
-        found = conditions.ready(job, self._now(), message, reason=reason, own=own)
-        await self._end(job, found, phase, rewind=shown(plan, snapshot=bool(plan.moved)))
+        new_conditions = conditions.ready(job, self._now(), message, reason=reason, own=own)
+        await self._end(job, new_conditions, phase, rewind=shown(plan, snapshot=bool(plan.moved)))
 
     async def undone(self, job: ReplayJob, entry: RewindEntry, plan: RewindPlan) -> None:
         """The positions are back where they were."""
@@ -92,8 +94,8 @@ class RewindReport(ReplayReport):
         own = [holds(ConditionType.COMPLETE, Reason.UNDONE, message)]
         self.tell(job, Reason.UNDONE, message)
         self._measure_moved(job, 0)
-        found = conditions.ready(job, self._now(), message, reason=Reason.UNDONE, own=own)
-        await self._end(job, found, ReplayPhase.UNDONE)
+        new_conditions = conditions.ready(job, self._now(), message, reason=Reason.UNDONE, own=own)
+        await self._end(job, new_conditions, ReplayPhase.UNDONE)
 
     async def undo_refused(self, job: ReplayJob, why: str) -> None:
         """It stays as it is, until it is asked for with another token."""
@@ -103,19 +105,19 @@ class RewindReport(ReplayReport):
         )
         self.tell(job, Reason.REFUSED, message, "Warning")
         own = [holds(ConditionType.COMPLETE, Reason.COMPLETED, message)]
-        found = conditions.ready(job, self._now(), message, reason=Reason.COMPLETED, own=own)
+        new_conditions = conditions.ready(job, self._now(), message, reason=Reason.COMPLETED, own=own)
         control = job.status.control
-        asked = control.model_copy(update={"wanted": Wanted.RUN}) if control else None
-        await self._write(job, found, control=asked)
+        new_control = control.model_copy(update={"wanted": Wanted.RUN}) if control else None
+        await self._write(job, new_conditions, control=new_control)
 
     async def rewind_cancelled(self, job: ReplayJob, entry: RewindEntry) -> None:
-        """Somebody gave it up, or an earlier object of this name and spec."""
+        """Somebody cancelled the rewind, or an earlier object of this name and spec."""
         what = "it" if entry.uid == job.uid else "a Rewind of this name and spec"
         message = f"{what} was cancelled at {entry.at}, before anything was moved. {_NOT_AGAIN}"
         own = [holds(ConditionType.FAILED, Reason.CANCELLED, message)]
         self.tell(job, Reason.CANCELLED, message)
-        found = conditions.stalled(job, self._now(), Reason.CANCELLED, message, own=own)
-        await self._end(job, found, ReplayPhase.CANCELLED)
+        new_conditions = conditions.stalled(job, self._now(), Reason.CANCELLED, message, own=own)
+        await self._end(job, new_conditions, ReplayPhase.CANCELLED)
 
     def _measure_moved(self, job: ReplayJob, positions: int) -> None:
         metrics = self._context.metrics
