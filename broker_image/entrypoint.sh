@@ -88,6 +88,9 @@ else
     format
 fi
 
+# Kafka reads the keys for tokens only from URLs that the JVM is told of.
+keys=$(sed -n 's/^listener\.name\..*\.jwks\.endpoint\.url=//p' "$properties" | tr '\n' ,)
+
 say "starting Kafka node $NODE_ID ($PROCESS_ROLES) of cluster $cluster_id"
 # The supervisor takes this process over: it is PID 1, and passes SIGTERM on, at which Kafka hands its leaderships over
 # before it ends. A broker that dies otherwise is fenced by its last will.
@@ -97,4 +100,5 @@ exec "$home/bin/supervisor" "$properties" java ${archived:-} ${KAFKA_HEAP_OPTS:-
     -XX:+ExitOnOutOfMemoryError -Djava.awt.headless=true \
     "-Djava.security.properties=$home/config/java.security" \
     "-Dlog4j2.configurationFile=$home/config/log4j2.properties" \
+    ${keys:+"-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=${keys%,}"} \
     ${KAFKA_JVM_OPTS:-} -cp "$libs/*" kafka.Kafka "$properties"

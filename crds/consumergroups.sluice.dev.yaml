@@ -73,14 +73,73 @@ spec:
                 minItems: 1
                 type: array
                 x-kubernetes-list-type: set
+              backpressure:
+                description: Producers that are slowed while the group is behind, or a disk is nearly full.
+                properties:
+                  users:
+                    description: Users that Sluice slows. A quota applies to all topics that a user writes to; `status.backpressure.users`
+                      lists these topics.
+                    items:
+                      description: Reference to a User of the same cluster.
+                      properties:
+                        name:
+                          description: Name of the User object.
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                        namespace:
+                          maxLength: 63
+                          minLength: 1
+                          type: string
+                          description: Namespace of the User, if it isn't the group's own. That User must list the group's
+                            namespace in `spec.backpressure.allowedNamespaces`.
+                      required:
+                      - name
+                      type: object
+                    maxItems: 50
+                    minItems: 1
+                    type: array
+                  minBytesPerSecond:
+                    description: 'Lowest limit: bytes a second that each of these Users may always write to each broker. A
+                      producer has to be able to send its full buffer within its `delivery.timeout.ms`. With the defaults
+                      of Java clients, set at least 300000 for each producer of a User.'
+                    minimum: 1024
+                    type: integer
+                    format: int64
+                  after:
+                    maxLength: 32
+                    type: string
+                    description: 'Time for which the group must be behind before producers are slowed, so that more consumers
+                      can start first. Default: `5m`. If a disk is nearly full, producers are slowed at once.'
+                    x-kubernetes-validations:
+                    - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
+                      message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
+                  causes:
+                    items:
+                      description: A reason to slow producers.
+                      enum:
+                      - Lag
+                      - Disk
+                      type: string
+                    maxItems: 2
+                    minItems: 1
+                    type: array
+                    description: '`Lag`: the group misses its `lagObjective`. `Disk`: a broker''s disk is nearly full (`room:
+                      Low` in the cluster''s `status.storage`); this doesn''t work with external clusters. Default: both.'
+                    x-kubernetes-list-type: set
+                required:
+                - users
+                - minBytesPerSecond
+                type: object
               startPosition:
                 description: Position that Sluice commits in each partition without a committed offset, while the group has
-                  no members. So no client's `auto.offset.reset` decides. It applies again where committed offsets have expired.
-                  Partitions that are added to a topic later always start at their first record.
+                  no members. The clients' `auto.offset.reset` then has no effect. The position applies again where committed
+                  offsets have expired, unless `snapshots` is set. Partitions that are added to a topic later always start
+                  at their first record.
                 properties:
                   from:
-                    description: Earliest, Latest, Time or Client. With `Client`, no offset is committed, and the members'
-                      `auto.offset.reset` decides.
+                    description: 'Where the group starts: `Earliest`, `Latest`, `Time` or `Client`. With `Client`, no offset
+                      is committed, and the members'' `auto.offset.reset` decides.'
                     enum:
                     - Earliest
                     - Latest
@@ -91,27 +150,156 @@ spec:
                   time:
                     format: date-time
                     type: string
-                    description: 'With `from: Time`: the first record at or after this time.'
+                    description: 'With `from: Time`: the group starts at the first record at or after this time.'
                 type: object
                 x-kubernetes-validations:
-                - message: 'time is needed with from: Time, and not allowed otherwise'
+                - message: 'startPosition.time is needed with from: Time, and not allowed otherwise'
                   rule: (self.from == 'Time') == has(self.time)
                 default:
                   from: Earliest
+              snapshots:
+                description: Take snapshots of the committed offsets, and restore offsets from the newest one when they expire.
+                properties:
+                  every:
+                    description: 'Time between two snapshots, from `1m` to `1d`. They follow the clock in UTC: with `1h`,
+                      one is taken in the last 30 seconds of each hour.'
+                    maxLength: 32
+                    type: string
+                    x-kubernetes-validations:
+                    - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
+                      message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
+                  keep:
+                    description: Number of scheduled snapshots that are kept. Older ones are removed.
+                    maximum: 500
+                    minimum: 1
+                    type: integer
+                    format: int32
+                type: object
+                x-kubernetes-validations:
+                - message: snapshots.every has to be between 1m and 1d
+                  rule: '!has(self.every) || ((self.every.contains(''d'') ? int(self.every.substring(0, self.every.indexOf(''d'')))
+                    * 86400000 : 0) + duration(self.every.substring(self.every.indexOf(''d'') + 1) + ''0s'').getMilliseconds()
+                    >= 60000 && (self.every.contains(''d'') ? int(self.every.substring(0, self.every.indexOf(''d''))) * 86400000
+                    : 0) + duration(self.every.substring(self.every.indexOf(''d'') + 1) + ''0s'').getMilliseconds() <= 86400000)'
+              deletionPolicy:
+                description: What happens to the group in Kafka, with its offsets and snapshots, when this object is deleted.
+                enum:
+                - Retain
+                - Delete
+                type: string
+              allowRemovalOf:
+                maxLength: 1000
+                minLength: 1
+                type: string
+                description: Consent to deleting a group that existed before this object (see `status.origin`). Set it to
+                  the group's id. The group is then deleted with the object if `deletionPolicy` is `Delete`.
               lagObjective:
                 description: How far behind the group may be.
                 properties:
                   maxRecords:
                     minimum: 0
                     type: integer
-                    description: Records between the committed offsets and the ends of all partitions.
+                    description: 'Highest allowed lag in records: the distance from the committed offset to the end, summed
+                      over all partitions.'
                     format: int64
                   maxSeconds:
                     minimum: 0
                     type: integer
-                    description: Age of the oldest record not yet consumed, in seconds, in the worst partition.
+                    description: 'Highest allowed lag in seconds: the age of the oldest record that the group hasn''t consumed,
+                      in any partition.'
                     format: int64
+                  targetPercent:
+                    maximum: 99.99
+                    minimum: 95
+                    type: number
+                    description: Percentage of the time, over 30 days, in which the lag must be within `maxRecords` and `maxSeconds`,
+                      such as 99.9. The rest is the group's error budget.
                 type: object
+                x-kubernetes-validations:
+                - message: 'targetPercent needs a limit for the lag: set maxRecords or maxSeconds'
+                  rule: '!has(self.targetPercent) || has(self.maxRecords) || has(self.maxSeconds)'
+              type:
+                description: '`Share`: a share group, whose members take records as from a queue (Kafka 4.2). Default: `Consumer`,
+                  for all other groups.'
+                enum:
+                - Consumer
+                - Share
+                type: string
+              share:
+                description: 'With `type: Share`: settings of the group in Kafka.'
+                properties:
+                  deliveryCountLimit:
+                    maximum: 32767
+                    minimum: 2
+                    type: integer
+                    description: Attempts to deliver a record, after which Kafka stops delivering it (`share.delivery.count.limit`).
+                    format: int32
+                  lockDuration:
+                    maxLength: 32
+                    type: string
+                    description: Time for a member to acknowledge a record, after which Kafka delivers it again (`share.record.lock.duration.ms`).
+                    x-kubernetes-validations:
+                    - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
+                      message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
+                  maxLocks:
+                    maximum: 1000000
+                    minimum: 1
+                    type: integer
+                    description: Records of one partition that may be in flight at a time (`share.partition.max.record.locks`).
+                    format: int32
+                  isolationLevel:
+                    description: With `ReadCommitted`, members get no records of open or aborted transactions (`share.isolation.level`).
+                    enum:
+                    - ReadCommitted
+                    - ReadUncommitted
+                    type: string
+                type: object
+              deadLetters:
+                description: The group's dead-letter topic, and its limits.
+                properties:
+                  topic:
+                    description: Name in Kafka of the dead-letter topic. The group's members write to it; for a share group,
+                      the brokers write to it.
+                    maxLength: 249
+                    minLength: 1
+                    type: string
+                    x-kubernetes-validations:
+                    - rule: self.matches('^(\\.{0,2}[a-zA-Z0-9_-]|\\.{3})[a-zA-Z0-9._-]*$')
+                      message: 'deadLetters.topic isn''t a name that Kafka allows: use only letters, digits and the characters
+                        "." "_" "-", and neither "." nor ".." alone'
+                  format:
+                    description: 'Format of the dead letters'' headers, with the same values as a ReplayJob''s `redrive.format`.
+                      Sluice reads from these headers why each record failed. Default: `ShareGroup` for a share group; otherwise
+                      no reasons are read.'
+                    enum:
+                    - Connect
+                    - Spring
+                    - Sluice
+                    - ShareGroup
+                    - SmallRye
+                    type: string
+                  maxRecords:
+                    minimum: 0
+                    type: integer
+                    description: Highest allowed number of waiting dead letters. A dead letter is waiting if it is in the
+                      topic and no completed Redrive has read it.
+                    format: int64
+                  maxSeconds:
+                    minimum: 0
+                    type: integer
+                    description: Highest allowed age of the oldest waiting dead letter, in seconds.
+                    format: int64
+                  maxPerHour:
+                    minimum: 0
+                    type: integer
+                    description: Highest allowed number of waiting dead letters that arrived in the last hour.
+                    format: int64
+                required:
+                - topic
+                type: object
+                x-kubernetes-validations:
+                - message: 'deadLetters.topic can''t start with __ or sluice-: such names are reserved for Kafka and Sluice'
+                  rule: '!self.topic.startsWith(''__'') && !self.topic.startsWith(''sluice-'')'
             required:
             - clusterRef
             - topics
@@ -121,6 +309,23 @@ spec:
               rule: self.clusterRef == oldSelf.clusterRef
             - message: 'groupId can''t be changed: create another ConsumerGroup'
               rule: has(self.groupId) == has(oldSelf.groupId) && (!has(self.groupId) || self.groupId == oldSelf.groupId)
+            - message: 'backpressure needs to know when the group is behind: set lagObjective, or backpressure.causes: [Disk]'
+              rule: '!has(self.backpressure) || has(self.lagObjective) || (has(self.backpressure.causes) && !(''Lag'' in self.backpressure.causes))'
+            - message: 'type can''t be changed, because Kafka can''t change the type of a group: create another ConsumerGroup'
+              rule: (has(self.type) && self.type == 'Share') == (has(oldSelf.type) && oldSelf.type == 'Share')
+            - message: 'spec.share applies only to share groups: set type: Share, or remove spec.share'
+              rule: (has(self.type) && self.type == 'Share') || !has(self.share)
+            - message: 'Kafka writes the dead letters of a share group in its own format: remove deadLetters.format'
+              rule: '!(has(self.type) && self.type == ''Share'') || !has(self.deadLetters) || !has(self.deadLetters.format)
+                || self.deadLetters.format == ''ShareGroup'''
+            - message: 'a share group that consumes its own dead letters would write them again for ever: remove the dead-letter
+                topic from spec.topics'
+              rule: '!(has(self.type) && self.type == ''Share'') || !has(self.deadLetters) || !(self.deadLetters.topic in
+                self.topics)'
+            - message: 'a share group has no committed offsets: remove snapshots'
+              rule: '!(has(self.type) && self.type == ''Share'') || !has(self.snapshots)'
+            - message: 'Sluice doesn''t delete share groups: remove deletionPolicy, and use kafka-share-groups.sh --delete'
+              rule: '!(has(self.type) && self.type == ''Share'') || !has(self.deletionPolicy) || self.deletionPolicy != ''Delete'''
           status:
             description: Observed state of the group, without its ever-changing numbers (those are metrics).
             properties:
@@ -134,7 +339,7 @@ spec:
                   description: A condition in the shape of `metav1.Condition`.
                   properties:
                     type:
-                      description: What the condition is about.
+                      description: Name of the condition, such as `Ready`.
                       type: string
                     status:
                       description: Whether the condition holds.
@@ -173,6 +378,317 @@ spec:
               clusterId:
                 type: string
                 description: Cluster id of the Kafka that has the group.
+              backpressure:
+                description: The Users that the group may slow, and their present limits.
+                properties:
+                  users:
+                    description: The Users of `spec.backpressure.users`.
+                    items:
+                      description: A User that the group may slow, and the limit that the group asks for.
+                      properties:
+                        name:
+                          description: Name of the User object.
+                          type: string
+                        namespace:
+                          description: Namespace of the User.
+                          type: string
+                        alsoWrites:
+                          items:
+                            type: string
+                          type: array
+                          description: Other topics that the User's ACLs let it write to. Its writes to them are slowed too.
+                            `*` stands for any characters.
+                        problem:
+                          type: string
+                          description: Why the User can't be slowed.
+                        bytesPerSecond:
+                          type: integer
+                          description: Bytes a second that the User may write to each broker. Present only while the User
+                            is slowed.
+                          format: int64
+                        measuredBytesPerSecond:
+                          type: integer
+                          description: Bytes a second by which the User's topics grew on the busiest broker, before the User
+                            was slowed. When Sluice has raised the limit to this rate again, it removes the limit.
+                          format: int64
+                        changedAt:
+                          format: date-time
+                          type: string
+                          description: When Sluice last lowered or raised the limit.
+                        raises:
+                          type: integer
+                          description: How often Sluice has raised the limit since it last lowered it.
+                          format: int64
+                      required:
+                      - name
+                      - namespace
+                      type: object
+                    type: array
+                  cause:
+                    description: 'The latest reason for slowing Users: `Lag` or `Disk`. Present only while a User is slowed.'
+                    enum:
+                    - Lag
+                    - Disk
+                    type: string
+                  behindSince:
+                    format: date-time
+                    type: string
+                    description: Since when the group has been behind. `spec.backpressure.after` counts from this time.
+                  until:
+                    format: date-time
+                    type: string
+                    description: When all limits expire. Sluice keeps postponing this time for as long as it can measure the
+                      cause (lag or disk usage).
+                type: object
+              origin:
+                description: '`Created`: the group didn''t exist before this object. `Adopted`: the group existed already.
+                  Missing if an earlier release of Sluice saw the object first.'
+                enum:
+                - Created
+                - Adopted
+                type: string
+              snapshots:
+                description: Scheduled and manual snapshots.
+                properties:
+                  clusterId:
+                    description: Cluster id of the Kafka that has the snapshots.
+                    type: string
+                  kept:
+                    description: Names of the snapshots, the newest last. Each name contains the snapshot's time in UTC.
+                    items:
+                      type: string
+                    type: array
+                  request:
+                    type: string
+                    description: Last value of the annotation `sluice.dev/snapshot` for which a snapshot was taken.
+                  requested:
+                    type: string
+                    description: Name of the snapshot that was taken for `request`.
+                  partitionsHash:
+                    type: string
+                    description: Hash of the partitions in the newest snapshot.
+                  offsetsHash:
+                    type: string
+                    description: Hash of the offsets in the newest snapshot.
+                  activeAt:
+                    format: date-time
+                    type: string
+                    description: 'A time after which the group is known to have been active: it was created, or it had members
+                      and committed. If all its offsets vanish less than `offsets.retention.minutes` after this time, they
+                      can''t have expired, so somebody has deleted the group.'
+                  lastLoss:
+                    type: string
+                    description: When offsets of the group last vanished, and what Sluice did.
+                required:
+                - clusterId
+                type: object
+              membership:
+                description: State and members of the group. It changes at most once a minute.
+                properties:
+                  state:
+                    description: Kafka's state of the group, such as `Stable` or `Empty`.
+                    type: string
+                  protocol:
+                    description: 'The group''s protocol: `classic`, `consumer`, `share` or `streams`.'
+                    type: string
+                  count:
+                    type: integer
+                    description: Number of members. Present only for the protocols `classic` and `consumer`.
+                    format: int64
+                  members:
+                    description: The first 100 members.
+                    items:
+                      description: A client in the group.
+                      properties:
+                        clientId:
+                          description: The client's `client.id`.
+                          type: string
+                        host:
+                          description: The client's address, as the broker sees it.
+                          type: string
+                        instanceId:
+                          type: string
+                          description: '`group.instance.id` of a static member.'
+                        partitions:
+                          additionalProperties:
+                            type: string
+                          description: Partitions that are assigned to the member, by topic, such as `0-3,7`.
+                          type: object
+                      required:
+                      - clientId
+                      - host
+                      type: object
+                    type: array
+                  time:
+                    description: When Sluice recorded this state.
+                    format: date-time
+                    type: string
+                required:
+                - state
+                - protocol
+                - time
+                type: object
+              stuck:
+                description: The first 20 partitions in which members commit nothing while records arrive.
+                items:
+                  description: A partition in which the group's members commit nothing while records arrive.
+                  properties:
+                    topic:
+                      description: Name of the topic.
+                      type: string
+                    partition:
+                      description: Number of the partition.
+                      type: integer
+                      format: int64
+                    offset:
+                      type: integer
+                      description: The committed offset, if there is one.
+                      format: int64
+                    since:
+                      description: Since when records have been waiting there.
+                      format: date-time
+                      type: string
+                  required:
+                  - topic
+                  - partition
+                  - since
+                  type: object
+                type: array
+              breaches:
+                description: 'With `lagObjective.targetPercent`: the periods of the last 30 days in which the lag was above
+                  the objective.'
+                items:
+                  description: A time in which the lag was above the objective.
+                  properties:
+                    start:
+                      description: When the lag rose above the objective.
+                      format: date-time
+                      type: string
+                    end:
+                      format: date-time
+                      type: string
+                      description: When the lag was within the objective again. Missing while the breach lasts.
+                    seconds:
+                      type: integer
+                      description: Seconds above the objective, if several breaches were merged into this one.
+                      format: int64
+                  required:
+                  - start
+                  type: object
+                type: array
+              lagReport:
+                description: Lag in each partition. Present only while `kubectl sluice group show` asks for it.
+                properties:
+                  request:
+                    description: Value of the annotation that requested this report.
+                    type: string
+                  time:
+                    description: When the lag was measured.
+                    format: date-time
+                    type: string
+                  count:
+                    description: Number of the group's partitions.
+                    type: integer
+                    format: int64
+                  records:
+                    type: integer
+                    description: Total lag in offsets. Missing if the lag of any partition is unknown.
+                    format: int64
+                  partitions:
+                    description: The 500 partitions furthest behind.
+                    items:
+                      description: Lag of the group in one partition.
+                      properties:
+                        topic:
+                          description: Name of the topic.
+                          type: string
+                        partition:
+                          description: Number of the partition.
+                          type: integer
+                          format: int64
+                        committed:
+                          type: integer
+                          description: The committed offset, if there is one.
+                          format: int64
+                        end:
+                          type: integer
+                          description: The partition's end offset, if known.
+                          format: int64
+                        records:
+                          type: integer
+                          description: Lag in offsets, if known.
+                          format: int64
+                        seconds:
+                          type: integer
+                          description: Age in seconds of the next record that the group has to consume, if known.
+                          format: int64
+                        clientId:
+                          type: string
+                          description: '`client.id` of the member that the partition is assigned to.'
+                      required:
+                      - topic
+                      - partition
+                      type: object
+                    type: array
+                required:
+                - request
+                - time
+                - count
+                type: object
+              deadLetters:
+                description: State of the dead-letter topic.
+                properties:
+                  topicId:
+                    description: Kafka's id of the dead-letter topic.
+                    type: string
+                  redriven:
+                    additionalProperties:
+                      type: integer
+                      format: int64
+                    type: object
+                    description: By partition, the first offset that no completed Redrive has read.
+                  oldest:
+                    type: string
+                    description: Timestamp of the oldest waiting dead letter. Missing if none is waiting.
+                  reasons:
+                    items:
+                      type: string
+                    type: array
+                    description: 'The most frequent reasons among the latest waiting dead letters, from their headers: five
+                      at most.'
+                  report:
+                    description: Number and age of the waiting dead letters. Present only while `kubectl sluice group show`
+                      asks for them.
+                    properties:
+                      request:
+                        description: Value of the annotation that requested this report.
+                        type: string
+                      records:
+                        description: Number of waiting dead letters, counted in offsets.
+                        type: integer
+                        format: int64
+                      seconds:
+                        type: integer
+                        description: Age of the oldest waiting dead letter, in seconds.
+                        format: int64
+                      lastHour:
+                        description: Number of waiting dead letters that arrived in the last hour.
+                        type: integer
+                        format: int64
+                    required:
+                    - request
+                    - records
+                    - lastHour
+                    type: object
+                required:
+                - topicId
+                type: object
+              shareSettings:
+                items:
+                  type: string
+                type: array
+                description: Settings of the share group that Sluice has set in Kafka. If you remove a field from the spec,
+                  Sluice removes its setting from Kafka.
               topicIds:
                 additionalProperties:
                   type: string

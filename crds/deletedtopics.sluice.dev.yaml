@@ -22,7 +22,8 @@ spec:
     schema:
       openAPIV3Schema:
         type: object
-        description: A topic whose object was deleted, and that stays in Kafka for its deletion window. Sluice creates it.
+        description: A topic whose Topic object was deleted, and that is kept in Kafka for its deletion window. Sluice creates
+          it.
         required:
         - spec
         properties:
@@ -38,8 +39,8 @@ spec:
             description: The topic that stays in Kafka, and its deletion window.
             properties:
               clusterRef:
-                description: The cluster that has the topic. The DeletedTopic in the cluster's namespace decides. The one
-                  in the Topic's namespace is a copy to look at.
+                description: The cluster that has the topic. Sluice acts on the DeletedTopic in the cluster's namespace. The
+                  DeletedTopic in the Topic's namespace is a copy, for information only.
                 properties:
                   name:
                     description: Name of the MessagingCluster.
@@ -65,7 +66,7 @@ spec:
                   message: 'the name of a topic isn''t a name that Kafka allows: use only letters, digits and the characters
                     "." "_" "-", and neither "." nor ".." alone'
               topicId:
-                description: Kafka's id of the topic. No topic with another id is deleted.
+                description: Kafka's id of the topic. Sluice never deletes a topic of the same name that has another id.
                 maxLength: 30
                 type: string
               deletedAt:
@@ -81,7 +82,8 @@ spec:
                 - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
                   message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
               floors:
-                description: Promises of retention classes. The topic stays until they are kept.
+                description: Minimum retention times (`atLeast`) that retention classes have promised for the topic's records.
+                  The topic isn't deleted until these times have passed.
                 items:
                   description: The `atLeast` of a retention class under which records were written.
                   properties:
@@ -89,14 +91,14 @@ spec:
                       description: Name of the class.
                       type: string
                     atLeast:
-                      description: Its `atLeast`.
+                      description: '`atLeast` of the class.'
                       maxLength: 32
                       type: string
                       x-kubernetes-validations:
                       - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
                         message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
                     keep:
-                      description: Its `keep`.
+                      description: '`keep` of the class.'
                       maxLength: 32
                       type: string
                       x-kubernetes-validations:
@@ -116,7 +118,8 @@ spec:
               atMost:
                 maxLength: 32
                 type: string
-                description: '`atMost` of the topic''s class. With it, Kafka goes on deleting old records.'
+                description: '`atMost` of the topic''s retention class. If it is set, Kafka goes on deleting old records during
+                  the window.'
                 x-kubernetes-validations:
                 - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
                   message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
@@ -124,58 +127,58 @@ spec:
                 description: The Topic as it was when it was deleted.
                 properties:
                   namespace:
-                    description: Its namespace. Only a Topic in this namespace can restore the topic.
+                    description: Namespace of the deleted Topic. Only a Topic in this namespace can restore the topic.
                     type: string
                   name:
-                    description: Its name.
+                    description: Name of the deleted Topic.
                     type: string
                   labels:
                     additionalProperties:
                       type: string
-                    description: Its labels.
+                    description: Labels of the deleted Topic.
                     type: object
                   annotations:
                     additionalProperties:
                       type: string
-                    description: Its annotations.
+                    description: Annotations of the deleted Topic.
                     type: object
                   spec:
-                    description: Its spec.
+                    description: Spec of the deleted Topic.
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   origin:
-                    description: Its `status.origin`.
+                    description: '`status.origin` of the deleted Topic.'
                     enum:
                     - Created
                     - Adopted
                     type: string
                   retention:
-                    description: Its `status.retention`.
+                    description: '`status.retention` of the deleted Topic.'
                     properties:
                       class:
                         description: Name of the class.
                         type: string
                       keep:
-                        description: Its `keep` when it was last applied.
+                        description: '`keep` of the class when Sluice last applied the class to the topic.'
                         type: string
                       atLeast:
                         type: string
-                        description: Its `atLeast` at that time.
+                        description: '`atLeast` of the class when it was last applied.'
                       atMost:
                         type: string
-                        description: Its `atMost` at that time.
+                        description: '`atMost` of the class when it was last applied.'
                       lateRecords:
-                        description: Its `lateRecords` at that time.
+                        description: '`lateRecords` of the class when it was last applied.'
                         enum:
                         - Refuse
                         - Accept
                         type: string
                       untilConsumedBy:
-                        description: '`spec.retention.untilConsumedBy` at that time.'
+                        description: '`spec.retention.untilConsumedBy` when the class was last applied.'
                         properties:
                           groups:
-                            description: Ids in Kafka of the groups. A group without a committed offset in a partition needs
-                              all its records.
+                            description: Ids in Kafka of the groups. If a group has no committed offset in a partition, all
+                              records of that partition count as unconsumed.
                             items:
                               maxLength: 1000
                               minLength: 1
@@ -185,8 +188,9 @@ spec:
                             type: array
                             x-kubernetes-list-type: set
                           atMost:
-                            description: 'Age at which Kafka may delete a record that is still unconsumed: `14d`. It has to
-                              be above `keep` of the class, and below its `atMost`. Sets `retention.ms`.'
+                            description: Longest time that an unconsumed record is kept beyond `keep` of the class, such as
+                              `14d`. The sum of `keep` and this time becomes `retention.ms`, and has to be below `atMost`
+                              of the class.
                             maxLength: 32
                             type: string
                             x-kubernetes-validations:
@@ -196,8 +200,8 @@ spec:
                             maxLength: 8
                             type: string
                             description: When a disk with a replica of a partition is this full (`80%`), Sluice deletes the
-                              partition's records that are older than `keep`, consumed or not. If this isn't set, disks don't
-                              count.
+                              partition's records that are older than `keep`, consumed or not. If this isn't set, disk usage
+                              has no effect.
                             x-kubernetes-validations:
                             - rule: self.matches('^[1-9][0-9]?%$')
                               message: whileDiskBelow has to be a whole percentage from 1% to 99%, such as 80%
@@ -209,14 +213,14 @@ spec:
                         additionalProperties:
                           type: string
                         type: object
-                        description: Consents of the Topic and of the class that were set at that time. They don't count for
-                          later changes, until they are removed and set again.
+                        description: Consents to a shorter retention, in the Topic and in the class, that were set when the
+                          class was last applied. They don't apply to later changes, unless you remove them and set them again.
                     required:
                     - class
                     - keep
                     type: object
                   configKeys:
-                    description: Its `status.configKeys`.
+                    description: '`status.configKeys` of the deleted Topic.'
                     items:
                       type: string
                     type: array
@@ -250,7 +254,7 @@ spec:
                   description: A condition in the shape of `metav1.Condition`.
                   properties:
                     type:
-                      description: What the condition is about.
+                      description: Name of the condition, such as `Ready`.
                       type: string
                     status:
                       description: Whether the condition holds.
@@ -289,14 +293,14 @@ spec:
                 description: When the window ends.
               remaining:
                 type: string
-                description: Time until then, in its largest unit.
+                description: Time until the window ends, in its largest unit only.
               stoppedAt:
                 format: date-time
                 type: string
-                description: Since when no record was written to the topic. The window counts from then.
+                description: Time since which no record has been written to the topic. The window counts from this time.
               endOffsets:
                 type: integer
-                description: Sum of the partitions' end offsets at that time.
+                description: Sum of the partitions' end offsets at the time in `stoppedAt`.
                 format: int64
               deniesWrites:
                 default: false
@@ -305,19 +309,19 @@ spec:
               settings:
                 description: Settings that Sluice has changed to keep the records, as they were before.
                 items:
-                  description: A setting of the topic before its window.
+                  description: A setting of the topic as it was before.
                   properties:
-                    key:
+                    name:
                       description: Name of the setting.
                       type: string
                     value:
-                      description: Its value.
+                      description: Value of the setting before Sluice changed it.
                       type: string
                     overridden:
-                      description: Whether it was set on the topic itself, and wasn't the cluster's default.
+                      description: True if the value was set on the topic itself, false if it was the cluster's default.
                       type: boolean
                   required:
-                  - key
+                  - name
                   - value
                   - overridden
                   type: object
@@ -325,30 +329,31 @@ spec:
               retentionPausedAt:
                 format: date-time
                 type: string
-                description: Since when Kafka deletes no records.
+                description: Time since which Kafka's retention has been paused for the topic.
               groups:
                 type: integer
                 description: Number of consumer groups whose offsets are saved.
                 format: int64
               restored:
-                description: Set once a Topic restores the topic.
+                description: Details of the restoration. Present only once a Topic restores the topic.
                 properties:
                   name:
-                    description: Name of the Topic that has restored it.
+                    description: Name of the Topic object that has restored the topic.
                     type: string
                   uid:
                     description: UID of that Topic.
                     type: string
                   by:
                     type: string
-                    description: Who asked for it.
+                    description: User who requested the restoration.
                   at:
-                    description: When Sluice began to restore it.
+                    description: When Sluice began to restore the topic.
                     format: date-time
                     type: string
                   retentionMs:
                     type: integer
-                    description: '`retention.ms` until `until`: so long that Kafka deletes no record before then.'
+                    description: Temporary `retention.ms` of the topic. It is high enough that Kafka deletes no record before
+                      the time in `until`.
                     format: int64
                   until:
                     description: When the topic gets its own `retention.ms` back, and this object is deleted.
@@ -356,7 +361,8 @@ spec:
                     type: string
                   complete:
                     default: false
-                    description: Whether offsets, settings and producers are back.
+                    description: Whether the groups' offsets and the topic's settings are restored, and producers may write
+                      again.
                     type: boolean
                   missed:
                     description: Offsets that couldn't be restored, and why.

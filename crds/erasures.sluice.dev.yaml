@@ -55,8 +55,8 @@ spec:
                 - name
                 type: object
               topic:
-                description: Name in Kafka of the topic. Outside the cluster's namespace, its Topic must be in the Erasure's
-                  namespace.
+                description: Name of the topic in Kafka. If the Erasure isn't in the cluster's namespace, the Topic object
+                  must be in the same namespace as the Erasure.
                 maxLength: 249
                 minLength: 1
                 type: string
@@ -65,8 +65,8 @@ spec:
                   message: 'the name of a topic isn''t a name that Kafka allows: use only letters, digits and the characters
                     "." "_" "-", and neither "." nor ".." alone'
               secretName:
-                description: Secret of type `sluice.dev/erasure-key` that has the record key in `key`, byte for byte. Sluice
-                  deletes the Secret when the erasure has its result, or is deleted.
+                description: Secret of type `sluice.dev/erasure-key` that has the record key, byte for byte, in its entry
+                  `key`. Sluice deletes the Secret when the Erasure has its result, or when the Erasure is deleted.
                 maxLength: 253
                 minLength: 1
                 pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
@@ -98,7 +98,7 @@ spec:
                   description: A condition in the shape of `metav1.Condition`.
                   properties:
                     type:
-                      description: What the condition is about.
+                      description: Name of the condition, such as `Ready`.
                       type: string
                     status:
                       description: Whether the condition holds.
@@ -132,7 +132,7 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               phase:
-                description: How far the erasure is.
+                description: Phase of the erasure.
                 enum: &id002
                 - Searching
                 - AwaitingApproval
@@ -149,7 +149,7 @@ spec:
                 description: What the search has found.
                 properties:
                   hash:
-                    description: Hash of this plan, which approvals name.
+                    description: Hash of this plan. Approvals refer to the plan by this hash.
                     type: string
                   clusterId:
                     type: string
@@ -158,16 +158,17 @@ spec:
                     description: Kafka's id of the topic.
                     type: string
                   keyHmac:
-                    description: HMAC-SHA-256 of the key, by the namespace's Secret `sluice-erasure-hmac`.
+                    description: HMAC-SHA-256 of the record key, computed with the namespace's Secret `sluice-erasure-hmac`.
                     type: string
                   method:
-                    description: '`Compaction`: by a tombstone. `Retention`: the records have to expire.'
+                    description: 'How the records are removed. `Compaction`: Sluice writes a tombstone, and Kafka compacts
+                      the topic. `Retention`: the records have to expire.'
                     enum:
                     - Compaction
                     - Retention
                     type: string
                   searchedAt:
-                    description: The search has seen all records up to this time.
+                    description: Time up to which the search has seen all records.
                     format: date-time
                     type: string
                   ends:
@@ -186,15 +187,15 @@ spec:
                           type: integer
                           format: int64
                         records:
-                          description: How many there are, tombstones and records of aborted transactions included.
+                          description: Number of records with the key, including tombstones and records of aborted transactions.
                           type: integer
                           format: int64
                         first:
-                          description: Offset of the first one.
+                          description: Offset of the first record with the key.
                           type: integer
                           format: int64
                         last:
-                          description: Offset of the last one.
+                          description: Offset of the last record with the key.
                           type: integer
                           format: int64
                       required:
@@ -212,17 +213,17 @@ spec:
                 - searchedAt
                 type: object
               approval:
-                description: Who let it begin, if it needed approval.
+                description: Approvals with which the erasure began, if it needed any.
                 properties:
                   planHash:
                     description: Hash of the plan that was approved.
                     type: string
                   needed:
-                    description: How many approvals it needed.
+                    description: Number of approvals that the plan needed.
                     type: integer
                     format: int64
                   approvers:
-                    description: Who approved it.
+                    description: Users who approved the plan.
                     items:
                       description: Somebody who approved a plan.
                       properties:
@@ -230,7 +231,7 @@ spec:
                           description: Name of the user, as the API server authenticated them.
                           type: string
                         at:
-                          description: Time, by the clock of the operator that admitted the request.
+                          description: Time of the request, by the clock of the operator that admitted it.
                           type: string
                       required:
                       - user
@@ -238,7 +239,7 @@ spec:
                       type: object
                     type: array
                   brokenGlass:
-                    description: Who started the replay without those approvals, if somebody did.
+                    description: Who started the replay without the needed approvals, if somebody did.
                     properties:
                       user:
                         description: Name of the user, as the API server authenticated them.
@@ -247,7 +248,7 @@ spec:
                         description: Reason that the user gave.
                         type: string
                       at:
-                        description: Time, by the clock of the operator that admitted the request.
+                        description: Time of the request, by the clock of the operator that admitted it.
                         type: string
                     required:
                     - user
@@ -259,7 +260,7 @@ spec:
                 - needed
                 type: object
               compaction:
-                description: How far compaction is.
+                description: Progress of compaction.
                 properties:
                   startedAt:
                     description: When the erasure began to change the topic.
@@ -292,7 +293,7 @@ spec:
                     type: string
                     description: When Sluice last tried to close the segment.
                   awaited:
-                    description: A record that Kafka hadn't removed at the last proof.
+                    description: A record with the key that Kafka hadn't removed yet when Sluice last checked.
                     properties:
                       partition:
                         description: Partition.
@@ -308,18 +309,19 @@ spec:
                 - startedAt
                 type: object
               formerSettings:
-                description: Settings that Sluice lowers for now, with the values that they get back.
+                description: Settings of the topic that Sluice has lowered for the erasure, with the values that it restores
+                  afterwards.
                 items:
-                  description: A setting of the topic as it was before the erasure.
+                  description: A setting of the topic as it was before.
                   properties:
                     name:
                       description: Name of the setting.
                       type: string
                     value:
-                      description: Its value.
+                      description: Value of the setting before Sluice changed it.
                       type: string
                     overridden:
-                      description: Whether it was set on the topic itself, or was the cluster's default.
+                      description: True if the value was set on the topic itself, false if it was the cluster's default.
                       type: boolean
                   required:
                   - name
@@ -331,18 +333,19 @@ spec:
                 description: What the erasure has achieved.
                 properties:
                   phase:
-                    description: The phase that it ends in.
+                    description: Phase in which the erasure has ended.
                     enum: *id002
                     type: string
                   at:
-                    description: When Sluice found that.
+                    description: When Sluice determined the result.
                     format: date-time
                     type: string
                   message:
                     description: The result in words.
                     type: string
                   left:
-                    description: The last record with the key in each partition that still has one.
+                    description: 'Records that remain: for each partition that still has the key, the position of the last
+                      record with it.'
                     items:
                       description: Partition and offset of a record.
                       properties:
@@ -358,7 +361,7 @@ spec:
                       type: object
                     type: array
                   brokers:
-                    description: Brokers whose replicas were read for the proof.
+                    description: Brokers whose replicas Sluice read to prove that the records are gone.
                     items:
                       type: integer
                       format: int64
@@ -366,11 +369,11 @@ spec:
                   goneBy:
                     format: date-time
                     type: string
-                    description: 'With `Expiring`: when the records are gone.'
+                    description: 'In phase `Expiring`: time by which the records will be gone.'
                   rewrite:
                     type: string
-                    description: 'For a topic that isn''t compacted: `select.value.cel` of a ReplayJob that copies all other
-                      records. It names offsets, not the key.'
+                    description: 'For a topic that isn''t compacted: an expression for `select.value.cel` of a ReplayJob that
+                      copies all records except those with the key. The expression contains offsets, not the key.'
                 required:
                 - phase
                 - at
@@ -382,10 +385,10 @@ spec:
                   description: A place outside the topic that may have the key. The erasure doesn't change it.
                   properties:
                     where:
-                      description: A topic, or an object.
+                      description: Name of the topic or object that may have the key.
                       type: string
                     why:
-                      description: How the key may have come there.
+                      description: How the key may have got there.
                       type: string
                   required:
                   - where

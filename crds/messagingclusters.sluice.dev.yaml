@@ -39,8 +39,8 @@ spec:
             properties:
               version:
                 type: string
-                description: 'Kafka version: 4.3.1, 4.4.0. Default: the newest when the cluster is created, which the status
-                  records.'
+                description: 'Kafka version: 4.3.1, 4.4.0. Default: the newest of these when the cluster is created; the status
+                  records that version.'
               image:
                 minLength: 1
                 type: string
@@ -57,7 +57,7 @@ spec:
                       x-kubernetes-validations:
                       - rule: self.matches('^[a-z]([a-z0-9-]{0,18}[a-z0-9])?$')
                         message: the name of a pool may have lower-case letters, digits and - only, has to start with a letter
-                          and can't end with -
+                          and can't end with a hyphen
                     roles:
                       description: '`controller`, `broker` or both.'
                       items:
@@ -111,8 +111,8 @@ spec:
                     rack:
                       minLength: 1
                       type: string
-                      description: Rack (zone) of these nodes. Kafka gets it as `broker.rack`, and the pods only run on Kubernetes
-                        nodes whose label `rackTopologyKey` has this value.
+                      description: Rack (zone) of these nodes. Kafka gets it as `broker.rack`. The pods run only on Kubernetes
+                        nodes that have this value in the label that `rackTopologyKey` names.
                     rackTopologyKey:
                       default: topology.kubernetes.io/zone
                       description: Label of Kubernetes nodes that names the rack.
@@ -123,11 +123,11 @@ spec:
                         requests:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
-                          description: What is reserved, by resource, such as `cpu`.
+                          description: Amounts that are reserved, by resource (such as `cpu`).
                         limits:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
-                          description: What may not be exceeded, by resource.
+                          description: Amounts that may not be exceeded, by resource.
                       type: object
                     jvm:
                       description: The Java virtual machine.
@@ -147,7 +147,7 @@ spec:
                             type: string
                             x-kubernetes-validations:
                             - rule: self.matches('^[^ \\t\\r\\n]+$')
-                              message: an option of java is one word, without spaces or line breaks
+                              message: each entry of jvm.options has to be one word, without spaces or line breaks
                           maxItems: 50
                           type: array
                       type: object
@@ -176,7 +176,7 @@ spec:
                             properties:
                               key:
                                 type: string
-                                description: Key of the taint; all if empty.
+                                description: Key of the taint. If empty, all keys match.
                               operator:
                                 type: string
                                 description: How key and value are compared; `Equal` unless set.
@@ -185,7 +185,7 @@ spec:
                                 description: Value of the taint.
                               effect:
                                 type: string
-                                description: Effect of the taint; all if empty.
+                                description: Effect of the taint. If empty, all effects match.
                               tolerationSeconds:
                                 type: integer
                                 description: Seconds for which `NoExecute` is tolerated; forever unless set.
@@ -235,20 +235,21 @@ spec:
                                           items:
                                             type: string
                                           type: array
-                                      required: &id011
+                                      required: &id012
                                       - key
                                       - operator
                                       type: object
                                     type: array
                                 type: object
                               matchLabelKeys:
-                                description: Labels whose values the counted pods share with the pod.
+                                description: Keys of labels. Only pods that have the same values in these labels as this pod
+                                  are counted.
                                 items:
                                   type: string
                                 type: array
                               minDomains:
                                 type: integer
-                                description: Minimum number of values over which pods are spread.
+                                description: Minimum number of domains (values of `topologyKey`) over which pods are spread.
                                 format: int64
                               nodeAffinityPolicy:
                                 type: string
@@ -256,7 +257,7 @@ spec:
                               nodeTaintsPolicy:
                                 type: string
                                 description: '`Honor` or `Ignore` taints.'
-                            required: &id012
+                            required: &id013
                             - maxSkew
                             - topologyKey
                             - whenUnsatisfiable
@@ -280,7 +281,7 @@ spec:
                           properties:
                             runAsNonRoot:
                               type: boolean
-                              description: '`true`; Sluice runs nothing as root.'
+                              description: 'Can only be `true`: Sluice runs nothing as root.'
                             runAsUser:
                               maximum: 2147483647
                               minimum: 1
@@ -302,14 +303,14 @@ spec:
                               format: int32
                             fsGroupChangePolicy:
                               type: string
-                              description: When Kubernetes gives the files on the volumes to the group in `fsGroup`; `OnRootMismatch`
+                              description: When Kubernetes changes the group of the volumes' files to `fsGroup`; `OnRootMismatch`
                                 unless set.
                             supplementalGroups:
                               items:
                                 type: integer
                                 format: int64
                               type: array
-                              description: Further groups.
+                              description: Further groups of the user that runs the containers.
                             supplementalGroupsPolicy:
                               type: string
                               description: Whether the groups that the image defines for the user apply as well.
@@ -336,7 +337,7 @@ spec:
                               description: Kernel parameters of the pod.
                           type: object
                           x-kubernetes-validations:
-                          - &id013
+                          - &id014
                             message: 'runAsNonRoot has to be true: Sluice runs nothing as root. A sidecar that needs root
                               can set it in its own securityContext'
                             rule: '!has(self.runAsNonRoot) || self.runAsNonRoot'
@@ -346,30 +347,30 @@ spec:
                           properties:
                             allowPrivilegeEscalation:
                               type: boolean
-                              description: Whether it may gain privileges; `false` unless set.
+                              description: Whether the container may gain privileges; `false` unless set.
                             capabilities:
                               type: object
                               x-kubernetes-preserve-unknown-fields: true
                               description: Capabilities; all are dropped unless set.
                             privileged:
                               type: boolean
-                              description: '`false`; Sluice runs nothing privileged.'
+                              description: 'Can only be `false`: Sluice runs nothing privileged.'
                             procMount:
                               type: string
                               description: How `/proc` is mounted.
                             readOnlyRootFilesystem:
                               type: boolean
-                              description: Whether the image's files can't be written; `true` unless set.
+                              description: Whether the root file system is read-only; `true` unless set.
                             runAsNonRoot:
                               type: boolean
-                              description: '`true`; Sluice runs nothing as root.'
+                              description: 'Can only be `true`: Sluice runs nothing as root.'
                             runAsUser:
                               type: integer
-                              description: Set it in `securityContext` of the template instead.
+                              description: Not allowed here. Set it in `template.securityContext` instead.
                               format: int64
                             runAsGroup:
                               type: integer
-                              description: Set it in `securityContext` of the template instead.
+                              description: Not allowed here. Set it in `template.securityContext` instead.
                               format: int64
                             appArmorProfile:
                               type: object
@@ -385,11 +386,11 @@ spec:
                               description: 'Seccomp profile. Default: the pod''s.'
                           type: object
                           x-kubernetes-validations:
-                          - &id014
-                            message: 'the user and the group are the pod''s: set them in template.securityContext, and leave
-                              them out here'
-                            rule: '!has(self.runAsUser) && !has(self.runAsGroup)'
                           - &id015
+                            message: 'runAsUser and runAsGroup apply to the whole pod: set them in template.securityContext,
+                              and leave them out here'
+                            rule: '!has(self.runAsUser) && !has(self.runAsGroup)'
+                          - &id016
                             message: 'this container never runs as root or privileged: leave out runAsNonRoot and privileged,
                               or set runAsNonRoot: true and privileged: false'
                             rule: (!has(self.runAsNonRoot) || self.runAsNonRoot) && (!has(self.privileged) || !self.privileged)
@@ -415,14 +416,14 @@ spec:
                             type: object
                           maxItems: 100
                           type: array
-                          x-kubernetes-list-map-keys: &id016
+                          x-kubernetes-list-map-keys: &id017
                           - name
                           x-kubernetes-list-type: map
                           x-kubernetes-validations:
-                          - &id017
+                          - &id018
                             message: 'NODE_ID, PATH, PROCESS_ROLES and variables that begin with KAFKA_ or SLUICE_ are Sluice''s:
-                              leave them out of env. The heap is set in jvm.heap, options of java in jvm.options, Kafka''s
-                              configuration in spec.config'
+                              leave them out of env. Set the heap in jvm.heap, Java options in jvm.options, and Kafka''s configuration
+                              in spec.config'
                             rule: self.all(v, !(v.name in ['NODE_ID', 'PATH', 'PROCESS_ROLES']) && !['KAFKA_', 'SLUICE_'].exists(p,
                               v.name.startsWith(p)))
                         volumes:
@@ -458,7 +459,7 @@ spec:
                               persistentVolumeClaim:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
-                                description: An existing PersistentVolumeClaim; every node of the pool mounts the same.
+                                description: An existing PersistentVolumeClaim; all nodes of the pool mount the same claim.
                               ephemeral:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
@@ -475,16 +476,16 @@ spec:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                                 description: A folder of an NFS server.
-                            required: &id018
+                            required: &id019
                             - name
                             type: object
                             x-kubernetes-validations:
-                            - &id019
+                            - &id020
                               fieldPath: .name
                               message: 'the volume names config, data, identity, tls, tmp, and names that begin with sluice-,
                                 are reserved for Sluice: choose another name'
                               rule: '!(self.name in [''config'', ''data'', ''identity'', ''tls'', ''tmp'']) && !self.name.startsWith(''sluice-'')'
-                            - &id020
+                            - &id021
                               message: 'a volume needs exactly one source: configMap, csi, downwardAPI, emptyDir, ephemeral,
                                 image, nfs, persistentVolumeClaim, projected, secret. Others, such as hostPath, aren''t possible
                                 here'
@@ -493,7 +494,7 @@ spec:
                                 s).size() == 1'
                           maxItems: 30
                           type: array
-                          x-kubernetes-list-map-keys: &id021
+                          x-kubernetes-list-map-keys: &id022
                           - name
                           x-kubernetes-list-type: map
                         volumeMounts:
@@ -519,43 +520,43 @@ spec:
                                 description: 'Path in the volume, with variables: `$(POD_NAME)`.'
                               readOnly:
                                 type: boolean
-                                description: Whether the container can't write to it.
+                                description: Whether the volume is mounted read-only.
                               recursiveReadOnly:
                                 type: string
-                                description: Whether volumes mounted below it are read-only, too.
+                                description: Whether volumes that are mounted below this path are read-only, too.
                               mountPropagation:
                                 type: string
-                                description: Whether later mounts are passed on.
-                            required: &id022
+                                description: How mounts are propagated between the host and the container.
+                            required: &id023
                             - name
                             - mountPath
                             type: object
                             x-kubernetes-validations:
-                            - &id023
+                            - &id024
                               fieldPath: .name
                               message: 'the volumes config, data, identity, tls, tmp hold Kafka''s data and keys, so only
                                 Sluice mounts them: mount a volume of template.volumes'
                               rule: '!(self.name in [''config'', ''data'', ''identity'', ''tls'', ''tmp'']) && !self.name.startsWith(''sluice-'')'
-                            - &id024
+                            - &id025
                               fieldPath: .mountPath
                               message: mountPath has to begin with /, and can't have //, /./ or /../ in it
                               rule: self.mountPath.matches('^(/[^/]+)+/?$') && !self.mountPath.matches('/[.][.]?(/|$)') ||
                                 self.mountPath == '/'
-                            - &id025
+                            - &id026
                               fieldPath: .mountPath
-                              message: 'Kafka needs what it has at /dev/termination-log, /etc/kafka, /opt/kafka, /tmp, /var/lib/kafka:
+                              message: 'Kafka needs its files at /dev/termination-log, /etc/kafka, /opt/kafka, /tmp, /var/lib/kafka:
                                 mountPath can''t be one of these, nor above or below one; choose another path, such as /mnt/…'
                               rule: '[''/dev/termination-log/'', ''/etc/kafka/'', ''/opt/kafka/'', ''/tmp/'', ''/var/lib/kafka/''].all(taken,
                                 !taken.startsWith((self.mountPath.endsWith(''/'') ? self.mountPath : self.mountPath + ''/''))
                                 && !(self.mountPath.endsWith(''/'') ? self.mountPath : self.mountPath + ''/'').startsWith(taken))'
                           maxItems: 20
                           type: array
-                          x-kubernetes-list-map-keys: &id026
+                          x-kubernetes-list-map-keys: &id027
                           - mountPath
                           x-kubernetes-list-type: map
                         sidecars:
-                          description: Containers beside Kafka. Kafka serves clients, and Sluice restarts nodes, whether they
-                            run or not.
+                          description: Containers beside Kafka. Kafka serves clients, and Sluice restarts nodes, even if these
+                            containers aren't running.
                           items:
                             description: A container beside Kafka, or before it.
                             properties:
@@ -575,7 +576,7 @@ spec:
                                 items:
                                   type: string
                                 type: array
-                                description: Command, in the place of the image's.
+                                description: Command that replaces the image's entrypoint.
                               args:
                                 items:
                                   type: string
@@ -615,7 +616,7 @@ spec:
                                   x-kubernetes-preserve-unknown-fields: true
                                 maxItems: 100
                                 type: array
-                                description: ConfigMaps and Secrets whose keys are variables.
+                                description: ConfigMaps and Secrets whose keys become environment variables.
                               ports:
                                 items:
                                   description: A port of a container.
@@ -658,11 +659,11 @@ spec:
                                   requests:
                                     type: object
                                     x-kubernetes-preserve-unknown-fields: true
-                                    description: What is reserved, by resource, such as `cpu`.
+                                    description: Amounts that are reserved, by resource (such as `cpu`).
                                   limits:
                                     type: object
                                     x-kubernetes-preserve-unknown-fields: true
-                                    description: What may not be exceeded, by resource.
+                                    description: Amounts that may not be exceeded, by resource.
                                 type: object
                               volumeMounts:
                                 items:
@@ -686,13 +687,13 @@ spec:
                                       description: 'Path in the volume, with variables: `$(POD_NAME)`.'
                                     readOnly:
                                       type: boolean
-                                      description: Whether the container can't write to it.
+                                      description: Whether the volume is mounted read-only.
                                     recursiveReadOnly:
                                       type: string
-                                      description: Whether volumes mounted below it are read-only, too.
+                                      description: Whether volumes that are mounted below this path are read-only, too.
                                     mountPropagation:
                                       type: string
-                                      description: Whether later mounts are passed on.
+                                      description: How mounts are propagated between the host and the container.
                                   required: &id006
                                   - name
                                   - mountPath
@@ -712,16 +713,16 @@ spec:
                               lifecycle:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
-                                description: What runs after its start and before its end.
+                                description: Hooks that run after the container starts and before it stops.
                               livenessProbe:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
-                                description: When Kubernetes restarts the container.
+                                description: Probe that makes Kubernetes restart the container if it fails.
                               readinessProbe:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                                 description: How Kubernetes finds out that the container is ready. Kafka serves clients even
-                                  if it isn't.
+                                  if this container isn't ready.
                               startupProbe:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
@@ -734,10 +735,11 @@ spec:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                                 description: Security context. Without it, the container has no capabilities and can't gain
-                                  privileges, as the Pod Security Standard `restricted` wants it.
+                                  privileges, as the Pod Security Standard `restricted` requires.
                               terminationMessagePolicy:
                                 type: string
-                                description: '`FallbackToLogsOnError` shows the end of its log in the pod''s status.'
+                                description: '`FallbackToLogsOnError` shows the end of the container''s log in the pod''s
+                                  status.'
                             required: &id009
                             - name
                             - image
@@ -750,7 +752,7 @@ spec:
                               rule: self.name != 'kafka' && !self.name.startsWith('sluice-')
                           maxItems: 5
                           type: array
-                          x-kubernetes-list-map-keys: &id027
+                          x-kubernetes-list-map-keys: &id028
                           - name
                           x-kubernetes-list-type: map
                         initContainers:
@@ -774,7 +776,7 @@ spec:
                                 items:
                                   type: string
                                 type: array
-                                description: Command, in the place of the image's.
+                                description: Command that replaces the image's entrypoint.
                               args:
                                 items:
                                   type: string
@@ -813,7 +815,7 @@ spec:
                                   x-kubernetes-preserve-unknown-fields: true
                                 maxItems: 100
                                 type: array
-                                description: ConfigMaps and Secrets whose keys are variables.
+                                description: ConfigMaps and Secrets whose keys become environment variables.
                               ports:
                                 items:
                                   description: A port of a container.
@@ -846,11 +848,11 @@ spec:
                                   requests:
                                     type: object
                                     x-kubernetes-preserve-unknown-fields: true
-                                    description: What is reserved, by resource, such as `cpu`.
+                                    description: Amounts that are reserved, by resource (such as `cpu`).
                                   limits:
                                     type: object
                                     x-kubernetes-preserve-unknown-fields: true
-                                    description: What may not be exceeded, by resource.
+                                    description: Amounts that may not be exceeded, by resource.
                                 type: object
                               volumeMounts:
                                 items:
@@ -874,13 +876,13 @@ spec:
                                       description: 'Path in the volume, with variables: `$(POD_NAME)`.'
                                     readOnly:
                                       type: boolean
-                                      description: Whether the container can't write to it.
+                                      description: Whether the volume is mounted read-only.
                                     recursiveReadOnly:
                                       type: string
-                                      description: Whether volumes mounted below it are read-only, too.
+                                      description: Whether volumes that are mounted below this path are read-only, too.
                                     mountPropagation:
                                       type: string
-                                      description: Whether later mounts are passed on.
+                                      description: How mounts are propagated between the host and the container.
                                   required: *id006
                                   type: object
                                   x-kubernetes-validations:
@@ -893,16 +895,16 @@ spec:
                               lifecycle:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
-                                description: What runs after its start and before its end.
+                                description: Hooks that run after the container starts and before it stops.
                               livenessProbe:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
-                                description: When Kubernetes restarts the container.
+                                description: Probe that makes Kubernetes restart the container if it fails.
                               readinessProbe:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                                 description: How Kubernetes finds out that the container is ready. Kafka serves clients even
-                                  if it isn't.
+                                  if this container isn't ready.
                               startupProbe:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
@@ -915,40 +917,41 @@ spec:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                                 description: Security context. Without it, the container has no capabilities and can't gain
-                                  privileges, as the Pod Security Standard `restricted` wants it.
+                                  privileges, as the Pod Security Standard `restricted` requires.
                               terminationMessagePolicy:
                                 type: string
-                                description: '`FallbackToLogsOnError` shows the end of its log in the pod''s status.'
+                                description: '`FallbackToLogsOnError` shows the end of the container''s log in the pod''s
+                                  status.'
                             required: *id009
                             type: object
                             x-kubernetes-validations:
                             - *id010
                           maxItems: 5
                           type: array
-                          x-kubernetes-list-map-keys: &id028
+                          x-kubernetes-list-map-keys: &id029
                           - name
                           x-kubernetes-list-type: map
                         automountServiceAccountToken:
                           type: boolean
-                          description: Whether the pods get a token for the Kubernetes API, which Vault's agent needs, for
-                            example. They get none unless set.
+                          description: 'Whether the pods get a token for the Kubernetes API, which Vault''s agent needs, for
+                            example. Default: false.'
                       type: object
                       x-kubernetes-validations:
-                      - &id029
+                      - &id030
                         message: 'volumeMounts names a volume that isn''t in volumes of the same template: add it there'
                         rule: '!has(self.volumeMounts) || self.volumeMounts.all(m, has(self.volumes) && self.volumes.exists(v,
                           v.name == m.name))'
-                      - &id030
+                      - &id031
                         message: 'a container of sidecars mounts a volume that isn''t in volumes of the same template: add
                           it there'
                         rule: '!has(self.sidecars) || self.sidecars.all(c, !has(c.volumeMounts) || c.volumeMounts.all(m, has(self.volumes)
                           && self.volumes.exists(v, v.name == m.name)))'
-                      - &id031
+                      - &id032
                         message: 'a container of initContainers mounts a volume that isn''t in volumes of the same template:
                           add it there'
                         rule: '!has(self.initContainers) || self.initContainers.all(c, !has(c.volumeMounts) || c.volumeMounts.all(m,
                           has(self.volumes) && self.volumes.exists(v, v.name == m.name)))'
-                      - &id032
+                      - &id033
                         message: 'a container in sidecars has the same name as one in initContainers: choose another name'
                         rule: '!has(self.sidecars) || !has(self.initContainers) || self.sidecars.all(c, !self.initContainers.exists(i,
                           i.name == c.name))'
@@ -956,8 +959,9 @@ spec:
                       maximum: 7200
                       minimum: 45
                       type: integer
-                      description: Seconds that a node has to stop before Kubernetes kills it, and to check its logs when
-                        it starts. 45 unless set; brokers with thousands of partitions may need more.
+                      description: Seconds that a node gets for stopping, before Kubernetes kills it. The node gets the same
+                        time for checking its logs when it starts. 45 unless set; brokers with thousands of partitions may
+                        need more.
                       format: int32
                   required:
                   - name
@@ -1003,7 +1007,7 @@ spec:
                             maxLength: 253
                             minLength: 1
                             type: string
-                        required: &id033
+                        required: &id011
                         - name
                         - key
                         type: object
@@ -1030,8 +1034,8 @@ spec:
                     type: object
                   readOnly:
                     description: 'Only read from this Kafka. Sluice changes nothing in it: no topic, configuration, ACL, quota,
-                      credential or position. The condition `Ready` of objects that refer to the cluster says what Sluice
-                      would change.'
+                      credential or committed offset. Each object that refers to the cluster reports in its condition `Ready`
+                      what Sluice would change.'
                     type: boolean
                 required:
                 - bootstrapServers
@@ -1040,8 +1044,8 @@ spec:
                 - message: 'authentication by TLS needs external.tls: clients can''t show a certificate without encryption
                     (tls: {} trusts the system''s authorities)'
                   rule: '!has(self.authentication) || self.authentication.type != ''TLS'' || has(self.tls)'
-                - message: 'PLAIN sends the password as it is: set external.tls too (tls: {} trusts the system''s CAs), or
-                    use SCRAM'
+                - message: 'PLAIN sends the password unencrypted: set external.tls too (tls: {} trusts the system''s CAs),
+                    or use SCRAM'
                   rule: '!has(self.authentication) || self.authentication.type != ''PLAIN'' || has(self.tls)'
               config:
                 additionalProperties:
@@ -1075,15 +1079,15 @@ spec:
                 additionalProperties:
                   maxLength: 32768
                   x-kubernetes-int-or-string: true
-                description: Consent to values of `log.retention.ms` (or `.minutes`, `.hours`), `log.retention.bytes` and
-                  `log.cleanup.policy` that make Kafka delete records at once and permanently. This concerns topics that were
-                  ever written to and have no such setting of their own. The consent is for exactly these values, and for
-                  no later ones.
+                description: 'Consent to values in `config` that make Kafka delete records at once and permanently. Repeat
+                  the key and its new value here: `log.retention.ms` (or `.minutes`, `.hours`), `log.retention.bytes` or `log.cleanup.policy`.
+                  Consent is needed if a topic that was ever written to has no such setting of its own. It applies to exactly
+                  these values, and to no later ones.'
                 maxProperties: 5
                 type: object
                 x-kubernetes-validations:
-                - message: 'allowShorterRetention is for log.retention.ms, .minutes, .hours and .bytes and log.cleanup.policy
-                    only: other configuration needs no consent'
+                - message: 'allowShorterRetention accepts only the keys log.retention.ms, log.retention.minutes, log.retention.hours,
+                    log.retention.bytes and log.cleanup.policy: other configuration needs no consent'
                   rule: self.all(k, k in ['log.cleanup.policy', 'log.retention.bytes', 'log.retention.hours', 'log.retention.minutes',
                     'log.retention.ms'])
               listeners:
@@ -1114,8 +1118,8 @@ spec:
                         rule: self != 9404
                       format: int32
                     type:
-                      description: Inside the cluster, or from outside by NodePort, LoadBalancer or TLSRoute (one address
-                        for all, through a Gateway).
+                      description: 'How clients reach the listener. `ClusterIP`: from inside Kubernetes. `NodePort`, `LoadBalancer`
+                        or `TLSRoute`: from outside. `TLSRoute` uses one address for all brokers, through a Gateway.'
                       enum:
                       - ClusterIP
                       - NodePort
@@ -1125,11 +1129,97 @@ spec:
                       default: ClusterIP
                     authentication:
                       default: TLS
-                      description: 'How clients authenticate: by certificate (mTLS) or by password (SCRAM over TLS).'
+                      description: 'How clients authenticate: by certificate (mTLS), by password (SCRAM over TLS), or by a
+                        token of Kubernetes (`ServiceAccount`) or of another issuer (`OIDC`). Tokens need `spec.keys`.'
                       enum:
                       - TLS
                       - SCRAM-SHA-512
+                      - ServiceAccount
+                      - OIDC
                       type: string
+                    oidc:
+                      description: 'With OIDC: the issuer of the tokens.'
+                      properties:
+                        issuer:
+                          description: URL of the issuer, exactly as in the tokens' claim `iss`.
+                          maxLength: 500
+                          type: string
+                          x-kubernetes-validations:
+                          - rule: self.matches('^https://[a-zA-Z0-9._:\\[\\]-]+(/[!-~]*)?$')
+                            message: issuer has to be a URL that begins with https://, exactly as in the claim iss
+                        audience:
+                          description: Value that a token's claim `aud` has to contain. Choose one that no other service accepts.
+                          maxLength: 253
+                          type: string
+                          x-kubernetes-validations:
+                          - rule: self.matches('^[!-+\\--~]+$')
+                            message: audience has to be one value of the claim aud, without spaces or commas
+                        subjectClaim:
+                          description: Claim that a User's `spec.subject` is compared with. Clients must be unable to choose
+                            its value.
+                          maxLength: 253
+                          type: string
+                          x-kubernetes-validations:
+                          - rule: self.matches('^[!-~]+$')
+                            message: subjectClaim has to be the name of one claim, without spaces
+                        jwksUri:
+                          maxLength: 500
+                          type: string
+                          description: 'URL of the issuer''s public keys. Default: `jwks_uri` of `<issuer>/.well-known/openid-configuration`.'
+                          x-kubernetes-validations:
+                          - rule: self.matches('^https://[a-zA-Z0-9._:\\[\\]-]+(/[!-~]*)?$')
+                            message: jwksUri has to be a URL that begins with https://
+                        caSecretRef:
+                          description: 'PEM certificates to trust at these URLs. Default: those of the system.'
+                          properties:
+                            name:
+                              description: Name of the Secret.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                            key:
+                              description: Key in the Secret's data.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                          required: *id011
+                          type: object
+                        namespaces:
+                          description: Subjects that Users of other namespaces may name. Users in the cluster's own namespace
+                            may name any.
+                          items:
+                            description: The subjects that Users of one namespace may name.
+                            properties:
+                              namespace:
+                                description: The namespace. `allowedNamespaces` must allow it, too.
+                                maxLength: 63
+                                type: string
+                                x-kubernetes-validations:
+                                - rule: self.matches('^[a-z0-9]([a-z0-9-]*[a-z0-9])?$')
+                                  message: namespace has to be the name of one namespace, without a wildcard
+                              subjects:
+                                description: Subjects that Users of this namespace may set in `spec.subject`. `*` stands for
+                                  any characters, as in `shop-*` or `*@shop.example.com`.
+                                items:
+                                  maxLength: 255
+                                  minLength: 1
+                                  type: string
+                                maxItems: 200
+                                minItems: 1
+                                type: array
+                            required:
+                            - namespace
+                            - subjects
+                            type: object
+                          maxItems: 500
+                          type: array
+                          x-kubernetes-list-map-keys:
+                          - namespace
+                          x-kubernetes-list-type: map
+                      required:
+                      - issuer
+                      - audience
+                      type: object
                     advertisedHost:
                       minLength: 1
                       type: string
@@ -1203,7 +1293,7 @@ spec:
                                 maxLength: 253
                                 minLength: 1
                                 type: string
-                                description: 'Listener of the Gateway. Default: all that fit.'
+                                description: 'Listener of the Gateway. Default: all matching listeners.'
                             required:
                             - name
                             type: object
@@ -1239,6 +1329,96 @@ spec:
                       - bootstrapHost
                       - brokerHost
                       type: object
+                    certificate:
+                      description: A certificate of your own PKI, instead of one that Sluice signs. It needs `spec.keys`.
+                        Setting and renewing it restarts nothing.
+                      properties:
+                        secretName:
+                          maxLength: 253
+                          type: string
+                          description: Secret in the cluster's namespace with `tls.crt`, `tls.key` and optionally `ca.crt`,
+                            as PEM. Sluice reads it every minute, and never changes it.
+                          x-kubernetes-validations:
+                          - rule: self.matches('^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$')
+                            message: secretName has to be the name of a Secret in the cluster's namespace
+                        issuerRef:
+                          description: Issuer of cert-manager. Sluice creates the Certificate, and cert-manager renews it.
+                          properties:
+                            name:
+                              description: Name of the issuer.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                            kind:
+                              maxLength: 63
+                              minLength: 1
+                              type: string
+                              description: '`Issuer` (in the cluster''s namespace), `ClusterIssuer`, or the kind of an external
+                                issuer. Default: `Issuer`.'
+                            group:
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                              description: API group of an external issuer.
+                          required: &id034
+                          - name
+                          type: object
+                        duration:
+                          maxLength: 32
+                          type: string
+                          description: 'With `issuerRef`: the lifetime to ask for. Default: `90d` for a listener, `365d` for
+                            a CA.'
+                          x-kubernetes-validations:
+                          - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
+                            message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
+                        caSecretRef:
+                          description: Further CA certificates, if the chain in `tls.crt` and `ca.crt` doesn't end at a root
+                            CA. Public root CAs needn't be added.
+                          properties:
+                            name:
+                              description: Name of the Secret.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                            key:
+                              description: Key in the Secret's data.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                          required: *id011
+                          type: object
+                        additionalNames:
+                          description: Other names by which clients reach the listener, such as an alias of the bootstrap
+                            host. The certificate has to be valid for them, too.
+                          items:
+                            maxLength: 253
+                            type: string
+                            x-kubernetes-validations:
+                            - rule: self.matches('^((\\*\\.)?[a-z0-9]([a-z0-9.-]*[a-z0-9])?|[0-9a-fA-F:]+)$')
+                              message: a name has to be a host name in lower case or an IP address, without a port
+                          maxItems: 50
+                          type: array
+                          x-kubernetes-list-type: set
+                        switchAfter:
+                          maxLength: 32
+                          type: string
+                          description: 'Time that clients get to load a `ca.crt` with a new root, before brokers present a
+                            certificate of that root. `0s` if clients trust the root already. Default: `keys.caOverlap`.'
+                          x-kubernetes-validations:
+                          - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
+                            message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
+                      type: object
+                      x-kubernetes-validations:
+                      - message: set either secretName (you provide the certificate) or issuerRef (cert-manager issues it)
+                        rule: has(self.secretName) != has(self.issuerRef)
+                      - message: 'duration needs issuerRef, because Sluice doesn''t renew the certificate in your Secret:
+                          leave duration out'
+                        rule: '!has(self.duration) || has(self.issuerRef)'
+                      - message: 'duration has to be at least 1h: cert-manager issues no shorter certificates'
+                        rule: '!has(self.duration) || !self.duration.matches(''^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$'')
+                          || (self.duration.contains(''d'') ? int(self.duration.substring(0, self.duration.indexOf(''d'')))
+                          * 86400000 : 0) + duration(self.duration.substring(self.duration.indexOf(''d'') + 1) + ''0s'').getMilliseconds()
+                          >= 3600000'
                   required:
                   - name
                   - port
@@ -1250,13 +1430,15 @@ spec:
                   - message: 'clients reach the brokers of a ClusterIP listener by the names of its Services: leave advertisedHost
                       out'
                     rule: self.type != 'ClusterIP' || !has(self.advertisedHost)
+                  - message: 'authentication: OIDC and the field oidc need each other: set both, or leave both out'
+                    rule: (self.authentication == 'OIDC') == has(self.oidc)
                   - message: 'nodePorts need type NodePort: leave them out'
                     rule: '!has(self.nodePorts) || self.type == ''NodePort'''
                   - message: 'loadBalancerClass, loadBalancerSourceRanges and externalTrafficPolicy need type LoadBalancer:
                       leave them out'
                     rule: '!(has(self.loadBalancerClass) || has(self.loadBalancerSourceRanges) || has(self.externalTrafficPolicy))
                       || self.type == ''LoadBalancer'''
-                  - message: 'type TLSRoute and tlsRoute need each other: set both, or leave both out'
+                  - message: 'type TLSRoute and the field tlsRoute need each other: set both, or leave both out'
                     rule: (self.type == 'TLSRoute') == has(self.tlsRoute)
                   - message: 'clients reach the brokers of a TLSRoute listener at tlsRoute.brokerHost: leave advertisedHost
                       out'
@@ -1296,7 +1478,7 @@ spec:
                       properties:
                         key:
                           type: string
-                          description: Key of the taint; all if empty.
+                          description: Key of the taint. If empty, all keys match.
                         operator:
                           type: string
                           description: How key and value are compared; `Equal` unless set.
@@ -1305,7 +1487,7 @@ spec:
                           description: Value of the taint.
                         effect:
                           type: string
-                          description: Effect of the taint; all if empty.
+                          description: Effect of the taint. If empty, all effects match.
                         tolerationSeconds:
                           type: integer
                           description: Seconds for which `NoExecute` is tolerated; forever unless set.
@@ -1355,18 +1537,19 @@ spec:
                                     items:
                                       type: string
                                     type: array
-                                required: *id011
+                                required: *id012
                                 type: object
                               type: array
                           type: object
                         matchLabelKeys:
-                          description: Labels whose values the counted pods share with the pod.
+                          description: Keys of labels. Only pods that have the same values in these labels as this pod are
+                            counted.
                           items:
                             type: string
                           type: array
                         minDomains:
                           type: integer
-                          description: Minimum number of values over which pods are spread.
+                          description: Minimum number of domains (values of `topologyKey`) over which pods are spread.
                           format: int64
                         nodeAffinityPolicy:
                           type: string
@@ -1374,7 +1557,7 @@ spec:
                         nodeTaintsPolicy:
                           type: string
                           description: '`Honor` or `Ignore` taints.'
-                      required: *id012
+                      required: *id013
                       type: object
                     type: array
                   imagePullSecrets:
@@ -1395,7 +1578,7 @@ spec:
                     properties:
                       runAsNonRoot:
                         type: boolean
-                        description: '`true`; Sluice runs nothing as root.'
+                        description: 'Can only be `true`: Sluice runs nothing as root.'
                       runAsUser:
                         maximum: 2147483647
                         minimum: 1
@@ -1417,14 +1600,14 @@ spec:
                         format: int32
                       fsGroupChangePolicy:
                         type: string
-                        description: When Kubernetes gives the files on the volumes to the group in `fsGroup`; `OnRootMismatch`
+                        description: When Kubernetes changes the group of the volumes' files to `fsGroup`; `OnRootMismatch`
                           unless set.
                       supplementalGroups:
                         items:
                           type: integer
                           format: int64
                         type: array
-                        description: Further groups.
+                        description: Further groups of the user that runs the containers.
                       supplementalGroupsPolicy:
                         type: string
                         description: Whether the groups that the image defines for the user apply as well.
@@ -1451,37 +1634,37 @@ spec:
                         description: Kernel parameters of the pod.
                     type: object
                     x-kubernetes-validations:
-                    - *id013
+                    - *id014
                   containerSecurityContext:
                     description: Security context of the container that Sluice runs. Fields that aren't set keep Sluice's
                       values.
                     properties:
                       allowPrivilegeEscalation:
                         type: boolean
-                        description: Whether it may gain privileges; `false` unless set.
+                        description: Whether the container may gain privileges; `false` unless set.
                       capabilities:
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
                         description: Capabilities; all are dropped unless set.
                       privileged:
                         type: boolean
-                        description: '`false`; Sluice runs nothing privileged.'
+                        description: 'Can only be `false`: Sluice runs nothing privileged.'
                       procMount:
                         type: string
                         description: How `/proc` is mounted.
                       readOnlyRootFilesystem:
                         type: boolean
-                        description: Whether the image's files can't be written; `true` unless set.
+                        description: Whether the root file system is read-only; `true` unless set.
                       runAsNonRoot:
                         type: boolean
-                        description: '`true`; Sluice runs nothing as root.'
+                        description: 'Can only be `true`: Sluice runs nothing as root.'
                       runAsUser:
                         type: integer
-                        description: Set it in `securityContext` of the template instead.
+                        description: Not allowed here. Set it in `template.securityContext` instead.
                         format: int64
                       runAsGroup:
                         type: integer
-                        description: Set it in `securityContext` of the template instead.
+                        description: Not allowed here. Set it in `template.securityContext` instead.
                         format: int64
                       appArmorProfile:
                         type: object
@@ -1497,8 +1680,8 @@ spec:
                         description: 'Seccomp profile. Default: the pod''s.'
                     type: object
                     x-kubernetes-validations:
-                    - *id014
                     - *id015
+                    - *id016
                   env:
                     description: 'Environment variables of Kafka''s container. `jvm.options` may refer to them: `$(NAME)`.'
                     items:
@@ -1520,10 +1703,10 @@ spec:
                       type: object
                     maxItems: 100
                     type: array
-                    x-kubernetes-list-map-keys: *id016
+                    x-kubernetes-list-map-keys: *id017
                     x-kubernetes-list-type: map
                     x-kubernetes-validations:
-                    - *id017
+                    - *id018
                   volumes:
                     description: Further volumes.
                     items:
@@ -1557,7 +1740,7 @@ spec:
                         persistentVolumeClaim:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
-                          description: An existing PersistentVolumeClaim; every node of the pool mounts the same.
+                          description: An existing PersistentVolumeClaim; all nodes of the pool mount the same claim.
                         ephemeral:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
@@ -1574,14 +1757,14 @@ spec:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                           description: A folder of an NFS server.
-                      required: *id018
+                      required: *id019
                       type: object
                       x-kubernetes-validations:
-                      - *id019
                       - *id020
+                      - *id021
                     maxItems: 30
                     type: array
-                    x-kubernetes-list-map-keys: *id021
+                    x-kubernetes-list-map-keys: *id022
                     x-kubernetes-list-type: map
                   volumeMounts:
                     description: Where Kafka's container mounts the volumes in `volumes`.
@@ -1606,26 +1789,26 @@ spec:
                           description: 'Path in the volume, with variables: `$(POD_NAME)`.'
                         readOnly:
                           type: boolean
-                          description: Whether the container can't write to it.
+                          description: Whether the volume is mounted read-only.
                         recursiveReadOnly:
                           type: string
-                          description: Whether volumes mounted below it are read-only, too.
+                          description: Whether volumes that are mounted below this path are read-only, too.
                         mountPropagation:
                           type: string
-                          description: Whether later mounts are passed on.
-                      required: *id022
+                          description: How mounts are propagated between the host and the container.
+                      required: *id023
                       type: object
                       x-kubernetes-validations:
-                      - *id023
                       - *id024
                       - *id025
+                      - *id026
                     maxItems: 20
                     type: array
-                    x-kubernetes-list-map-keys: *id026
+                    x-kubernetes-list-map-keys: *id027
                     x-kubernetes-list-type: map
                   sidecars:
-                    description: Containers beside Kafka. Kafka serves clients, and Sluice restarts nodes, whether they run
-                      or not.
+                    description: Containers beside Kafka. Kafka serves clients, and Sluice restarts nodes, even if these containers
+                      aren't running.
                     items:
                       description: A container beside Kafka, or before it.
                       properties:
@@ -1645,7 +1828,7 @@ spec:
                           items:
                             type: string
                           type: array
-                          description: Command, in the place of the image's.
+                          description: Command that replaces the image's entrypoint.
                         args:
                           items:
                             type: string
@@ -1683,7 +1866,7 @@ spec:
                             x-kubernetes-preserve-unknown-fields: true
                           maxItems: 100
                           type: array
-                          description: ConfigMaps and Secrets whose keys are variables.
+                          description: ConfigMaps and Secrets whose keys become environment variables.
                         ports:
                           items:
                             description: A port of a container.
@@ -1716,11 +1899,11 @@ spec:
                             requests:
                               type: object
                               x-kubernetes-preserve-unknown-fields: true
-                              description: What is reserved, by resource, such as `cpu`.
+                              description: Amounts that are reserved, by resource (such as `cpu`).
                             limits:
                               type: object
                               x-kubernetes-preserve-unknown-fields: true
-                              description: What may not be exceeded, by resource.
+                              description: Amounts that may not be exceeded, by resource.
                           type: object
                         volumeMounts:
                           items:
@@ -1744,13 +1927,13 @@ spec:
                                 description: 'Path in the volume, with variables: `$(POD_NAME)`.'
                               readOnly:
                                 type: boolean
-                                description: Whether the container can't write to it.
+                                description: Whether the volume is mounted read-only.
                               recursiveReadOnly:
                                 type: string
-                                description: Whether volumes mounted below it are read-only, too.
+                                description: Whether volumes that are mounted below this path are read-only, too.
                               mountPropagation:
                                 type: string
-                                description: Whether later mounts are passed on.
+                                description: How mounts are propagated between the host and the container.
                             required: *id006
                             type: object
                             x-kubernetes-validations:
@@ -1763,16 +1946,16 @@ spec:
                         lifecycle:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
-                          description: What runs after its start and before its end.
+                          description: Hooks that run after the container starts and before it stops.
                         livenessProbe:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
-                          description: When Kubernetes restarts the container.
+                          description: Probe that makes Kubernetes restart the container if it fails.
                         readinessProbe:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                           description: How Kubernetes finds out that the container is ready. Kafka serves clients even if
-                            it isn't.
+                            this container isn't ready.
                         startupProbe:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
@@ -1785,17 +1968,17 @@ spec:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                           description: Security context. Without it, the container has no capabilities and can't gain privileges,
-                            as the Pod Security Standard `restricted` wants it.
+                            as the Pod Security Standard `restricted` requires.
                         terminationMessagePolicy:
                           type: string
-                          description: '`FallbackToLogsOnError` shows the end of its log in the pod''s status.'
+                          description: '`FallbackToLogsOnError` shows the end of the container''s log in the pod''s status.'
                       required: *id009
                       type: object
                       x-kubernetes-validations:
                       - *id010
                     maxItems: 5
                     type: array
-                    x-kubernetes-list-map-keys: *id027
+                    x-kubernetes-list-map-keys: *id028
                     x-kubernetes-list-type: map
                   initContainers:
                     description: Containers that run one after the other before Kafka starts.
@@ -1818,7 +2001,7 @@ spec:
                           items:
                             type: string
                           type: array
-                          description: Command, in the place of the image's.
+                          description: Command that replaces the image's entrypoint.
                         args:
                           items:
                             type: string
@@ -1856,7 +2039,7 @@ spec:
                             x-kubernetes-preserve-unknown-fields: true
                           maxItems: 100
                           type: array
-                          description: ConfigMaps and Secrets whose keys are variables.
+                          description: ConfigMaps and Secrets whose keys become environment variables.
                         ports:
                           items:
                             description: A port of a container.
@@ -1889,11 +2072,11 @@ spec:
                             requests:
                               type: object
                               x-kubernetes-preserve-unknown-fields: true
-                              description: What is reserved, by resource, such as `cpu`.
+                              description: Amounts that are reserved, by resource (such as `cpu`).
                             limits:
                               type: object
                               x-kubernetes-preserve-unknown-fields: true
-                              description: What may not be exceeded, by resource.
+                              description: Amounts that may not be exceeded, by resource.
                           type: object
                         volumeMounts:
                           items:
@@ -1917,13 +2100,13 @@ spec:
                                 description: 'Path in the volume, with variables: `$(POD_NAME)`.'
                               readOnly:
                                 type: boolean
-                                description: Whether the container can't write to it.
+                                description: Whether the volume is mounted read-only.
                               recursiveReadOnly:
                                 type: string
-                                description: Whether volumes mounted below it are read-only, too.
+                                description: Whether volumes that are mounted below this path are read-only, too.
                               mountPropagation:
                                 type: string
-                                description: Whether later mounts are passed on.
+                                description: How mounts are propagated between the host and the container.
                             required: *id006
                             type: object
                             x-kubernetes-validations:
@@ -1936,16 +2119,16 @@ spec:
                         lifecycle:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
-                          description: What runs after its start and before its end.
+                          description: Hooks that run after the container starts and before it stops.
                         livenessProbe:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
-                          description: When Kubernetes restarts the container.
+                          description: Probe that makes Kubernetes restart the container if it fails.
                         readinessProbe:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                           description: How Kubernetes finds out that the container is ready. Kafka serves clients even if
-                            it isn't.
+                            this container isn't ready.
                         startupProbe:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
@@ -1958,35 +2141,35 @@ spec:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                           description: Security context. Without it, the container has no capabilities and can't gain privileges,
-                            as the Pod Security Standard `restricted` wants it.
+                            as the Pod Security Standard `restricted` requires.
                         terminationMessagePolicy:
                           type: string
-                          description: '`FallbackToLogsOnError` shows the end of its log in the pod''s status.'
+                          description: '`FallbackToLogsOnError` shows the end of the container''s log in the pod''s status.'
                       required: *id009
                       type: object
                       x-kubernetes-validations:
                       - *id010
                     maxItems: 5
                     type: array
-                    x-kubernetes-list-map-keys: *id028
+                    x-kubernetes-list-map-keys: *id029
                     x-kubernetes-list-type: map
                   automountServiceAccountToken:
                     type: boolean
-                    description: Whether the pods get a token for the Kubernetes API, which Vault's agent needs, for example.
-                      They get none unless set.
+                    description: 'Whether the pods get a token for the Kubernetes API, which Vault''s agent needs, for example.
+                      Default: false.'
                 type: object
                 x-kubernetes-validations:
-                - *id029
                 - *id030
                 - *id031
                 - *id032
+                - *id033
               networkPolicy:
-                description: Network policies.
+                description: NetworkPolicies that limit who can reach the nodes.
                 properties:
                   enabled:
                     default: true
                     description: Whether NetworkPolicies are created. They let nodes and the operator reach the internal ports,
-                      and clients the listeners.
+                      and let clients reach the listeners.
                     type: boolean
                   clientPeers:
                     description: NetworkPolicyPeers that may reach the listeners; any if empty.
@@ -1994,7 +2177,7 @@ spec:
                       description: Pods or addresses that may connect.
                       properties:
                         podSelector:
-                          description: Pods; all of the namespaces if empty.
+                          description: Pods that may connect. An empty selector matches all pods of the selected namespaces.
                           properties:
                             matchLabels:
                               additionalProperties:
@@ -2017,12 +2200,13 @@ spec:
                                     items:
                                       type: string
                                     type: array
-                                required: *id011
+                                required: *id012
                                 type: object
                               type: array
                           type: object
                         namespaceSelector:
-                          description: Namespaces; the cluster's own unless set, all if empty.
+                          description: 'Namespaces whose pods may connect. An empty selector matches all namespaces. Default:
+                            the cluster''s namespace.'
                           properties:
                             matchLabels:
                               additionalProperties:
@@ -2045,7 +2229,7 @@ spec:
                                     items:
                                       type: string
                                     type: array
-                                required: *id011
+                                required: *id012
                                 type: object
                               type: array
                           type: object
@@ -2069,7 +2253,7 @@ spec:
                 default:
                   enabled: true
               probe:
-                description: The built-in probe.
+                description: The built-in probe, which keeps writing and reading records through each broker.
                 properties:
                   enabled:
                     default: true
@@ -2077,7 +2261,7 @@ spec:
                     type: boolean
                   intervalSeconds:
                     default: 5
-                    description: Seconds between two rounds.
+                    description: Seconds between two rounds of the probe's writes and reads.
                     maximum: 3600
                     minimum: 1
                     type: integer
@@ -2088,16 +2272,16 @@ spec:
                   intervalSeconds: 5
               upgrade:
                 description: How nodes are upgraded to another version, image or configuration. One node is upgraded first,
-                  as a canary, and watched. If it does worse than the others, Sluice rolls the upgrade back. If this isn't
-                  set, the defaults apply.
+                  as a canary, and watched. If it performs worse than the other nodes, Sluice rolls the upgrade back. If this
+                  isn't set, the defaults apply.
                 properties:
                   canary:
                     description: The first nodes, and the steps after them.
                     properties:
                       soakSeconds:
                         default: 60
-                        description: 'Seconds for which upgraded nodes are watched after they are ready: the first node, and
-                          the first broker if that is another. 0: no pause and no analysis.'
+                        description: 'Seconds for which upgraded nodes are watched after they are ready. This applies to the
+                          first node, and also to the first broker if the first node is no broker. 0: no pause and no analysis.'
                         maximum: 604800
                         minimum: 0
                         type: integer
@@ -2138,28 +2322,28 @@ spec:
                       soakSeconds: 60
                   soakSeconds:
                     default: 60
-                    description: 'Seconds for which upgraded nodes are watched after they are ready: all of them, at the end.
-                      0: no pause and no analysis.'
+                    description: 'Seconds for which upgraded nodes are watched after they are ready. This is the last soak,
+                      after all nodes are upgraded. 0: no pause and no analysis.'
                     maximum: 604800
                     minimum: 0
                     type: integer
                     format: int32
                   progressDeadlineSeconds:
                     default: 600
-                    description: Seconds within which an upgraded node must be ready, with all of its replicas in sync, and
-                      for which it may be away later. Otherwise the upgrade is rolled back. Log recovery after a crash counts
-                      too, so large disks need more.
+                    description: Seconds within which an upgraded node must be ready, with all of its replicas in sync. The
+                      same limit applies if the node becomes unavailable later in the upgrade. If a node takes longer, the
+                      upgrade is rolled back. Log recovery after a crash counts too, so large disks need more.
                     maximum: 604800
                     minimum: 10
                     type: integer
                     format: int32
                   analysis:
-                    description: When an upgrade has failed.
+                    description: Criteria by which Sluice decides that an upgrade has failed.
                     properties:
                       failureLimit:
                         default: 2
-                        description: 'How many failures a soak tolerates: of the probe through one upgraded broker, and of
-                          one query, whose answer is outside of its limits.'
+                        description: Number of failures that a soak tolerates. Failures are counted separately for the probe
+                          through each upgraded broker, and for each query. A query fails if its answer is outside its limits.
                         maximum: 10000
                         minimum: 0
                         type: integer
@@ -2173,9 +2357,9 @@ spec:
                         format: int32
                       maxLatencyMillis:
                         default: 1000
-                        description: 'Largest median latency of each of the probe''s operations (produce, commit, end to end)
-                          through an upgraded broker, in the later half of a soak: brokers that have just begun are slower
-                          for a while.'
+                        description: Largest median latency of each of the probe's operations (produce, commit, end to end)
+                          through an upgraded broker, in milliseconds. It is measured in the second half of a soak, because
+                          brokers that have just started are slower for a while.
                         maximum: 3600000
                         minimum: 1
                         type: integer
@@ -2194,29 +2378,29 @@ spec:
                           enabled:
                             default: true
                             description: Whether nodes are judged by their own metrics, which the operator reads from port
-                              9404 of their pods. If it can't, upgrades pause.
+                              9404 of their pods. If the operator can't read them, upgrades pause.
                             type: boolean
                           minIdlePercent:
                             default: 10
-                            description: Least part of the time that the request handlers of an upgraded node are idle, as
-                              in Kafka's `RequestHandlerAvgIdlePercent`.
+                            description: Lowest percentage of time that the request handlers of an upgraded node must be idle,
+                              as in Kafka's `RequestHandlerAvgIdlePercent`.
                             maximum: 100
                             minimum: 0
                             type: integer
                             format: int32
                           maxGcPercent:
                             default: 20
-                            description: Largest part of the time that an upgraded node spends in garbage collections.
+                            description: Highest percentage of time that an upgraded node may spend in garbage collections.
                             maximum: 100
                             minimum: 0
                             type: integer
                             format: int32
                           maxPercentOfOthers:
                             default: 300
-                            description: How long request handlers may be busy, and how long garbage collections may take,
-                              in percent of the median of nodes with the same roles that aren't upgraded. Request handlers
-                              only count if they are busy for more than half of the time, and garbage collections only if
-                              they take more than 5 % of it.
+                            description: Limit for the busy time of an upgraded node's request handlers, and for its time
+                              in garbage collections. The limit is a percentage of the median of the nodes that have the same
+                              roles and aren't upgraded. It applies to request handlers only if they are busy for more than
+                              half of the time, and to garbage collections only if they take more than 5 % of the time.
                             maximum: 1000000
                             minimum: 100
                             type: integer
@@ -2228,7 +2412,7 @@ spec:
                           maxGcPercent: 20
                           maxPercentOfOthers: 300
                       prometheus:
-                        description: Metrics of your own.
+                        description: Prometheus queries of your own, by which an upgrade is judged as well.
                         properties:
                           address:
                             description: URL of the server, without `/api/v1/query`.
@@ -2251,7 +2435,7 @@ spec:
                                 maxLength: 253
                                 minLength: 1
                                 type: string
-                            required: *id033
+                            required: *id011
                             type: object
                           caSecretRef:
                             description: 'PEM certificates to trust. Default: those of the system.'
@@ -2266,12 +2450,12 @@ spec:
                                 maxLength: 253
                                 minLength: 1
                                 type: string
-                            required: *id033
+                            required: *id011
                             type: object
                           intervalSeconds:
                             default: 10
                             description: Seconds between two runs of each query in a soak. Three good answers are needed,
-                              so a soak lasts at least twice as long.
+                              so a soak lasts at least two such intervals.
                             maximum: 3600
                             minimum: 1
                             type: integer
@@ -2291,8 +2475,8 @@ spec:
                                     limits. `{{ pod }}` and `{{ node }}` stand for the pod and the node id of an upgraded
                                     broker: a query with one of them runs once for each such broker. `{{ others }}` is an
                                     expression for `=~` that matches the pods of brokers that aren''t upgraded; in the last
-                                    soak there are none, and a query with it doesn''t run. `{{ namespace }}` and `{{ cluster
-                                    }}` are the cluster''s.'
+                                    soak there are no such brokers, so a query that uses it doesn''t run. `{{ namespace }}`
+                                    and `{{ cluster }}` stand for the cluster''s namespace and name.'
                                   maxLength: 4096
                                   minLength: 1
                                   type: string
@@ -2311,9 +2495,9 @@ spec:
                               - query
                               type: object
                               x-kubernetes-validations:
-                              - message: 'set min, max or both: without a limit every answer would be good'
+                              - message: 'set min, max or both: without a limit, every result would pass'
                                 rule: has(self.min) || has(self.max)
-                              - message: 'min is above max: no answer would be good'
+                              - message: 'min is above max: no result could pass'
                                 rule: '!has(self.min) || !has(self.max) || self.min <= self.max'
                             maxItems: 20
                             minItems: 1
@@ -2339,7 +2523,7 @@ spec:
                   finalize:
                     description: 'When feature levels are raised after an upgrade to another version. `Manual`: when you ask
                       for it, with `kubectl sluice upgrade finalize` or a new value of the annotation `sluice.dev/upgrade-finalize`.
-                      `AfterSoak`: after the last soak. After that, you can''t go back to the older version.'
+                      `AfterSoak`: after the last soak. Once the levels are raised, you can''t go back to the older version.'
                     enum:
                     - Manual
                     - AfterSoak
@@ -2347,8 +2531,8 @@ spec:
                     default: Manual
                 type: object
               maintenanceWindows:
-                description: When nodes may be restarted for a new release of Sluice, which creates other pods from the same
-                  spec. Changes of the spec don't wait for a window.
+                description: Times in which Sluice may restart nodes because a new release of Sluice has changed their pods.
+                  Changes of the spec don't wait for a window.
                 items:
                   description: A recurring time in which Sluice may restart nodes.
                   properties:
@@ -2411,9 +2595,9 @@ spec:
                 properties:
                   replaceAfter:
                     default: 1h
-                    description: 'Time without a broker (`30m`, `1h30m`, `2d`) after which Sluice creates its replicas on
-                      other brokers, spread over as many racks as are left. The broker gets them back when it returns. `Never`:
-                      its replicas wait for it.'
+                    description: 'Time for which a broker may be unavailable (`30m`, `1h30m`, `2d`) before Sluice creates
+                      its replicas on other brokers, spread over as many racks as are left. The broker gets them back when
+                      it returns. `Never`: Sluice waits for the broker, and moves no replicas.'
                     maxLength: 28
                     type: string
                     x-kubernetes-validations:
@@ -2430,8 +2614,8 @@ spec:
                     type: string
                     default: Retain
                   uncleanElection:
-                    description: Partitions that may get a leader that lacks records, each once. Without an entry here, Sluice
-                      never does that.
+                    description: Consents to unclean leader elections. Each entry allows one partition to get, once, a leader
+                      that lacks acknowledged records. Without an entry, Sluice never starts such an election.
                     items:
                       description: 'Consent to one election of a leader that lacks records which were acknowledged.  Begin
                         with topic, partition and reason: the condition then says what to set in the other fields.'
@@ -2493,7 +2677,7 @@ spec:
                 type: string
                 default: Retain
               replayPolicy:
-                description: What replays on this cluster need.
+                description: Approvals that replays on this cluster need.
                 properties:
                   approvals:
                     default: 0
@@ -2504,10 +2688,10 @@ spec:
                     format: int32
                 type: object
               retention:
-                description: How long topics keep records, by classes.
+                description: Retention classes, which define how long topics keep records.
                 properties:
                   classes:
-                    description: Classes that Topics can choose. One that a Topic has can't be removed.
+                    description: Classes that Topics can choose. A class can't be removed while a Topic uses it.
                     items:
                       description: Time for which topics keep records. Kafka counts from the timestamps that producers set.
                       properties:
@@ -2517,8 +2701,8 @@ spec:
                           type: string
                           x-kubernetes-validations:
                           - rule: self.matches('^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$')
-                            message: name of a class may have lower-case letters, digits and - only, and neither starts nor
-                              ends with -
+                            message: name of a class may have lower-case letters, digits and - only, and can't start or end
+                              with a hyphen
                         keep:
                           description: 'Age at which Kafka may delete a record: `7d`, `12h`, `90m`, `1d12h`. Sets `retention.ms`,
                             and `cleanup.policy` to `delete`.'
@@ -2530,8 +2714,8 @@ spec:
                         atLeast:
                           maxLength: 32
                           type: string
-                          description: Time for which every record stays after it was written. Turns off limits by size. Records
-                            that Kafka would delete earlier, because of an old timestamp, are refused (`lateRecords`).
+                          description: Minimum time for which every record is kept after it was written. Turns off limits
+                            by size. Records that Kafka would delete earlier, because of an old timestamp, are refused (`lateRecords`).
                           x-kubernetes-validations:
                           - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
                             message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
@@ -2539,8 +2723,8 @@ spec:
                           maxLength: 32
                           type: string
                           description: Time after which a record is gone for certain, from brokers' disks as well. Kafka deletes
-                            whole segments, so it keeps records for longer than `keep`; Sluice sets `segment.ms` such that
-                            this time holds.
+                            whole segments, so it keeps records for longer than `keep`; Sluice sets `segment.ms` so that records
+                            are gone by this time.
                           x-kubernetes-validations:
                           - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
                             message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
@@ -2556,7 +2740,7 @@ spec:
                         deletionWindow:
                           maxLength: 32
                           type: string
-                          description: 'Time for which a topic stays, and can be restored, after its Topic with `deletionPolicy:
+                          description: 'Time for which a topic is kept, and can be restored, after its Topic with `deletionPolicy:
                             Delete` was deleted. Its producers are refused meanwhile.'
                           x-kubernetes-validations:
                           - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
@@ -2564,9 +2748,9 @@ spec:
                         allowShorterKeep:
                           maxLength: 32
                           type: string
-                          description: 'Consent to lowering `keep` to this value, and to no other: Kafka deletes older records
-                            of topics that have this class already. It counts once, if it is set with the change or after
-                            it. A topic that gets this class later needs a consent of its own (`allowShorterRetention`).'
+                          description: Consent to lowering `keep` to exactly this value. Kafka then deletes older records
+                            in the topics that already have this class. Set it together with the change of `keep`, or afterwards.
+                            It applies to that one change only. A topic that gets this class later needs its own consent (`allowShorterRetention`).
                           x-kubernetes-validations:
                           - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
                             message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
@@ -2575,13 +2759,13 @@ spec:
                       - keep
                       type: object
                       x-kubernetes-validations:
-                      - message: 'keep has to be longer than nothing: Kafka would delete every record'
+                      - message: 'keep has to be above zero: Kafka would delete every record'
                         rule: '![self.keep, has(self.atLeast) ? self.atLeast : ''1s'', has(self.atMost) ? self.atMost : ''1s''].all(d,
                           d.matches(''^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$'')) ||
                           ((self.keep.contains(''d'') ? int(self.keep.substring(0, self.keep.indexOf(''d''))) * 86400000 :
                           0) + duration(self.keep.substring(self.keep.indexOf(''d'') + 1) + ''0s'').getMilliseconds()) > 0'
-                      - message: atLeast has to be below keep, because the difference is how old a record may be when it is
-                          written. Raise keep, or lower atLeast
+                      - message: atLeast has to be below keep, because keep minus atLeast is how old a record may be when
+                          it is written. Raise keep, or lower atLeast
                         rule: '![self.keep, has(self.atLeast) ? self.atLeast : ''1s'', has(self.atMost) ? self.atMost : ''1s''].all(d,
                           d.matches(''^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$'')) ||
                           !has(self.atLeast) || ((self.atLeast.contains(''d'') ? int(self.atLeast.substring(0, self.atLeast.indexOf(''d'')))
@@ -2613,9 +2797,188 @@ spec:
                 - classes
                 type: object
               keys:
-                description: Rotation and revocation of Users' credentials; `{}` allows both on request. Setting it for the
-                  first time restarts the nodes once.
+                description: Rotation of the cluster's certificates and CAs without restarts, and rotation and revocation
+                  of Users' credentials. `{}` allows all of it on request. Adding it to a running cluster restarts each node
+                  twice. For an external cluster, only `keys.users` can be set.
                 properties:
+                  certificateLifetime:
+                    maxLength: 32
+                    type: string
+                    description: 'Validity of the brokers'' certificates, such as `24h`. Sluice renews them after two thirds
+                      of this time, without a restart. Default: `365d`.'
+                    x-kubernetes-validations:
+                    - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
+                      message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
+                  caLifetime:
+                    maxLength: 32
+                    type: string
+                    description: 'Validity of the listeners'' CA, which clients trust. Sluice replaces it after two thirds
+                      of this time, without a restart. Default: ten years, and replaced only on request.'
+                    x-kubernetes-validations:
+                    - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
+                      message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
+                  caOverlap:
+                    maxLength: 32
+                    type: string
+                    description: 'Time that clients get to load the new `ca.crt`, before the listeners'' new CA begins to
+                      sign certificates. Default: `7d`, or a quarter of `caLifetime` if that is less.'
+                    x-kubernetes-validations:
+                    - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
+                      message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
+                  clientsCaLifetime:
+                    maxLength: 32
+                    type: string
+                    description: 'Validity of the CA that signs Users'' certificates. Sluice replaces it after two thirds
+                      of this time, without a restart. Default: ten years, and replaced only on request.'
+                    x-kubernetes-validations:
+                    - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
+                      message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
+                  quorumCaLifetime:
+                    maxLength: 32
+                    type: string
+                    description: 'Validity of the CA and the certificates for connections to the controllers. Sluice replaces
+                      them after two thirds of this time, which restarts each node once. Default: ten years.'
+                    x-kubernetes-validations:
+                    - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
+                      message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
+                  inMaintenanceWindows:
+                    type: boolean
+                    description: 'Whether renewals of the cluster''s certificates and CAs wait for one of the `maintenanceWindows`.
+                      They wait for half of the remaining validity at most. Default: false.'
+                  ca:
+                    description: Your own CA for listeners and replication. Anybody with a certificate from this CA can be
+                      a super user, so use the CA for this cluster only.
+                    properties:
+                      secretName:
+                        maxLength: 253
+                        type: string
+                        description: Secret in the cluster's namespace with `tls.crt`, `tls.key` and optionally `ca.crt`,
+                          as PEM. Sluice reads it every minute, and never changes it.
+                        x-kubernetes-validations:
+                        - rule: self.matches('^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$')
+                          message: secretName has to be the name of a Secret in the cluster's namespace
+                      issuerRef:
+                        description: Issuer of cert-manager. Sluice creates the Certificate, and cert-manager renews it.
+                        properties:
+                          name:
+                            description: Name of the issuer.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          kind:
+                            maxLength: 63
+                            minLength: 1
+                            type: string
+                            description: '`Issuer` (in the cluster''s namespace), `ClusterIssuer`, or the kind of an external
+                              issuer. Default: `Issuer`.'
+                          group:
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                            description: API group of an external issuer.
+                        required: *id034
+                        type: object
+                      duration:
+                        maxLength: 32
+                        type: string
+                        description: 'With `issuerRef`: the lifetime to ask for. Default: `90d` for a listener, `365d` for
+                          a CA.'
+                        x-kubernetes-validations:
+                        - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
+                          message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
+                      caSecretRef:
+                        description: Further CA certificates, if the chain in `tls.crt` and `ca.crt` doesn't end at a root
+                          CA. Public root CAs needn't be added.
+                        properties:
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          key:
+                            description: Key in the Secret's data.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required: *id011
+                        type: object
+                    type: object
+                    x-kubernetes-validations:
+                    - &id035
+                      message: set either secretName (you provide the certificate) or issuerRef (cert-manager issues it)
+                      rule: has(self.secretName) != has(self.issuerRef)
+                    - &id036
+                      message: 'duration needs issuerRef, because Sluice doesn''t renew the certificate in your Secret: leave
+                        duration out'
+                      rule: '!has(self.duration) || has(self.issuerRef)'
+                    - &id037
+                      message: 'duration has to be at least 1h: cert-manager issues no shorter certificates'
+                      rule: '!has(self.duration) || !self.duration.matches(''^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$'')
+                        || (self.duration.contains(''d'') ? int(self.duration.substring(0, self.duration.indexOf(''d'')))
+                        * 86400000 : 0) + duration(self.duration.substring(self.duration.indexOf(''d'') + 1) + ''0s'').getMilliseconds()
+                        >= 3600000'
+                  clientsCa:
+                    description: Your own CA for Users' certificates. Anybody with a certificate from this CA can be a super
+                      user, so use the CA for this cluster only.
+                    properties:
+                      secretName:
+                        maxLength: 253
+                        type: string
+                        description: Secret in the cluster's namespace with `tls.crt`, `tls.key` and optionally `ca.crt`,
+                          as PEM. Sluice reads it every minute, and never changes it.
+                        x-kubernetes-validations:
+                        - rule: self.matches('^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$')
+                          message: secretName has to be the name of a Secret in the cluster's namespace
+                      issuerRef:
+                        description: Issuer of cert-manager. Sluice creates the Certificate, and cert-manager renews it.
+                        properties:
+                          name:
+                            description: Name of the issuer.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          kind:
+                            maxLength: 63
+                            minLength: 1
+                            type: string
+                            description: '`Issuer` (in the cluster''s namespace), `ClusterIssuer`, or the kind of an external
+                              issuer. Default: `Issuer`.'
+                          group:
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                            description: API group of an external issuer.
+                        required: *id034
+                        type: object
+                      duration:
+                        maxLength: 32
+                        type: string
+                        description: 'With `issuerRef`: the lifetime to ask for. Default: `90d` for a listener, `365d` for
+                          a CA.'
+                        x-kubernetes-validations:
+                        - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
+                          message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
+                      caSecretRef:
+                        description: Further CA certificates, if the chain in `tls.crt` and `ca.crt` doesn't end at a root
+                          CA. Public root CAs needn't be added.
+                        properties:
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          key:
+                            description: Key in the Secret's data.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required: *id011
+                        type: object
+                    type: object
+                    x-kubernetes-validations:
+                    - *id035
+                    - *id036
+                    - *id037
                   users:
                     description: Defaults for `spec.keys` of the cluster's Users.
                     properties:
@@ -2637,16 +3000,17 @@ spec:
                       unusedFor:
                         maxLength: 32
                         type: string
-                        description: 'A former login ends when no broker has had a connection with it for this long. Default:
-                          `1d`.'
+                        description: 'Time without a connection at any broker after which a former login (credentials that
+                          were replaced) stops being valid. On an external cluster, such a login stays valid until the next
+                          rotation. Default: `1d`.'
                         x-kubernetes-validations:
                         - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
                           message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
                       maxOverlap:
                         maxLength: 32
                         type: string
-                        description: 'A former login ends this long after it was replaced, even if clients still use it. Default:
-                          no limit.'
+                        description: 'Time after its replacement at which a former login stops being valid, even if clients
+                          still use it. Default: no limit.'
                         x-kubernetes-validations:
                         - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
                           message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
@@ -2663,8 +3027,8 @@ spec:
                         1) + ''0s'').getMilliseconds()) >= 600000 && ((self.passwordLifetime.contains(''d'') ? int(self.passwordLifetime.substring(0,
                         self.passwordLifetime.indexOf(''d''))) * 86400000 : 0) + duration(self.passwordLifetime.substring(self.passwordLifetime.indexOf(''d'')
                         + 1) + ''0s'').getMilliseconds()) <= 315360000000)'
-                    - message: 'certificateLifetime has to be between 10m and 240d: certificates are always renewed after
-                        two thirds of a year'
+                    - message: 'certificateLifetime has to be between 10m and 240d: certificates are renewed after two thirds
+                        of a year at the latest'
                       rule: '!has(self.certificateLifetime) || !self.certificateLifetime.matches(''^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$'')
                         || (((self.certificateLifetime.contains(''d'') ? int(self.certificateLifetime.substring(0, self.certificateLifetime.indexOf(''d'')))
                         * 86400000 : 0) + duration(self.certificateLifetime.substring(self.certificateLifetime.indexOf(''d'')
@@ -2688,6 +3052,53 @@ spec:
                         * 86400000 : 0) + duration(self.maxOverlap.substring(self.maxOverlap.indexOf(''d'') + 1) + ''0s'').getMilliseconds())
                         <= 315360000000)'
                 type: object
+                x-kubernetes-validations:
+                - message: 'certificateLifetime has to be between 3m and 3650d: brokers need a minute to load a new certificate'
+                  rule: '!has(self.certificateLifetime) || !self.certificateLifetime.matches(''^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$'')
+                    || (((self.certificateLifetime.contains(''d'') ? int(self.certificateLifetime.substring(0, self.certificateLifetime.indexOf(''d'')))
+                    * 86400000 : 0) + duration(self.certificateLifetime.substring(self.certificateLifetime.indexOf(''d'')
+                    + 1) + ''0s'').getMilliseconds()) >= 180000 && ((self.certificateLifetime.contains(''d'') ? int(self.certificateLifetime.substring(0,
+                    self.certificateLifetime.indexOf(''d''))) * 86400000 : 0) + duration(self.certificateLifetime.substring(self.certificateLifetime.indexOf(''d'')
+                    + 1) + ''0s'').getMilliseconds()) <= 315360000000)'
+                - message: 'caLifetime has to be between 30m and 3650d: clients need time to read a new CA'
+                  rule: '!has(self.caLifetime) || !self.caLifetime.matches(''^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$'')
+                    || (((self.caLifetime.contains(''d'') ? int(self.caLifetime.substring(0, self.caLifetime.indexOf(''d'')))
+                    * 86400000 : 0) + duration(self.caLifetime.substring(self.caLifetime.indexOf(''d'') + 1) + ''0s'').getMilliseconds())
+                    >= 1800000 && ((self.caLifetime.contains(''d'') ? int(self.caLifetime.substring(0, self.caLifetime.indexOf(''d'')))
+                    * 86400000 : 0) + duration(self.caLifetime.substring(self.caLifetime.indexOf(''d'') + 1) + ''0s'').getMilliseconds())
+                    <= 315360000000)'
+                - message: 'caOverlap has to be between 10s and 365d: clients need time to read a new CA'
+                  rule: '!has(self.caOverlap) || !self.caOverlap.matches(''^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$'')
+                    || (((self.caOverlap.contains(''d'') ? int(self.caOverlap.substring(0, self.caOverlap.indexOf(''d'')))
+                    * 86400000 : 0) + duration(self.caOverlap.substring(self.caOverlap.indexOf(''d'') + 1) + ''0s'').getMilliseconds())
+                    >= 10000 && ((self.caOverlap.contains(''d'') ? int(self.caOverlap.substring(0, self.caOverlap.indexOf(''d'')))
+                    * 86400000 : 0) + duration(self.caOverlap.substring(self.caOverlap.indexOf(''d'') + 1) + ''0s'').getMilliseconds())
+                    <= 31536000000)'
+                - message: 'clientsCaLifetime has to be between 30m and 3650d: clients need time to read a new certificate'
+                  rule: '!has(self.clientsCaLifetime) || !self.clientsCaLifetime.matches(''^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$'')
+                    || (((self.clientsCaLifetime.contains(''d'') ? int(self.clientsCaLifetime.substring(0, self.clientsCaLifetime.indexOf(''d'')))
+                    * 86400000 : 0) + duration(self.clientsCaLifetime.substring(self.clientsCaLifetime.indexOf(''d'') + 1)
+                    + ''0s'').getMilliseconds()) >= 1800000 && ((self.clientsCaLifetime.contains(''d'') ? int(self.clientsCaLifetime.substring(0,
+                    self.clientsCaLifetime.indexOf(''d''))) * 86400000 : 0) + duration(self.clientsCaLifetime.substring(self.clientsCaLifetime.indexOf(''d'')
+                    + 1) + ''0s'').getMilliseconds()) <= 315360000000)'
+                - message: 'quorumCaLifetime has to be between 1d and 3650d: each new CA of the quorum restarts all nodes'
+                  rule: '!has(self.quorumCaLifetime) || !self.quorumCaLifetime.matches(''^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$'')
+                    || (((self.quorumCaLifetime.contains(''d'') ? int(self.quorumCaLifetime.substring(0, self.quorumCaLifetime.indexOf(''d'')))
+                    * 86400000 : 0) + duration(self.quorumCaLifetime.substring(self.quorumCaLifetime.indexOf(''d'') + 1) +
+                    ''0s'').getMilliseconds()) >= 86400000 && ((self.quorumCaLifetime.contains(''d'') ? int(self.quorumCaLifetime.substring(0,
+                    self.quorumCaLifetime.indexOf(''d''))) * 86400000 : 0) + duration(self.quorumCaLifetime.substring(self.quorumCaLifetime.indexOf(''d'')
+                    + 1) + ''0s'').getMilliseconds()) <= 315360000000)'
+                - message: caOverlap can be a quarter of caLifetime at most, since the overlap has to end before the former
+                    CA expires
+                  rule: '!has(self.caLifetime) || !has(self.caOverlap) || !self.caLifetime.matches(''^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$'')
+                    || !self.caOverlap.matches(''^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$'')
+                    || ((self.caOverlap.contains(''d'') ? int(self.caOverlap.substring(0, self.caOverlap.indexOf(''d'')))
+                    * 86400000 : 0) + duration(self.caOverlap.substring(self.caOverlap.indexOf(''d'') + 1) + ''0s'').getMilliseconds())
+                    * 4 <= ((self.caLifetime.contains(''d'') ? int(self.caLifetime.substring(0, self.caLifetime.indexOf(''d'')))
+                    * 86400000 : 0) + duration(self.caLifetime.substring(self.caLifetime.indexOf(''d'') + 1) + ''0s'').getMilliseconds())'
+                - message: 'Sluice doesn''t renew a CA of your own: leave out caLifetime if keys.ca is set, and clientsCaLifetime
+                    if keys.clientsCa is set'
+                  rule: '!(has(self.ca) && has(self.caLifetime)) && !(has(self.clientsCa) && has(self.clientsCaLifetime))'
               regions:
                 items:
                   maxLength: 63
@@ -2698,10 +3109,11 @@ spec:
                 minItems: 1
                 type: array
                 description: All regions in which the cluster stores data, by names of your choice (`eu`, `eu-central-1`).
-                  Records of a Topic with `spec.residency` are copied here only if that list has all of these regions.
+                  Records of a Topic with `spec.residency` are copied here only if its `spec.residency` lists all of these
+                  regions.
                 x-kubernetes-list-type: set
               allowedNamespaces:
-                description: Other namespaces whose objects may refer to this cluster; `*` is all.
+                description: Other namespaces whose objects may refer to this cluster; `*` means all.
                 items:
                   maxLength: 63
                   minLength: 1
@@ -2710,7 +3122,7 @@ spec:
                 type: array
               tenants:
                 description: Namespaces whose objects may use only names in Kafka with certain prefixes. Other allowed namespaces
-                  may use the names that are no tenant's, and the cluster's own namespace all names.
+                  may use any name that has no tenant's prefix. The cluster's own namespace may use all names.
                 items:
                   description: A namespace, and the names in Kafka that belong to it.
                   properties:
@@ -2722,15 +3134,15 @@ spec:
                       - rule: self.matches('^[a-z0-9]([a-z0-9-]*[a-z0-9])?$')
                         message: namespace has to be the name of one namespace, without a wildcard
                     prefixes:
-                      description: Beginnings of the names of its topics, groups, transactional ids and users, such as `shop.`.
-                        They can't overlap with those of another tenant.
+                      description: Prefixes, such as `shop.`, for the names of the tenant's topics, groups, transactional
+                        ids and users. They can't overlap with those of another tenant.
                       items:
                         maxLength: 60
                         type: string
                         x-kubernetes-validations:
                         - rule: self.matches('^[a-zA-Z0-9][a-zA-Z0-9._-]*$')
-                          message: 'a prefix starts with a letter or digit, has only letters, digits and "." "_" "-", and
-                            no wildcard: for shop.* write shop.'
+                          message: 'a prefix has to start with a letter or digit, and may have only letters, digits, dots,
+                            underscores and hyphens. It takes no wildcard: write "shop." instead of "shop.*"'
                       maxItems: 20
                       minItems: 1
                       type: array
@@ -2782,11 +3194,20 @@ spec:
               rule: self.listeners.all(a, self.listeners.filter(b, a.port == b.port).size() == 1)
             - message: 'the listener names controller and replication are the operator''s own: choose another name'
               rule: self.listeners.all(a, !(a.name in ['controller', 'replication']))
-            - message: 'keys needs Sluice''s classes in the brokers, which an external cluster doesn''t have: leave out keys'
-              rule: '!has(self.external) || !has(self.keys)'
+            - message: 'a listener for tokens needs Sluice''s classes in the brokers: add keys: {} to the spec'
+              rule: has(self.keys) || has(self.external) || self.listeners.all(l, !(l.authentication in ['ServiceAccount',
+                'OIDC']))
+            - message: 'Sluice doesn''t have the certificates and CAs of an external cluster: in spec.keys, set only keys.users'
+              rule: '!has(self.external) || !has(self.keys) || !(has(self.keys.certificateLifetime) || has(self.keys.caLifetime)
+                || has(self.keys.caOverlap) || has(self.keys.clientsCaLifetime) || has(self.keys.quorumCaLifetime) || has(self.keys.inMaintenanceWindows))'
             - message: 'keys.users.inMaintenanceWindows would wait for ever: add maintenanceWindows, or leave it out'
               rule: '!has(self.keys) || !has(self.keys.users) || !has(self.keys.users.inMaintenanceWindows) || !self.keys.users.inMaintenanceWindows
                 || (has(self.maintenanceWindows) && size(self.maintenanceWindows) > 0)'
+            - message: 'keys.inMaintenanceWindows has no window to wait for: add maintenanceWindows, or leave it out'
+              rule: '!has(self.keys) || !has(self.keys.inMaintenanceWindows) || !self.keys.inMaintenanceWindows || (has(self.maintenanceWindows)
+                && size(self.maintenanceWindows) > 0)'
+            - message: 'a listener''s certificate needs brokers that reload their keys: add keys: {} to the spec'
+              rule: has(self.keys) || self.listeners.all(l, !has(l.certificate))
             - message: 'a container in sidecars or initContainers uses the port of a listener, and all containers of a pod
                 share its ports: choose another port'
               rule: '!has(self.template) || ((!has(self.template.sidecars) || self.template.sidecars.all(c, !has(c.ports)
@@ -2799,7 +3220,7 @@ spec:
                 !has(c.ports) || c.ports.all(p, !self.listeners.exists(l, l.port == p.containerPort)))) && (!has(n.template.initContainers)
                 || n.template.initContainers.all(c, !has(c.ports) || c.ports.all(p, !self.listeners.exists(l, l.port == p.containerPort))))))'
             - message: 'template.securityContext.runAsUser can''t be changed: the files on the volumes belong to the user
-                that the pool began with. Put it back; for brokers, another pool can have another user'
+                that the pool began with. Restore the former value. To run brokers as another user, add another pool'
               rule: '!has(self.nodePools) || !has(oldSelf.nodePools) || self.nodePools.all(n, oldSelf.nodePools.all(o, o.name
                 != n.name || (has(n.template) ? n.template.?securityContext.?runAsUser.orValue(1001) : self.?template.?securityContext.?runAsUser.orValue(1001))
                 == (has(o.template) ? o.template.?securityContext.?runAsUser.orValue(1001) : oldSelf.?template.?securityContext.?runAsUser.orValue(1001))))'
@@ -2816,7 +3237,7 @@ spec:
                   description: A condition in the shape of `metav1.Condition`.
                   properties:
                     type:
-                      description: What the condition is about.
+                      description: Name of the condition, such as `Ready`.
                       type: string
                     status:
                       description: Whether the condition holds.
@@ -2858,7 +3279,7 @@ spec:
               formatVersion:
                 type: string
                 description: 'The oldest Kafka version that can read the cluster''s metadata: the version that the cluster
-                  was formatted with, or whose feature levels were finalized since.'
+                  was formatted with, or a later version whose feature levels have been finalized.'
               brokers:
                 type: integer
                 description: Number of brokers.
@@ -2886,12 +3307,13 @@ spec:
                       type: boolean
                     awaySince:
                       type: string
-                      description: Since when the broker has been away; missing if it serves.
+                      description: Since when the broker has been unavailable. Missing while it serves clients.
                     transfer:
-                      description: 'What becomes of the broker''s replicas. `Filling`: the broker is new, and gets its share.
-                        `Draining`: the spec no longer has it; it is removed when other brokers have all of its replicas.
-                        `Replaced`: it has been away for too long, and other brokers have its replicas until it is back. `Balancing`:
-                        replicas are being balanced over the brokers, as requested.'
+                      description: 'What becomes of the broker''s replicas. `Filling`: the broker is new, and gets its share
+                        of the replicas. `Draining`: the broker is no longer in the spec, and is removed when other brokers
+                        have all of its replicas. `Replaced`: the broker has been unavailable for too long, and other brokers
+                        have its replicas until it is back. `Balancing`: replicas are being balanced over the brokers, as
+                        requested.'
                       enum:
                       - Filling
                       - Draining
@@ -2933,8 +3355,9 @@ spec:
                       type: integer
                       format: int64
                     room:
-                      description: '`Enough`; `Filling`: full within three days by the present growth; `Low`: less than a
-                        tenth is free, or full within six hours.'
+                      description: 'State of the disk''s free space. `Low`: less than a tenth is free, or the disk will be
+                        full within six hours at its present growth. `Filling`: it will be full within three days. `Enough`:
+                        neither applies.'
                       enum:
                       - Enough
                       - Filling
@@ -2944,11 +3367,12 @@ spec:
                       description: Size of the volume.
                       type: string
                     used:
-                      description: How much of the disk was used at that time; metrics have the present number.
+                      description: How much of the disk was used when Sluice last updated this entry; metrics have the present
+                        number.
                       type: string
                     fullAt:
                       type: string
-                      description: When the disk will be full, by its growth at that time.
+                      description: When the disk will be full, estimated from its growth when Sluice last updated this entry.
                   required:
                   - broker
                   - room
@@ -2979,7 +3403,7 @@ spec:
                       type: integer
                       format: int64
                     reason:
-                      description: Why it was allowed.
+                      description: Reason that was given for allowing the election.
                       type: string
                     abandoned:
                       description: Brokers whose return Sluice didn't wait for.
@@ -3017,14 +3441,174 @@ spec:
                 description: Secret whose `ca.crt` clients trust.
               logins:
                 type: boolean
-                description: True when all nodes understand logins, so that Users' credentials can be rotated and revoked
-                  (`spec.keys`). It stays true.
+                description: True once all nodes support logins (several names and credentials for one User), so that Users'
+                  credentials can be rotated and revoked (`spec.keys`). It never becomes false again.
+              keys:
+                description: Ages of the cluster's certificates and CAs, and their replacements (`spec.keys`).
+                properties:
+                  certificates:
+                    description: Certificates of the brokers' listeners.
+                    properties:
+                      since:
+                        format: date-time
+                        type: string
+                        description: When the CA or certificate was created, or replaced the former one.
+                      expires:
+                        format: date-time
+                        type: string
+                        description: When the CA or certificate expires.
+                      renewAt:
+                        format: date-time
+                        type: string
+                        description: When Sluice will replace the CA or certificate. Missing if it is replaced only on request.
+                      underWay:
+                        type: string
+                        description: The present step of a replacement, and what it waits for.
+                      signsAt:
+                        format: date-time
+                        type: string
+                        description: When the listeners' new CA begins to sign certificates, or when brokers begin to present
+                          a certificate from a new root CA. Clients must have loaded the new `ca.crt` by then.
+                      formerTrustedUntil:
+                        format: date-time
+                        type: string
+                        description: Latest time until which nodes accept certificates from a former CA.
+                      rotations:
+                        type: integer
+                        description: Number of replacements of the CA or certificate that the audit log has recorded.
+                        format: int64
+                      request:
+                        type: string
+                        description: Last value that Sluice has acted on of the annotation that requests a replacement, such
+                          as `sluice.dev/rotate-ca`.
+                      refused:
+                        type: string
+                        description: Why Sluice has refused the request in `request`.
+                    type: object
+                  ca:
+                    description: The CA that signs the listeners' certificates, and that clients trust.
+                    properties:
+                      since:
+                        format: date-time
+                        type: string
+                        description: When the CA or certificate was created, or replaced the former one.
+                      expires:
+                        format: date-time
+                        type: string
+                        description: When the CA or certificate expires.
+                      renewAt:
+                        format: date-time
+                        type: string
+                        description: When Sluice will replace the CA or certificate. Missing if it is replaced only on request.
+                      underWay:
+                        type: string
+                        description: The present step of a replacement, and what it waits for.
+                      signsAt:
+                        format: date-time
+                        type: string
+                        description: When the listeners' new CA begins to sign certificates, or when brokers begin to present
+                          a certificate from a new root CA. Clients must have loaded the new `ca.crt` by then.
+                      formerTrustedUntil:
+                        format: date-time
+                        type: string
+                        description: Latest time until which nodes accept certificates from a former CA.
+                      rotations:
+                        type: integer
+                        description: Number of replacements of the CA or certificate that the audit log has recorded.
+                        format: int64
+                      request:
+                        type: string
+                        description: Last value that Sluice has acted on of the annotation that requests a replacement, such
+                          as `sluice.dev/rotate-ca`.
+                      refused:
+                        type: string
+                        description: Why Sluice has refused the request in `request`.
+                    type: object
+                  clientsCa:
+                    description: The CA that signs Users' certificates.
+                    properties:
+                      since:
+                        format: date-time
+                        type: string
+                        description: When the CA or certificate was created, or replaced the former one.
+                      expires:
+                        format: date-time
+                        type: string
+                        description: When the CA or certificate expires.
+                      renewAt:
+                        format: date-time
+                        type: string
+                        description: When Sluice will replace the CA or certificate. Missing if it is replaced only on request.
+                      underWay:
+                        type: string
+                        description: The present step of a replacement, and what it waits for.
+                      signsAt:
+                        format: date-time
+                        type: string
+                        description: When the listeners' new CA begins to sign certificates, or when brokers begin to present
+                          a certificate from a new root CA. Clients must have loaded the new `ca.crt` by then.
+                      formerTrustedUntil:
+                        format: date-time
+                        type: string
+                        description: Latest time until which nodes accept certificates from a former CA.
+                      rotations:
+                        type: integer
+                        description: Number of replacements of the CA or certificate that the audit log has recorded.
+                        format: int64
+                      request:
+                        type: string
+                        description: Last value that Sluice has acted on of the annotation that requests a replacement, such
+                          as `sluice.dev/rotate-ca`.
+                      refused:
+                        type: string
+                        description: Why Sluice has refused the request in `request`.
+                    type: object
+                  quorumCa:
+                    description: The CA of connections to the controllers.
+                    properties:
+                      since:
+                        format: date-time
+                        type: string
+                        description: When the CA or certificate was created, or replaced the former one.
+                      expires:
+                        format: date-time
+                        type: string
+                        description: When the CA or certificate expires.
+                      renewAt:
+                        format: date-time
+                        type: string
+                        description: When Sluice will replace the CA or certificate. Missing if it is replaced only on request.
+                      underWay:
+                        type: string
+                        description: The present step of a replacement, and what it waits for.
+                      signsAt:
+                        format: date-time
+                        type: string
+                        description: When the listeners' new CA begins to sign certificates, or when brokers begin to present
+                          a certificate from a new root CA. Clients must have loaded the new `ca.crt` by then.
+                      formerTrustedUntil:
+                        format: date-time
+                        type: string
+                        description: Latest time until which nodes accept certificates from a former CA.
+                      rotations:
+                        type: integer
+                        description: Number of replacements of the CA or certificate that the audit log has recorded.
+                        format: int64
+                      request:
+                        type: string
+                        description: Last value that Sluice has acted on of the annotation that requests a replacement, such
+                          as `sluice.dev/rotate-ca`.
+                      refused:
+                        type: string
+                        description: Why Sluice has refused the request in `request`.
+                    type: object
+                type: object
               upgrade:
                 description: The latest upgrade.
                 properties:
                   phase:
-                    description: '`Progressing`, `RollingBack`, `RolledBack` (it isn''t tried again until the spec changes),
-                      `Reverted` (the spec no longer asks for it), or `Complete`.'
+                    description: '`Progressing`, `RollingBack`, `RolledBack` (the upgrade isn''t tried again until the spec
+                      changes), `Reverted` (the spec no longer asks for it), or `Complete`.'
                     enum:
                     - Progressing
                     - RollingBack
@@ -3041,7 +3625,7 @@ spec:
                     type: string
                   cause:
                     description: '`Spec`: the spec has changed. `Release`: another release of Sluice creates other pods from
-                      the same spec; nodes are restarted in maintenance windows only, unless `atOnce`.'
+                      the same spec; nodes are restarted in maintenance windows only, unless `atOnce` is true.'
                     enum:
                     - Spec
                     - Release
@@ -3053,16 +3637,16 @@ spec:
                     type: boolean
                   fromVersion:
                     type: string
-                    description: Kafka version of the nodes when it began.
+                    description: Kafka version of the nodes when the upgrade began.
                   toVersion:
                     type: string
                     description: Kafka version after the upgrade.
                   startedAt:
-                    description: When it began.
+                    description: When the upgrade began.
                     type: string
                   endedAt:
                     type: string
-                    description: When it was complete, or rolled back.
+                    description: When the upgrade was completed or rolled back.
                   nodes:
                     description: Upgraded nodes that haven't been rolled back, in the order of their upgrade.
                     items:
@@ -3073,7 +3657,7 @@ spec:
                           type: integer
                           format: int64
                         since:
-                          description: When its upgrade began.
+                          description: When the node's upgrade began.
                           type: string
                         ready:
                           default: false
@@ -3081,19 +3665,20 @@ spec:
                           type: boolean
                         interruptions:
                           default: 0
-                          description: How often it has ceased to be ready since it was upgraded, or since the last soak.
+                          description: How often the node has ceased to be ready since it was upgraded, or since the last
+                            soak.
                           type: integer
                           format: int64
                         hopelessSince:
                           type: string
-                          description: Since when it has been crashing, or without its image; missing otherwise.
+                          description: Since when the node has been crashing, or unable to pull its image. Missing otherwise.
                         behindSince:
                           type: string
-                          description: Since when it has been ready without having caught up with the other nodes; missing
-                            if it has caught up once.
+                          description: Since when the node has been ready without having caught up with the other nodes. Missing
+                            once it has caught up.
                         caughtUp:
                           type: boolean
-                          description: Whether it has caught up with the others since it was upgraded.
+                          description: Whether the node has caught up with the other nodes since it was upgraded.
                       required:
                       - id
                       - since
@@ -3101,7 +3686,7 @@ spec:
                     type: array
                   soaked:
                     default: 0
-                    description: Number of upgraded nodes when the latest soak had passed.
+                    description: Number of nodes that were upgraded when the latest soak ended successfully.
                     type: integer
                     format: int64
                   evidence:
@@ -3111,7 +3696,7 @@ spec:
                     type: array
                   retry:
                     type: string
-                    description: Token of the annotation `sluice.dev/upgrade-retry` when the upgrade began. Another value
+                    description: Value of the annotation `sluice.dev/upgrade-retry` when the upgrade began. Another value
                       retries the upgrade.
                 required:
                 - phase
@@ -3129,11 +3714,11 @@ spec:
                       description: Name of the feature.
                       type: string
                     level:
-                      description: Level that is finalised.
+                      description: Level that is finalized now.
                       type: integer
                       format: int64
                     to:
-                      description: Level to which it can be raised.
+                      description: Level to which the feature can be raised.
                       type: integer
                       format: int64
                     irreversible:

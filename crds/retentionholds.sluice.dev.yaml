@@ -55,7 +55,7 @@ spec:
                 - name
                 type: object
               topics:
-                description: Names in Kafka of the topics that lose no record.
+                description: Names in Kafka of the topics whose records are all kept.
                 items:
                   maxLength: 249
                   minLength: 1
@@ -69,7 +69,7 @@ spec:
                 type: array
                 x-kubernetes-list-type: set
               reason:
-                description: Why, such as the number of a case.
+                description: Reason for the hold, such as a case number.
                 maxLength: 1000
                 minLength: 1
                 type: string
@@ -77,7 +77,8 @@ spec:
                 maxLength: 40
                 type: string
                 description: The last day of the hold, in UTC, such as `2027-12-31`, or a time such as `2027-12-31T18:00:00Z`.
-                  If it isn't set, the hold lasts until it is released.
+                  `T00:00:00Z`, which Kustomize adds to a date without quotes, means the whole day too. If it isn't set, the
+                  hold lasts until it is released.
                 x-kubernetes-validations:
                 - rule: self.matches('^\\d{4}-(0[1-9]|1[0-2])-(0[1-9]|[12]\\d|3[01])(T([01]\\d|2[0-3]):[0-5]\\d:[0-5]\\dZ)?$')
                   message: until must be a date such as 2027-12-31, or a time in UTC such as 2027-12-31T18:00:00Z
@@ -87,7 +88,7 @@ spec:
             - reason
             type: object
             x-kubernetes-validations:
-            - message: 'a hold can''t be changed: create another RetentionHold, and release this one once the other is ready'
+            - message: 'a hold can''t be changed: create another RetentionHold, and release this one once the new one is ready'
               rule: self == oldSelf
           status:
             description: The topics that the hold keeps, and the changes that Sluice undoes at its end.
@@ -102,7 +103,7 @@ spec:
                   description: A condition in the shape of `metav1.Condition`.
                   properties:
                     type:
-                      description: What the condition is about.
+                      description: Name of the condition, such as `Ready`.
                       type: string
                     status:
                       description: Whether the condition holds.
@@ -147,14 +148,14 @@ spec:
                       type: string
                       description: Kafka's id of the topic.
                     cleanupPolicy:
-                      description: Its `cleanup.policy` before the hold, which it gets back.
+                      description: The topic's `cleanup.policy` before the hold. Sluice restores it when the hold ends.
                       type: string
                     overridden:
-                      description: Whether `cleanupPolicy` was set on the topic itself. Otherwise it gets the cluster's default
-                        back.
+                      description: True if `cleanup.policy` was set on the topic itself. If false, the topic gets the cluster's
+                        default back when the hold ends.
                       type: boolean
                     denied:
-                      description: Operations on the topic that Sluice denies to all users for as long as it is held.
+                      description: Operations on the topic that Sluice denies to all users for as long as the topic is held.
                       items:
                         type: string
                       type: array
@@ -175,13 +176,13 @@ spec:
               heldSince:
                 format: date-time
                 type: string
-                description: When all of the hold was in place.
+                description: When the hold had taken full effect.
               firstOffsets:
                 additionalProperties:
                   type: integer
                   format: int64
-                description: For each topic, the sum of its partitions' first offsets at that time. It rises only if records
-                  are deleted, which the reason `HoldBroken` reports.
+                description: For each topic, the sum of its partitions' first offsets at the time in `heldSince`. If the sum
+                  in Kafka rises above it, records were deleted, and Sluice reports the reason `HoldBroken`.
                 type: object
             type: object
     subresources:

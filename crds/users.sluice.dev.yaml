@@ -59,26 +59,46 @@ spec:
                 minLength: 1
                 type: string
                 description: 'Name of the principal (`User:<name>`). Default: the object''s name. Allowed: letters, digits,
-                  `.`, `_` and `-`, at most 64. With `authentication: External` it can be any, such as `CN=shop,O=Example`.'
+                  `.`, `_` and `-`, at most 64 characters. With `authentication: External`, any name is allowed, such as `CN=shop,O=Example`.'
                 x-kubernetes-validations:
                 - rule: self.matches('^[^*\\x00-\\x1f][^\\x00-\\x1f]*$')
-                  message: 'userName begins with *, which is everybody, or has a line break: name one principal'
+                  message: 'userName begins with * (which means all users), or has a line break: name one principal'
               authentication:
-                description: 'How the user authenticates: a client certificate or a password (SCRAM). `External`: with credentials
-                  that it already has. Sluice then manages ACLs and quotas only, creates no Secret, and leaves passwords as
-                  they are.'
+                description: 'How the user authenticates: a client certificate, a password (SCRAM), or a token of Kubernetes
+                  (`ServiceAccount`) or of another issuer (`OIDC`). `External`: with credentials that it already has. Sluice
+                  then manages ACLs and quotas only, creates no Secret, and leaves passwords as they are.'
                 enum:
                 - TLS
                 - SCRAM-SHA-512
                 - External
+                - ServiceAccount
+                - OIDC
                 type: string
                 default: TLS
+              serviceAccountName:
+                maxLength: 253
+                type: string
+                description: 'With `authentication: ServiceAccount`: the ServiceAccount in this namespace whose tokens log
+                  in as this user.'
+                x-kubernetes-validations:
+                - rule: self.matches('^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$')
+                  message: serviceAccountName has to be the name of a ServiceAccount in the User's own namespace, without
+                    that namespace
+              subject:
+                maxLength: 255
+                type: string
+                description: 'With `authentication: OIDC`: tokens with exactly this value in the listener''s `subjectClaim`
+                  log in as this user.'
+                x-kubernetes-validations:
+                - rule: self.matches('^[^\\x00-\\x20]([^\\x00-\\x1f]*[^\\x00-\\x20])?$')
+                  message: subject has to be one line, without spaces at its ends
               listener:
                 maxLength: 11
                 minLength: 1
                 type: string
-                description: 'Listener of the cluster (`spec.listeners`) whose addresses the Secret has. Default: the listener
-                  that the Secret already has; for a new Secret one within Kubernetes (`ClusterIP`), if one fits the authentication.'
+                description: 'Listener of the cluster (`spec.listeners`) whose addresses are written to the User''s Secret.
+                  Default: the listener that the Secret already uses. A new Secret gets a `ClusterIP` listener, if one has
+                  the User''s type of authentication.'
               acls:
                 description: ACLs of the user. Other ACLs of the same principal are deleted.
                 items:
@@ -98,7 +118,8 @@ spec:
                       maxLength: 1000
                       minLength: 1
                       type: string
-                      description: Name or prefix of the resource; `*` alone, with pattern Literal, means every one.
+                      description: Name or prefix of the resource; `*` alone, with pattern Literal, means all resources of
+                        this kind.
                     pattern:
                       description: How the name is compared.
                       enum:
@@ -175,6 +196,25 @@ spec:
                     description: Share of a broker's request threads, in per cent of one thread.
                     format: int64
                 type: object
+              backpressure:
+                description: Terms on which ConsumerGroups may slow this user.
+                properties:
+                  allowedNamespaces:
+                    items:
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                    maxItems: 100
+                    type: array
+                    description: Other namespaces whose ConsumerGroups may slow this User; `*` means all. ConsumerGroups in
+                      the User's own namespace may always slow it.
+                  minBytesPerSecond:
+                    minimum: 1024
+                    type: integer
+                    description: Bytes a second that this User may always write to each broker, even if a ConsumerGroup has
+                      a lower `minBytesPerSecond`.
+                    format: int64
+                type: object
               keys:
                 description: When the credentials are rotated. Each field replaces that of the cluster's `spec.keys.users`.
                   The cluster needs `spec.keys`.
@@ -196,16 +236,17 @@ spec:
                   unusedFor:
                     maxLength: 32
                     type: string
-                    description: 'A former login ends when no broker has had a connection with it for this long. Default:
-                      `1d`.'
+                    description: 'Time without a connection at any broker after which a former login (credentials that were
+                      replaced) stops being valid. On an external cluster, such a login stays valid until the next rotation.
+                      Default: `1d`.'
                     x-kubernetes-validations:
                     - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
                       message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
                   maxOverlap:
                     maxLength: 32
                     type: string
-                    description: 'A former login ends this long after it was replaced, even if clients still use it. Default:
-                      no limit.'
+                    description: 'Time after its replacement at which a former login stops being valid, even if clients still
+                      use it. Default: no limit.'
                     x-kubernetes-validations:
                     - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
                       message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
@@ -222,8 +263,8 @@ spec:
                     ''0s'').getMilliseconds()) >= 600000 && ((self.passwordLifetime.contains(''d'') ? int(self.passwordLifetime.substring(0,
                     self.passwordLifetime.indexOf(''d''))) * 86400000 : 0) + duration(self.passwordLifetime.substring(self.passwordLifetime.indexOf(''d'')
                     + 1) + ''0s'').getMilliseconds()) <= 315360000000)'
-                - message: 'certificateLifetime has to be between 10m and 240d: certificates are always renewed after two
-                    thirds of a year'
+                - message: 'certificateLifetime has to be between 10m and 240d: certificates are renewed after two thirds
+                    of a year at the latest'
                   rule: '!has(self.certificateLifetime) || !self.certificateLifetime.matches(''^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$'')
                     || (((self.certificateLifetime.contains(''d'') ? int(self.certificateLifetime.substring(0, self.certificateLifetime.indexOf(''d'')))
                     * 86400000 : 0) + duration(self.certificateLifetime.substring(self.certificateLifetime.indexOf(''d'')
@@ -251,6 +292,61 @@ spec:
                 type: string
                 description: Name of the Secret that receives credentials and client configurations; `<name>-kafka` unless
                   set.
+              secretMountPath:
+                maxLength: 200
+                type: string
+                description: Folder at which pods mount the Secret, such as `/etc/kafka-user`. If it is set, the Secret also
+                  has client configurations that refer to the mounted files by path.
+                x-kubernetes-validations:
+                - rule: self.matches('^(/[A-Za-z0-9._-]+)+/?$')
+                  message: secretMountPath has to be an absolute path of letters, digits and the characters . _ - such as
+                    /etc/kafka-user
+              restartOnRotation:
+                items:
+                  maxLength: 270
+                  type: string
+                  x-kubernetes-validations:
+                  - rule: self.matches('^(Deployment|StatefulSet|DaemonSet)/[a-z0-9]([a-z0-9.-]*[a-z0-9])?$')
+                    message: write Deployment/NAME, StatefulSet/NAME or DaemonSet/NAME, with the name of a workload in the
+                      User's namespace
+                maxItems: 50
+                type: array
+                description: Workloads of this namespace, such as `Deployment/billing`, `StatefulSet/NAME` or `DaemonSet/NAME`.
+                  Sluice restarts them one at a time when the credentials or trusted CAs in the Secret change. You need the
+                  right to patch them.
+                x-kubernetes-list-type: set
+              restartWindows:
+                items:
+                  description: A recurring time in which Sluice may restart clients.
+                  properties:
+                    schedule:
+                      description: 'When the window opens, as in cron: minute, hour, day of month, month, day of week; such
+                        as `0 2 * * 6`.'
+                      maxLength: 100
+                      type: string
+                      x-kubernetes-validations:
+                      - rule: self.matches('^\\s*(\\S+\\s+){4}\\S+\\s*$')
+                        message: 'schedule has to be five fields as in cron: minute, hour, day of month, month, day of week'
+                    durationMinutes:
+                      description: Minutes for which the window is open.
+                      maximum: 10080
+                      minimum: 1
+                      type: integer
+                      format: int32
+                    timeZone:
+                      description: Time zone of `schedule` by its IANA name, such as `Europe/Berlin`.
+                      maxLength: 64
+                      minLength: 1
+                      type: string
+                  required:
+                  - schedule
+                  - durationMinutes
+                  type: object
+                maxItems: 20
+                minItems: 1
+                type: array
+                description: 'Times in which the restarts of `restartOnRotation` may begin. Clients whose credentials end
+                  before the next window don''t wait. Default: any time.'
             required:
             - clusterRef
             type: object
@@ -262,10 +358,21 @@ spec:
             - message: 'userName can''t start with sluice-: such names are reserved for Sluice; choose another name'
               rule: '!has(self.userName) || !self.userName.startsWith(''sluice-'')'
             - message: 'userName has a character that isn''t allowed, or more than 64: use only letters, digits and the characters
-                "." "_" "-" (with authentication: External it can be any principal''s)'
+                "." "_" "-" (with authentication: External, it can be the name of any principal)'
               rule: '!has(self.userName) || self.authentication == ''External'' || self.userName.matches(''^[a-zA-Z0-9._-]{1,64}$'')'
-            - message: 'with authentication: External, Sluice has no credentials to rotate: leave out keys'
+            - message: 'with authentication: External, Sluice has no credentials to rotate: leave out spec.keys'
               rule: '!has(self.keys) || self.authentication != ''External'''
+            - message: 'authentication: ServiceAccount and serviceAccountName need each other: set both, or leave both out'
+              rule: has(self.serviceAccountName) == (self.authentication == 'ServiceAccount')
+            - message: 'authentication: OIDC and spec.subject need each other: set both, or leave both out'
+              rule: has(self.subject) == (self.authentication == 'OIDC')
+            - message: 'the issuer decides how long tokens live: leave out keys.passwordLifetime and keys.certificateLifetime'
+              rule: '!(self.authentication in [''ServiceAccount'', ''OIDC'']) || !has(self.keys) || !(has(self.keys.passwordLifetime)
+                || has(self.keys.certificateLifetime))'
+            - message: 'with authentication: External, Sluice creates no Secret: leave out restartOnRotation and secretMountPath'
+              rule: '!(has(self.restartOnRotation) || has(self.secretMountPath)) || self.authentication != ''External'''
+            - message: 'restartWindows has no effect without restartOnRotation: list the workloads there, or leave it out'
+              rule: '!has(self.restartWindows) || has(self.restartOnRotation)'
           status:
             description: Observed state of the user.
             properties:
@@ -279,7 +386,7 @@ spec:
                   description: A condition in the shape of `metav1.Condition`.
                   properties:
                     type:
-                      description: What the condition is about.
+                      description: Name of the condition, such as `Ready`.
                       type: string
                     status:
                       description: Whether the condition holds.
@@ -320,8 +427,8 @@ spec:
                 description: Cluster id of the Kafka that has the principal.
               origin:
                 description: 'Whether Sluice created the principal for this object (`Created`) or found it in Kafka (`Adopted`).
-                  With `authentication: External`, an adopted one keeps its ACLs and quotas when the object is deleted. Not
-                  set if an earlier release applied the object.'
+                  With `authentication: External`, an adopted principal keeps its ACLs and quotas when the object is deleted.
+                  Missing if an earlier release of Sluice applied the object.'
                 enum:
                 - Created
                 - Adopted
@@ -333,6 +440,25 @@ spec:
                 format: date-time
                 type: string
                 description: When the client certificate expires. It is renewed before that.
+              slowed:
+                description: The quota that limits this user's writes. Present only while ConsumerGroups slow the user.
+                properties:
+                  bytesPerSecond:
+                    description: Bytes a second that the user may produce to a broker.
+                    type: integer
+                    format: int64
+                  ownBytesPerSecond:
+                    type: integer
+                    description: The User's own `spec.quotas.producerByteRate`, which applies again when the User is no longer
+                      slowed.
+                    format: int64
+                  loweredAt:
+                    format: date-time
+                    type: string
+                    description: When Kafka accepted the latest lowering of the quota. Missing until Kafka has accepted it.
+                required:
+                - bytesPerSecond
+                type: object
               login:
                 description: The login in the Secret, if the cluster has `spec.keys`.
                 properties:
@@ -340,25 +466,25 @@ spec:
                     description: User name for SCRAM, or common name of the certificate.
                     type: string
                   since:
-                    description: When its credentials were created.
+                    description: When the login's credentials were created.
                     format: date-time
                     type: string
                   rotateAt:
                     format: date-time
                     type: string
-                    description: When Sluice replaces it.
+                    description: When Sluice will replace the login.
                 required:
                 - name
                 - since
                 type: object
               nextLogin:
-                description: The login that is about to replace it.
+                description: The login that is about to replace the one in the Secret.
                 properties:
                   name:
-                    description: Its name.
+                    description: Name of the login.
                     type: string
                   cause:
-                    description: Why it is created.
+                    description: Why the login is created.
                     enum:
                     - First
                     - Rotation
@@ -366,7 +492,7 @@ spec:
                     type: string
                   revoke:
                     type: string
-                    description: Value of `sluice.dev/revoke` when this began.
+                    description: Value of `sluice.dev/revoke` when Sluice began to create the login.
                 required:
                 - name
                 - cause
@@ -377,30 +503,165 @@ spec:
                   description: A login that was replaced, and is still valid.
                   properties:
                     name:
-                      description: Its name.
+                      description: Name of the login.
                       type: string
                     replacedAt:
-                      description: When it was replaced.
+                      description: When the login was replaced.
                       format: date-time
                       type: string
                     inUse:
                       type: boolean
-                      description: Whether a broker has had a connection with it in the last ten minutes. Not set if that
-                        isn't known.
+                      description: Whether a broker has had a connection with this login in the last ten minutes. Missing
+                        if that isn't known.
                     lastUsed:
                       format: date-time
                       type: string
-                      description: Last minute in which a connection was seen.
+                      description: Last minute in which a connection with this login was seen.
                     lastClient:
                       type: string
                       description: Address from which that connection came.
+                    clients:
+                      items:
+                        description: A client that has used a former login.
+                        properties:
+                          address:
+                            description: The client's address, as brokers see it.
+                            type: string
+                          lastUsed:
+                            description: Last minute in which the client was connected with this login.
+                            format: date-time
+                            type: string
+                        required:
+                        - address
+                        - lastUsed
+                        type: object
+                      type: array
+                      description: 'Clients that were connected with this login within `keys.unusedFor`: the latest 20, the
+                        latest first. Missing on an external cluster.'
+                    moreClients:
+                      type: boolean
+                      description: True if brokers have seen more clients in that time than `clients` lists.
+                    members:
+                      items:
+                        description: A member that was in one of a User's groups when a principal was replaced, and still
+                          is.
+                        properties:
+                          group:
+                            description: The member's consumer group.
+                            type: string
+                          id:
+                            description: The member's id.
+                            type: string
+                          host:
+                            description: The member's address, as the broker sees it.
+                            type: string
+                        required:
+                        - group
+                        - id
+                        - host
+                        type: object
+                      type: array
+                      description: 'On an external cluster: at most 100 group members that haven''t been restarted since the
+                        login was replaced. On such a cluster, Kafka shows no other sign that a login is in use.'
                     endsAtLatest:
                       format: date-time
                       type: string
-                      description: When it ends even if it is in use, by `maxOverlap`.
+                      description: When the login stops being valid even if it is in use, because of `maxOverlap`.
                   required:
                   - name
                   - replacedAt
+                  type: object
+                type: array
+              tokens:
+                description: The tokens that log in as this user.
+                properties:
+                  subject:
+                    description: Subject of the tokens.
+                    type: string
+                  audience:
+                    description: Audience that the tokens have to be issued for.
+                    type: string
+                  listener:
+                    description: Listener whose issuer signs the tokens.
+                    type: string
+                  notBefore:
+                    format: date-time
+                    type: string
+                    description: Brokers refuse tokens that were issued before this time.
+                required:
+                - subject
+                - audience
+                - listener
+                type: object
+              tokensRevoke:
+                type: string
+                description: Value of `sluice.dev/revoke` for which tokens are being revoked. Present only until every broker
+                  has confirmed the revocation.
+              principals:
+                description: 'On an external cluster with `spec.keys`: the principals that have this User''s ACLs and quotas.'
+                items:
+                  type: string
+                type: array
+              restarts:
+                description: Workloads in `spec.restartOnRotation`.
+                items:
+                  description: A workload in `spec.restartOnRotation`.
+                  properties:
+                    workload:
+                      description: Kind and name of the workload.
+                      type: string
+                    state:
+                      description: 'State of the workload''s restart. `UpToDate`: no restart is due. `Manual`: Sluice doesn''t
+                        restart the workload, so you have to.'
+                      enum:
+                      - UpToDate
+                      - Waiting
+                      - RollingOut
+                      - Stuck
+                      - Missing
+                      - Manual
+                      type: string
+                    message:
+                      type: string
+                      description: What the workload waits for, or what to do.
+                    credentials:
+                      type: string
+                      description: Digest of the user name and the certificates that Sluice last saw in the Secret. No password
+                        or key goes into it.
+                    login:
+                      type: string
+                      description: User name that the Secret had when the workload was last up to date.
+                    dueSince:
+                      format: date-time
+                      type: string
+                      description: When Sluice saw the change of the Secret that makes a restart necessary.
+                    urgent:
+                      type: boolean
+                      description: True if the restart doesn't wait for the next of `spec.restartWindows`, because the pods
+                        would fail before then.
+                    withheld:
+                      type: boolean
+                      description: True if Sluice doesn't restart the workload, because the user who revoked the credentials
+                        has no right to restart it.
+                    attempts:
+                      type: integer
+                      description: How often Sluice has begun the restart that is due.
+                      format: int64
+                    updatedPods:
+                      type: integer
+                      description: Pods that the rollout has replaced.
+                      format: int64
+                    progressAt:
+                      format: date-time
+                      type: string
+                      description: When the rollout began, or last replaced a pod.
+                    restartedAt:
+                      format: date-time
+                      type: string
+                      description: When the last restart was rolled out.
+                  required:
+                  - workload
+                  - state
                   type: object
                 type: array
               rotate:
@@ -409,7 +670,7 @@ spec:
               revoke:
                 type: string
                 description: Last value of the annotation `sluice.dev/revoke` that Sluice has carried out on every broker
-                  that serves.
+                  that is available.
             type: object
         x-kubernetes-validations:
         - rule: has(self.spec.userName) || !self.metadata.name.startsWith('sluice-')

@@ -39,7 +39,8 @@ class Demo:
         self._environment: Environment
         self._kubectl: Kubectl
         self._events: Future[list[flights.Event]]
-        self._source: list[kafka.Read] = []
+        self._source: Future[list[kafka.Read]]
+        self._background = ThreadPoolExecutor(1)
 
     def run(self) -> None:
         """Run all steps.
@@ -47,8 +48,8 @@ class Demo:
         Raises:
             StepFailedError: one failed.
         """
-        with ThreadPoolExecutor(1) as background:
-            self._events = background.submit(flights.load)
+        with self._background:
+            self._events = self._background.submit(flights.load)
             # Beside the build of Kubernetes: one mostly compiles, the other mostly fetches and writes.
             self._building = begin(environment.images_command("operator", f"broker:{quickstart.kafka_version()}"))
             try:
@@ -116,10 +117,11 @@ class Demo:
         with self._steps.step("Produce the flights of 2013") as step:
             step.say("reading the data")
             events = self._events.result()
+            todo = events
             if any(kafka.end_offsets(self._client("auditor"), SOURCE).values()):
                 step.say("looking for what is there already")
-                self._source = self._read(SOURCE)
-            todo = data.missing(events, self._source)
+                self._source = self._background.submit(self._read, SOURCE)
+                todo = data.missing(events, self._source.result())
             begun = time.monotonic()
             if todo:
                 said = partial(self._producing, step, len(todo))
@@ -129,14 +131,10 @@ class Demo:
                     f"{len(todo):,} events in {seconds:.1f} s ({len(todo) / seconds:,.0f}/s), keyed by tail number, "
                     "timestamp = scheduled departure"
                 )
-                self._source = self._read(SOURCE)
+                # For the check. The replay runs meanwhile.
+                self._source = self._background.submit(self._read, SOURCE)
             else:
                 step.result(f"all {len(events):,} events are there already: nothing is produced twice")
-            unkeyed = sum(event.key is None for event in events)
-            step.result(
-                f"{unkeyed:,} flights have no tail number: they have no key, so no order among themselves, and the "
-                f"producer spreads them ({data.placed(self._source)})"
-            )
 
     def replay(self) -> None:
         """One month, by a ReplayJob."""
@@ -186,9 +184,10 @@ class Demo:
         """The replay, judged by a client that knows nothing of Sluice."""
         with self._steps.step("Check the replay") as step:
             step.say("reading source and target")
-            target = self._read(TARGET)
+            source, target = self._source.result(), self._read(TARGET)
             expected = flights.within(self._events.result(), MONTH_START, MONTH_END)
-            tell(step, check.judge(expected, self._source, target, MONTH_START, MONTH_END))
+            tell(step, check.judge(expected, source, target, MONTH_START, MONTH_END))
+            step.result(f"flights without a tail number have no key, and so no order: {data.placed(source)}")
 
     def what_now_runs(self) -> None:
         """Say what there is to look at, and what to try next."""

@@ -33,6 +33,7 @@ GROUPS = {
     "solo": (),
     "identity": ("identity", "lost_namespace"),
     "cluster": ("cluster",),
+    "keys": ("keys",),  # runs alone, too
     "releases": ("releases",),  # runs alone, so it comes last
 }
 """Modules by what they need, in the order in which they begin; those that aren't here are of the group ``solo``."""

@@ -6,6 +6,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+import pytest
 from confluent_kafka import KafkaException
 
 from e2e.chaos.faults import FIND_JVM, Target
@@ -126,6 +127,7 @@ class Rollout:
         self.down_together = max(self.down_together, 3 - up)
 
 
+@pytest.mark.timeout(1500)  # four upgrades in one story: over ten minutes on a slow machine
 def test_a_version_is_upgraded_unnoticed_and_whatever_is_broken_goes_back_by_itself(
     space: Kubectl, environment: Environment
 ) -> None:

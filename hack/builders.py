@@ -64,9 +64,10 @@ class Builder(Protocol):
     def prepare(self, base: Base) -> None:
         """Fetch what a build on this base will need; another build may run meanwhile."""
 
-    def build(self, tag: str, base: Base, dockerfile: Path, context: Path, arguments: Mapping[str, str]) -> None: ...
+    def build(self, tag: str, base: Base, dockerfile: Path, context: Path, arguments: Mapping[str, str]) -> None:
+        """Build an image; a build on another base may run meanwhile."""
 
-    def save(self, tag: str, archive: Path) -> None: ...
+    def save(self, tag: str, base: Base, archive: Path) -> None: ...
 
 
 class Docker:
@@ -88,7 +89,7 @@ class Docker:
         # that (https://github.com/kubernetes-sigs/kind/issues/3795).
         run([*command, str(context)], f"building {tag}", {"BUILDX_NO_DEFAULT_ATTESTATIONS": "1"})
 
-    def save(self, tag: str, archive: Path) -> None:
+    def save(self, tag: str, base: Base, archive: Path) -> None:
         run(["docker", "save", "-o", str(archive), tag], f"saving {tag}")
 
 
@@ -107,53 +108,58 @@ def modest_limits() -> list[str]:
 
 
 class Buildah:
-    """buildah without a daemon, registry or namespaces (``--isolation chroot``); its store is in the cache folder."""
+    """buildah without a daemon, registry or namespaces (``--isolation chroot``).
+
+    Each base has a store of its own in the cache folder, so that builds on different bases can run side by side.
+    """
 
     name = "buildah"
 
-    def __init__(self) -> None:
-        store = cache_folder() / "buildah"
-        self._command = ["buildah", "--root", str(store / "storage"), "--runroot", str(store / "run")]
+    @staticmethod
+    def _command(base: Base) -> list[str]:
+        store = cache_folder() / "buildah" / base.name
+        return ["buildah", "--root", str(store / "storage"), "--runroot", str(store / "run")]
 
     def sweep(self) -> None:
         # One that can't be removed takes space, and nothing else: no reason not to build.
-        subprocess.run([*self._command, "rm", "--all"], capture_output=True)
+        for base in (JAVA, PYTHON):
+            subprocess.run([*self._command(base), "rm", "--all"], capture_output=True)
 
     def prepare(self, base: Base) -> None:
         with locked(f"base-{base.name}"):
             self._bootstrap(base)
 
     def build(self, tag: str, base: Base, dockerfile: Path, context: Path, arguments: Mapping[str, str]) -> None:
-        before = self._id(tag)
-        command = [*self._command, "bud", "--isolation", "chroot", "--layers", "--pull-never", "-q", "-t", tag]
+        before = self._id(tag, base)
+        command = [*self._command(base), "bud", "--isolation", "chroot", "--layers", "--pull-never", "-q", "-t", tag]
         command += modest_limits()
         command += ["--build-arg", f"BASE={self._base(base)}"]
         for key, value in arguments.items():
             command += ["--build-arg", f"{key}={value}"]
         run([*command, "-f", str(dockerfile), str(context)], f"building {tag}")
-        if before not in (None, self._id(tag)):
-            run([*self._command, "rmi", str(before)], f"removing the former {tag}")
+        if before not in (None, self._id(tag, base)):
+            run([*self._command(base), "rmi", str(before)], f"removing the former {tag}")
 
-    def save(self, tag: str, archive: Path) -> None:
-        run([*self._command, "push", "-q", tag, f"docker-archive:{archive}:{tag}"], f"saving {tag}")
+    def save(self, tag: str, base: Base, archive: Path) -> None:
+        run([*self._command(base), "push", "-q", tag, f"docker-archive:{archive}:{tag}"], f"saving {tag}")
 
     def _base(self, base: Base) -> str:
         tag = f"localhost/sluice/base-{base.name}:{DEBIAN}-1"
         with locked(f"base-{base.name}"):
-            if self._id(tag) is not None:
+            if self._id(tag, base) is not None:
                 return tag
             archive = self._bootstrap(base)
-            container = run([*self._command, "from", "scratch"], "making a container").strip()
+            container = run([*self._command(base), "from", "scratch"], "making a container").strip()
             try:
-                run([*self._command, "add", "-q", container, str(archive), "/"], f"unpacking {archive}")
-                run([*self._command, "config", "--cmd", "[]", container], f"configuring {tag}")
-                run([*self._command, "commit", "-q", container, tag], f"committing {tag}")
+                run([*self._command(base), "add", "-q", container, str(archive), "/"], f"unpacking {archive}")
+                run([*self._command(base), "config", "--cmd", "[]", container], f"configuring {tag}")
+                run([*self._command(base), "commit", "-q", container, tag], f"committing {tag}")
             finally:
-                run([*self._command, "rm", container], "removing a container")
+                run([*self._command(base), "rm", container], "removing a container")
         return tag
 
-    def _id(self, tag: str) -> str | None:
-        command = [*self._command, "inspect", "--type", "image", "--format", "{{.FromImageID}}", tag]
+    def _id(self, tag: str, base: Base) -> str | None:
+        command = [*self._command(base), "inspect", "--type", "image", "--format", "{{.FromImageID}}", tag]
         done = subprocess.run(command, capture_output=True, text=True)
         return done.stdout.strip() if done.returncode == 0 else None
 
@@ -165,6 +171,8 @@ class Buildah:
         half = archive.with_suffix(".half.tar")
         half.unlink(missing_ok=True)
         command = ["mmdebstrap", "--variant=minbase", f"--include={','.join(base.packages)}"]
+        # Without it dpkg waits for the disk after each file. A build that is cut off begins again anyway.
+        command.append("--dpkgopt=force-unsafe-io")
         command += [f"--dpkgopt=path-exclude={path}" for path in UNUSED_FILES]
         # Java's installation puts a link there.
         command.append('--setup-hook=mkdir -p "$1/usr/share/man/man1"')

@@ -169,7 +169,7 @@ def ensure(image: Image, builder: Builder) -> dict[str, str]:
                 builder.build(image.name, image.base, image.dockerfile, Path(context), image.arguments)
             half = image.archive.with_suffix(".half")
             half.unlink(missing_ok=True)
-            builder.save(image.name, half)
+            builder.save(image.name, image.base, half)
         half.rename(image.archive)
         stamp.write_text(inputs)
         print(f"{image.name}: {image.archive.stat().st_size // 1_000_000} MB", flush=True)
@@ -186,17 +186,18 @@ def main(arguments: list[str]) -> int:
         return 2
     OUTPUT.mkdir(parents=True, exist_ok=True)
     try:
-        with locked("images"), ThreadPoolExecutor(2) as beside:
+        with locked("images"), ThreadPoolExecutor(3) as beside:
             builder = find_builder()
             _sweep(builder)
-            # What brokers are made of is fetched while the operator is built. Builds take turns: they share a store.
             versions = [version for name, version in brokers.items() if wanted & {"broker", name}]
-            base = beside.submit(builder.prepare, JAVA) if versions else None
-            of_brokers = beside.submit(lambda: [broker_image(version) for version in versions])
+            bases = [beside.submit(builder.prepare, JAVA)] if versions else []
+            bases += [beside.submit(builder.prepare, PYTHON)] if "operator" in wanted else []
+            # Brokers take turns, since they share a base. The operator is built beside them.
+            of_brokers = beside.submit(lambda: [ensure(broker_image(version), builder) for version in versions])
             lines = [ensure(operator_image(), builder)] if "operator" in wanted else []
-            if base is not None:
+            for base in bases:
                 base.result()
-            lines += [ensure(image, builder) for image in of_brokers.result()]
+            lines += of_brokers.result()
             _write_list({line["name"]: line for line in lines})
     except RuntimeError as error:
         print(f"images: {error}", file=sys.stderr)

@@ -6,6 +6,10 @@ transaction; what was committed can be aborted with it. Kafka 3 waited for a lea
 "nobody" for such a partition and "nothing" only for one that doesn't exist. This makes 4.x answer that again, as
 https://github.com/apache/kafka/pull/22680 does, by three calls that the class makes elsewhere, too.
 
+**Lost passwords**: ``ScramDelta.apply`` drops a mechanism's map of passwords when a deletion leaves it empty, and then
+adds the remaining passwords to the dropped map. A node that starts reads many changes at once, so it can lose every
+password if one was deleted. Each rotation deletes one. This keeps the map, even if it is empty.
+
 ``python -m hack.kafka_corrections FOLDER`` does it to the jars in a folder; it needs the standard library only.
 """
 
@@ -19,10 +23,15 @@ from typing import Final
 
 _CACHE: Final = "org/apache/kafka/metadata/KRaftMetadataCache.class"
 _LOOKUP: Final = "lambda$getPartitionLeaderEndpoint$"
+_PASSWORDS: Final = "org/apache/kafka/image/ScramDelta.class"
 
 _INVOKE_VIRTUAL: Final = 0xB6
 _INVOKE_STATIC: Final = 0xB8
+_INVOKE_INTERFACE: Final = 0xB9
 _RETURN_REFERENCE: Final = 0xB0
+_IF_FALSE: Final = b"\x99"
+_FALSE: Final = b"\x57\x03\x00\x00\x00"
+"""pop, iconst_0 and three nop: as long as a call of an interface, so that no branch moves."""
 
 _CONSTANT_SIZES: Final = (
     dict.fromkeys((3, 4, 9, 10, 11, 12, 17, 18), 4) | dict.fromkeys((7, 8, 16, 19, 20), 2) | {5: 8, 6: 8, 15: 3}
@@ -40,15 +49,17 @@ def correct(folder: Path) -> None:
         raise RuntimeError(f"{folder} has {len(jars)} jars called kafka-metadata-*.jar; there should be one")
     (jar,) = jars
     half = jar.with_suffix(".half")
+    corrections = {_CACHE: name_nobody, _PASSWORDS: keep_passwords}
     with zipfile.ZipFile(jar) as old, zipfile.ZipFile(half, "w", zipfile.ZIP_DEFLATED) as new:
         for entry in old.infolist():
             content = old.read(entry)
             try:
-                new.writestr(entry, name_nobody(content) if entry.filename == _CACHE else content)
+                mend = corrections.get(entry.filename)
+                new.writestr(entry, mend(content) if mend else content)
             except ValueError as error:
                 raise RuntimeError(
-                    f"{jar.name}: {_CACHE} isn't as in the versions of Kafka that KAFKA-20734 is in ({error}). If this"
-                    " version has the correction, leave hack/kafka_corrections.py out for it"
+                    f"{jar.name}: {entry.filename} isn't as in the versions of Kafka that have its defect ({error}). If"
+                    " this version has the correction, leave it out in hack/kafka_corrections.py"
                 ) from error
     half.replace(jar)
 
@@ -85,6 +96,19 @@ def name_nobody(java_class: bytes) -> bytes:
     return java_class[:start] + struct.pack(">I", len(body)) + body + java_class[end:]
 
 
+def keep_passwords(java_class: bytes) -> bytes:
+    """ScramDelta that never takes a mechanism's passwords for empty.
+
+    Raises ValueError if the class isn't the one that is known.
+    """
+    constants, at = _constants(java_class)
+    asks = _call(constants, _INVOKE_INTERFACE, "java/util/Map", "isEmpty") + b"\x01\x00"
+    members = java_class[at:].replace(asks + _IF_FALSE, _FALSE + _IF_FALSE)
+    if (places := members.count(_FALSE + _IF_FALSE)) != 1:
+        raise ValueError(f"{places} places ask whether a map is empty")
+    return java_class[:at] + members
+
+
 _Constants = dict[int, tuple[int, bytes]]
 """Tag and content by index."""
 
@@ -118,7 +142,7 @@ def _call(constants: _Constants, instruction: int, owner: str, method: str) -> b
     Raises ValueError if it doesn't.
     """
     for index, (tag, content) in constants.items():
-        if tag == 10:
+        if tag in (10, 11):
             class_at, signature_at = struct.unpack(">HH", content)
             (name_at,) = struct.unpack(">H", constants[class_at][1])
             (method_at, _) = struct.unpack(">HH", constants[signature_at][1])

@@ -59,6 +59,7 @@ from sluice.manifests.client_config import ClientAccess, java_properties, librdk
 from sluice.plan.kafka_types import NewTopic
 from sluice.versions import DEFAULT_KAFKA_VERSION, KAFKA_VERSIONS
 from tests.support.configured_kafka import RunningCluster, lay_out, running_cluster
+from tests.support.librdkafka import librdkafka_config
 
 RESULTS: Final = Path(__file__).parents[1] / "results" / "failover.json"
 TOPIC: Final = "writes"
@@ -73,12 +74,12 @@ class Field:
         self._cluster = cluster
         self.admin: KafkaAdmin = cluster.operator()
         settings = self.admin.settings
-        self._library = AdminClient({**settings.librdkafka_config(), "log_level": 2})
+        self._library = AdminClient({**librdkafka_config(settings), "log_level": 2})
         access = ClientAccess(
             "bench", ",".join(settings.bootstrap_servers), True, settings.ca_pem, settings.cert_pem, settings.key_pem
         )
         self._settings = settings
-        self._default_config = {**settings.librdkafka_config(), "acks": "all", "enable.idempotence": True}
+        self._default_config = {**librdkafka_config(settings), "acks": "all", "enable.idempotence": True}
         self._tuned_config: dict[str, Any] = json.loads(librdkafka_json(access, producer=True))
         self._java_configs = folder / "java.properties", folder / "java-tuned.properties"
         for file, text in zip(

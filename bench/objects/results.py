@@ -7,7 +7,7 @@ import os
 from collections.abc import Mapping
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Final
+from typing import ClassVar, Final
 
 from rich.table import Table
 
@@ -46,6 +46,9 @@ STRIMZI: Final[Mapping[str, str]] = {
 class Results:
     """Figures of a run, and of former ones on as many cores with the same versions."""
 
+    wanted: ClassVar[Mapping[str, float]] = WANTED
+    strimzi: ClassVar[Mapping[str, str]] = STRIMZI
+
     def __init__(self, file: Path) -> None:
         self._file = file
         self._figures: dict[str, float] = {}
@@ -67,7 +70,7 @@ class Results:
             self._loads[name] = round(os.getloadavg()[0], 2)
         written = {
             "figures": self.figures(),
-            "strimzi": dict(STRIMZI),
+            **({"strimzi": dict(self.strimzi)} if self.strimzi else {}),
             "versions": versions(),
             "machine": {"cores": os.cpu_count(), "load": self._loads},
             "date": datetime.now(UTC).date().isoformat(),
@@ -84,8 +87,8 @@ class Results:
 
     def table(self) -> Table:
         """For people."""
-        shown = Table("FIGURE", "SLUICE", "WANTED", "STRIMZI", box=None)
+        shown = Table("FIGURE", "SLUICE", "WANTED", *(["STRIMZI"] if self.strimzi else []), box=None)
         for name, value in self._figures.items():
-            wanted = f"≤ {WANTED[name]:g}" if name in WANTED else ""
-            shown.add_row(name, f"{value:g}", wanted, STRIMZI.get(name, ""))
+            wanted = f"≤ {self.wanted[name]:g}" if name in self.wanted else ""
+            shown.add_row(name, f"{value:g}", wanted, *([self.strimzi.get(name, "")] if self.strimzi else []))
         return shown

@@ -61,12 +61,14 @@ class OperatorProcess:
         assert found is not None
         return int(found[1]) / 1024
 
-    async def metrics(self, name: str) -> str:
-        """One of its metrics, since all of 10,000 Topics take a second; nothing while it doesn't serve them."""
+    async def metrics(self, name: str | None) -> str:
+        """One of its metrics, or all for None; nothing while it doesn't serve them."""
         try:
             async with (
                 aiohttp.ClientSession() as session,
-                session.get(f"http://127.0.0.1:{self._port}/metrics", params={"name[]": name}) as response,
+                session.get(
+                    f"http://127.0.0.1:{self._port}/metrics", params={"name[]": name} if name else {}
+                ) as response,
             ):
                 return await response.text()
         except aiohttp.ClientError:
@@ -104,23 +106,23 @@ class Stage:
         self._folder = folder
         self._webhook_port = free_port()
 
-    async def prepare(self, kube: Kube) -> None:
-        """Serve the CRDs, have the API server ask the webhooks, and make the MessagingCluster."""
+    async def prepare(self, kube: Kube, **spec: Any) -> None:
+        """Serve the CRDs, have the API server ask the webhooks, and make the MessagingCluster with more ``spec``."""
         await serve_crds(kube)
         await kube.create({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}})
         (self._folder / "helm").mkdir()
         for body in Helm(binaries.helm(), self._folder / "helm").render():
             if body["kind"].endswith("WebhookConfiguration"):
                 await kube.apply(self._direct(body))
-        await self.connect(kube, CLUSTER, self.kafka.bootstrap)
+        await self.connect(kube, CLUSTER, self.kafka.bootstrap, **spec)
 
-    async def connect(self, kube: Kube, name: str, bootstrap: str) -> None:
+    async def connect(self, kube: Kube, name: str, bootstrap: str, **spec: Any) -> None:
         """Make an external MessagingCluster."""
         body = {
             "apiVersion": API_VERSION,
             "kind": "MessagingCluster",
             "metadata": {"name": name, "namespace": NAMESPACE},
-            "spec": {"external": {"bootstrapServers": bootstrap.split(",")}},
+            "spec": {"external": {"bootstrapServers": bootstrap.split(",")}, **spec},
         }
         await kube.create(body)
 

@@ -38,6 +38,7 @@ from sluice.worker.protocol.fetch_produce import (
     fetch_response,
 )
 from sluice.worker.records.batch import Batch, split
+from tests.support.librdkafka import librdkafka_config
 
 _AT_ONCE: Final = 8 * 1024 * 1024
 
@@ -118,7 +119,7 @@ def librdkafka_opened(to: ConnectionSettings, source: str, target: str, codec: s
 def _librdkafka(to: ConnectionSettings, source: str, target: str, codec: str, *, opened: bool) -> Run:
     consumer = Consumer(
         {
-            **to.librdkafka_config(),
+            **librdkafka_config(to),
             "group.id": f"bench-{uuid.uuid4().hex[:8]}",
             "enable.partition.eof": True,
             "enable.auto.commit": False,
@@ -127,7 +128,7 @@ def _librdkafka(to: ConnectionSettings, source: str, target: str, codec: str, *,
     )
     producer = Producer(
         {
-            **to.librdkafka_config(),
+            **librdkafka_config(to),
             "enable.idempotence": True,
             "linger.ms": 50,
             "batch.size": 1_000_000,

@@ -5,11 +5,13 @@ from __future__ import annotations
 import argparse
 import sys
 import time
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from e2e.cluster.embedded import binaries
 from e2e.cluster.progress import say
-from e2e.cluster.provider import NAMES, choose
+from e2e.cluster.provider import NAMES, Provider, choose
 from e2e.cluster.state import ClusterError, kubeconfig_path
 from hack.cache import locked
 
@@ -47,9 +49,7 @@ def main(arguments: list[str] | None = None) -> int:
                 provider.programs()
                 binaries.for_integration_tests()
             case "load":
-                for archive in options.archives:
-                    provider.load(archive)
-                    say(f"loaded {archive}")
+                _load(provider, options.archives)
             case "kubeconfig":
                 print(kubeconfig_path())
             case "status":
@@ -60,6 +60,13 @@ def main(arguments: list[str] | None = None) -> int:
         print(f"python -m e2e.cluster {options.command}: {error}", file=sys.stderr)
         return 1
     return 0
+
+
+def _load(provider: Provider, archives: Sequence[Path]) -> None:
+    """Load two archives at a time, since unpacking one uses a single core."""
+    with ThreadPoolExecutor(2) as pool:
+        for archive, _ in zip(archives, pool.map(provider.load, archives), strict=True):
+            say(f"loaded {archive}")
 
 
 if __name__ == "__main__":

@@ -10,6 +10,7 @@ import pytest
 from kafka import KafkaAdminClient
 
 from e2e.cluster.embedded import control_plane
+from tests.integration.support.patience import patient as patient
 from tests.integration.support.replay_world import guarded_broker, guarded_world, with_replays
 from tests.integration.support.world import World, world
 from tests.support.costs import pytest_runtest_makereport as pytest_runtest_makereport
@@ -17,38 +18,39 @@ from tests.support.costs import pytest_terminal_summary as pytest_terminal_summa
 from tests.support.kafka import KafkaCluster, start_cluster
 
 LONGEST: Final = (
-    "test_last_will.py",
-    "test_replay_worker.py",
-    "test_topics.py",
-    "test_kafka_admin.py",
-    "test_watched_namespaces.py",
-    "test_leaders.py",
-    "test_replay_control.py",
-    "test_engine.py",
-    "test_replay_faults.py",
-    "test_prober.py",
-    "test_cluster_config.py",
-    "test_broker_entrypoint.py",
-    "test_replay_validation.py",
-    "test_replay_doubts.py",
-    "test_reassignment.py",
-    "test_replay_topics.py",
-    "test_replay_exact.py",
-    "test_cluster_upgrade.py",
-    "test_users.py",
-    "test_alerts.py",
-    "test_controllers.py",
-    "test_replay_outages.py",
-    "test_replay_lost_records.py",
-    "test_replay_across.py",
-    "test_replay_create.py",
+    "cluster/test_broker_fencing.py",
+    "worker/test_worker.py",
+    "topic/test_topics.py",
+    "kafka_client/test_admin.py",
+    "runtime/test_watched_namespaces.py",
+    "cluster/test_leaders.py",
+    "replay/test_control.py",
+    "runtime/test_engine.py",
+    "worker/test_faults.py",
+    "probe/test_prober.py",
+    "cluster/test_config.py",
+    "support/test_broker_entrypoint.py",
+    "replay/test_validation.py",
+    "worker/test_surprises.py",
+    "cluster/test_reassignment.py",
+    "worker/test_several_topics.py",
+    "replay/test_exact.py",
+    "cluster/test_upgrade.py",
+    "user/test_users.py",
+    "chart/test_alerts.py",
+    "cluster/test_controllers.py",
+    "replay/test_outages.py",
+    "worker/test_lost_records.py",
+    "worker/test_across_clusters.py",
+    "replay/test_create.py",
 )
 """Files that take a minute or more, the longest first; each run ends with a table of what files took."""
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Begin with the longest files: at the end no worker is left alone with one of them."""
-    items.sort(key=lambda item: LONGEST.index(item.path.name) if item.path.name in LONGEST else len(LONGEST))
+    rank = {Path(__file__).parent / name: place for place, name in enumerate(LONGEST)}
+    items.sort(key=lambda item: rank.get(item.path, len(rank)))
 
 
 @pytest.fixture(scope="session")
@@ -100,4 +102,12 @@ def old(tmp_path_factory: pytest.TempPathFactory) -> Iterator[KafkaCluster]:
         client = KafkaAdminClient(bootstrap_servers=cluster.bootstrap)
         assert client.describe_features()["transaction.version"]["finalized"] == (1, 1)
         client.close()
+        yield cluster
+
+
+@pytest.fixture(scope="module")
+def forgetful(tmp_path_factory: pytest.TempPathFactory) -> Iterator[KafkaCluster]:
+    """A broker that looks for expired offsets all the time. Each file has its own, so a test may kill it."""
+    config = {"offsets.retention.check.interval.ms": "100"}
+    with start_cluster(tmp_path_factory.mktemp("forgetful") / "cluster", config=config) as cluster:
         yield cluster

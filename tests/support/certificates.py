@@ -7,9 +7,12 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 
 from cryptography import x509
+from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
+
+from sluice.kube.pki import certificates_in
 
 
 @dataclass(frozen=True)
@@ -60,3 +63,15 @@ class CertificateAuthority:
             .not_valid_after(now + timedelta(days=2))
             .add_extension(x509.BasicConstraints(ca=ca, path_length=None), critical=True)
         )
+
+
+def issuer_among(certificate_pem: str, trusted_pem: str) -> str | None:
+    """The one of the trusted authorities that has signed a certificate."""
+    for authority in certificates_in(trusted_pem):
+        try:
+            certificate = x509.load_pem_x509_certificate(certificate_pem.encode())
+            certificate.verify_directly_issued_by(x509.load_pem_x509_certificate(authority.encode()))
+        except (ValueError, TypeError, InvalidSignature):
+            continue
+        return authority
+    return None

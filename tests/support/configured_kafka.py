@@ -49,7 +49,7 @@ class RunningNode:
 
     @property
     def termination_log(self) -> Path:
-        """What the kubelet mounts for the container's last words."""
+        """What the kubelet mounts for the container's termination message."""
         return self.folder / "termination-log"
 
     @property
@@ -128,7 +128,13 @@ class RunningCluster:
 
 
 def lay_out(
-    folder: Path, version: str, config: Mapping[str, str] | None = None, *, combined: int = 3, later: int = 0
+    folder: Path,
+    version: str,
+    config: Mapping[str, str] | None = None,
+    *,
+    combined: int = 3,
+    later: int = 0,
+    tokens: Mapping[str, str] | None = None,
 ) -> RunningCluster:
     """Nodes that aren't started yet.
 
@@ -138,6 +144,7 @@ def lay_out(
         config: the user's.
         combined: how many nodes are brokers and the first controllers.
         later: how many controllers are there that have no vote at first.
+        tokens: settings of further listeners, which take tokens.
     """
     now = datetime.now(UTC)
     cluster = RunningCluster(
@@ -148,8 +155,9 @@ def lay_out(
     if later:
         pools.append(LATER.model_copy(update={"replicas": later}))
     nodes = identity.nodes_of("demo", "here", pools, identity.with_pools(made.pools, pools))
+    further = sorted({key.split(".")[2].upper() for key in tokens or () if key.startswith("listener.name.")})
     ports = {
-        node.id: {name: free_port() for name in ("CONTROLLER", "REPLICATION", "TLS", "SCRAM", "metrics")}
+        node.id: {name: free_port() for name in ("CONTROLLER", "REPLICATION", "TLS", "SCRAM", "metrics", *further)}
         for node in nodes
     }
     voters = ",".join(f"{i}@127.0.0.1:{ports[i]['CONTROLLER']}:{name}" for i, name in made.directories.items())
@@ -160,6 +168,7 @@ def lay_out(
         controllers=[f"127.0.0.1:{ports[node.id]['CONTROLLER']}" for node in nodes],
         brokers=combined,
         config={"num.network.threads": "2", "offsets.topic.num.partitions": "4", **(config or {})},
+        tokens=tokens or {},
     )
     for node in nodes:
         home = folder / str(node.id)
@@ -175,6 +184,7 @@ def lay_out(
                 _endpoint("REPLICATION", ports[node.id]),
                 _endpoint("TLS", ports[node.id], truststore="clients-ca.pem"),
                 _endpoint("SCRAM", ports[node.id], AuthenticationType.SCRAM_SHA_512, None),
+                *(_endpoint(name, ports[node.id], AuthenticationType.OIDC, None) for name in further),
             ]
         layout = Layout(str(home / "tls"), str(home / "volume" / "data"), ports[node.id]["metrics"])
         properties = broker_config.server_properties(node, endpoints, shared, layout)

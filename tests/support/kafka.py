@@ -1,4 +1,4 @@
-"""Real Kafka on loopback for integration tests: combined KRaft nodes from the jars of ``broker_image/pom.xml``."""
+"""Real Kafka on loopback for integration tests: KRaft nodes from the jars of ``broker_image/pom.xml``."""
 
 from __future__ import annotations
 
@@ -85,7 +85,7 @@ def has_java_compiler() -> bool:
 
 @dataclass
 class KafkaServer:
-    """One node: controller and broker. Its data outlives its process."""
+    """One node: a broker, and a controller if it has that listener. Its data outlives its process."""
 
     id: int
     folder: Path
@@ -95,6 +95,10 @@ class KafkaServer:
     directory_id: str = field(default_factory=kafka_uuid)
     process: Process | None = None
     jvm: Sequence[str] = JAVA_OPTIONS
+
+    @property
+    def votes(self) -> bool:
+        return "CONTROLLER" in self.ports
 
     @property
     def data(self) -> Path:
@@ -178,12 +182,12 @@ class KafkaCluster:
     def start(self, node: int) -> None:
         """Start a stopped node again, and wait until it serves and every running node knows it."""
         self.nodes[node].launch()
-        self.wait_ready()
+        self.wait_ready(node)
 
-    def wait_ready(self) -> None:
-        """Wait until each running node answers and knows all running ones."""
-        running = {node.id for node in self.nodes.values() if node.process is not None and node.process.running}
-        for node in [self.nodes[id] for id in running]:
+    def wait_ready(self, *first: int) -> None:
+        """Wait until each running node answers and knows all running ones; those ``first`` fail at once if they end."""
+        running = {node.id for node in self.nodes.values() if node.running}
+        for node in [self.nodes[id] for id in (*first, *running.difference(first))]:
             wait_until(lambda node=node: node.sees(running), f"Kafka node {node.id} (log: {node.folder})")  # type: ignore[misc]
 
     def stop(self) -> None:
@@ -209,9 +213,11 @@ def start_cluster(
     features: Mapping[str, int] | None = None,
     advertised: Mapping[str, int] | None = None,
     jvm: Sequence[str] = JAVA_OPTIONS,
+    voters: int | None = None,
 ) -> KafkaCluster:
-    """Format and start ``brokers`` combined nodes (ids from 0) and wait until all of them serve.
+    """Format and start ``brokers`` nodes (ids from 0) and wait until all of them serve.
 
+    All are controllers too, or only the first ``voters``.
     ``config`` goes over the settings below, in every node. ``tls`` adds the listeners TLS and SCRAM with certificates
     of a CA of their own; ``scram`` are users (name → password) that exist from the start. ``features`` are levels other
     than the version's own (``transaction.version``). ``advertised`` tells clients other ports of listeners than those
@@ -219,12 +225,12 @@ def start_cluster(
     authorizer in ``config`` everybody may do everything.
     """
     listeners = ["PLAINTEXT", "CONTROLLER", *(["TLS", "SCRAM"] if tls else [])]
-    nodes = {
-        id: KafkaServer(id, folder / f"node-{id}", version, {name: free_port() for name in listeners}, jvm=jvm)
-        for id in range(brokers)
-    }
+    nodes = {}
+    for id in range(brokers):
+        ports = {name: free_port() for name in listeners if name != "CONTROLLER" or id < (voters or brokers)}
+        nodes[id] = KafkaServer(id, folder / f"node-{id}", version, ports, jvm=jvm)
     cluster = KafkaCluster(folder, version, kafka_uuid(), nodes, CertificateAuthority("test CA") if tls else None)
-    controllers = ",".join(f"127.0.0.1:{node.ports['CONTROLLER']}" for node in nodes.values())
+    controllers = ",".join(f"127.0.0.1:{node.ports['CONTROLLER']}" for node in nodes.values() if node.votes)
     for node in nodes.values():
         node.folder.mkdir(parents=True)
         settings = (
@@ -247,7 +253,8 @@ def start_cluster(
 def _format(cluster: KafkaCluster, features: Mapping[str, int], scram: Mapping[str, str]) -> None:
     """Format the disks. Nodes get the same but for their ids, so that Kafka's tool, which takes seconds, runs once."""
     first, *others = cluster.nodes.values()
-    voters = ",".join(f"{n.id}@127.0.0.1:{n.ports['CONTROLLER']}:{n.directory_id}" for n in cluster.nodes.values())
+    controllers = [node for node in cluster.nodes.values() if node.votes]
+    voters = ",".join(f"{node.id}@127.0.0.1:{node.ports['CONTROLLER']}:{node.directory_id}" for node in controllers)
     tool = [*java(cluster.version), "kafka.tools.StorageTool", "format", "--config", str(first.properties)]
     tool += ["--cluster-id", cluster.cluster_id, "--initial-controllers", voters]
     for feature, level in features.items():
@@ -258,7 +265,7 @@ def _format(cluster: KafkaCluster, features: Mapping[str, int], scram: Mapping[s
     if process.wait() != 0:
         raise RuntimeError(f"formatting failed:\n{process.tail()}")
     for node in others:
-        shutil.copytree(first.data, node.data)
+        shutil.copytree(first.data, node.data, ignore=None if node.votes else shutil.ignore_patterns("__cluster_*"))
         meta = node.data / "meta.properties"
         text = meta.read_text().replace(f"node.id={first.id}\n", f"node.id={node.id}\n")
         meta.write_text(text.replace(first.directory_id, node.directory_id))
@@ -272,10 +279,10 @@ def _settings(node: KafkaServer, brokers: int, controllers: str, advertised: Map
         for ports in (node.ports, {**node.ports, **advertised})
     )
     return {
-        "process.roles": "broker,controller",
+        "process.roles": "broker,controller" if node.votes else "broker",
         "node.id": str(node.id),
         "controller.quorum.bootstrap.servers": controllers,
-        "controller.quorum.auto.join.enable": "true",
+        "controller.quorum.auto.join.enable": str(node.votes).lower(),
         "controller.listener.names": "CONTROLLER",
         "inter.broker.listener.name": "PLAINTEXT",
         "listeners": own,

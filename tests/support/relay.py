@@ -11,10 +11,11 @@ from types import TracebackType
 class Relay:
     """Passes connections to ``port`` on to ``server``, another port of this machine; ``with`` starts and ends it.
 
-    ``address``: another address of the loopback interface to listen at.
+    ``address``: another address of the loopback interface to listen at. ``source``: one to connect from.
     """
 
-    def __init__(self, port: int, server: int, address: str = "127.0.0.1") -> None:
+    def __init__(self, port: int, server: int, address: str = "127.0.0.1", source: str | None = None) -> None:
+        self._source = (source, 0) if source else None
         self.port = port
         self.address = address
         self.server = server
@@ -74,7 +75,7 @@ class Relay:
     async def _pass_on(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self.connections += 1
         try:
-            back, forth = await asyncio.open_connection("127.0.0.1", self.server)
+            back, forth = await asyncio.open_connection("127.0.0.1", self.server, local_addr=self._source)
         except OSError:
             writer.transport.abort()
             return

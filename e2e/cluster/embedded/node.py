@@ -12,6 +12,7 @@ from pathlib import Path
 from e2e.cluster.embedded import binaries, cgroups, clock, image, network, packages, pki
 from e2e.cluster.embedded.processes import Processes, command_line, kill, wait_gone
 from e2e.cluster.state import ClusterError
+from hack.cache import locked
 
 
 @dataclass(frozen=True)
@@ -56,8 +57,7 @@ class Node:
 
         Raises ClusterError with ctr's words.
         """
-        record = self.folder / "loaded.json"
-        loaded: dict[str, list[object]] = json.loads(record.read_text()) if record.exists() else {}
+        loaded = self._loaded()
         archive = archive.resolve()
         stamp = [str(archive), archive.stat().st_size, archive.stat().st_mtime_ns]
         names = image.names(archive)
@@ -66,9 +66,15 @@ class Node:
         done = self._ctr("images", "import", "--no-unpack=false", str(archive))
         if done.returncode != 0:
             raise ClusterError(f"{archive} couldn't be imported into {self.name}: {done.stderr[-2000:]}")
-        whole = record.with_suffix(".new")
-        whole.write_text(json.dumps(loaded | dict.fromkeys(names, stamp)))
-        whole.rename(record)
+        with locked("loaded-images"):  # other archives are imported meanwhile
+            whole = self.folder / "loaded.new"
+            whole.write_text(json.dumps(self._loaded() | dict.fromkeys(names, stamp)))
+            whole.rename(whole.with_suffix(".json"))
+
+    def _loaded(self) -> dict[str, list[object]]:
+        """Path, size and time of the archive that each image came from."""
+        record = self.folder / "loaded.json"
+        return dict(json.loads(record.read_text())) if record.exists() else {}
 
     def kill_container(self, container: str) -> None:
         """End all processes of a container at once. Raises ClusterError with ctr's words."""

@@ -1,5 +1,5 @@
 # Alerts, as any Prometheus reads them (`rule_files`); the chart makes a PrometheusRule of this same file.
-# Tested by tests/integration/rules. Each has a page in docs/runbooks: give `runbook_url` the address at which you keep
+# Tested by tests/integration/chart/rules. Each has a page in docs/runbooks: give `runbook_url` the address at which you keep
 # them (the chart: metrics.prometheusRule.runbooks).
 #
 # `sluice_…` are the operator's metrics, `kafka_…` those of the nodes, which need the labels `namespace` and `cluster`.
@@ -138,7 +138,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Sluice: no replica of the operator leads"
+          summary: "Sluice: the operator has no leader"
           description: >-
             Kafka goes on, but Sluice does nothing: it changes no topic, restarts no node and starts no replay. It probes
             no broker either, so other alerts may be silent.
@@ -205,7 +205,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} isn't as it should be"
+          summary: "{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} isn't ready"
           description: >-
             The object's condition Ready hasn't been True for 15 minutes. Or the operator hasn't checked the object for an
             hour, though it checks each object every 15 minutes.
@@ -233,13 +233,15 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "MessagingCluster {{ $labels.namespace }}/{{ $labels.cluster }}: replicas don't get to other brokers"
+          summary: "MessagingCluster {{ $labels.namespace }}/{{ $labels.cluster }}: a reassignment makes no progress"
           description: >-
             {{ $value }} replicas have to move to other brokers, and none has arrived there for three hours.
           runbook_url: docs/runbooks/SluiceMovesStuck.md
       - alert: SluiceCertificateExpiring
         expr: |
           min by (kind, namespace, name, secret) (sluice_certificate_not_after_timestamp_seconds) - time() < 30 * 86400
+          unless
+          min by (kind, namespace, name, secret) (sluice_certificate_renewal_timestamp_seconds) > time() - 300
         for: 1h
         labels:
           severity: warning
@@ -247,23 +249,63 @@ groups:
           summary: "{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }}: a certificate in Secret {{ $labels.secret }} expires soon"
           description: >-
             The certificate expires in {{ $value | humanizeDuration }}. Sluice renews certificates after two thirds of their
-            lifetime, so something prevents that: the condition Ready of the {{ $labels.kind }} says what. Sluice doesn't
-            renew CAs, which are valid for ten years: replace those yourself.
+            lifetime, so something prevents that: the condition Ready of the {{ $labels.kind }} says what. Sluice renews
+            CAs only if spec.keys gives them a lifetime: replace others yourself.
           runbook_url: docs/runbooks/SluiceCertificateExpiring.md
       - alert: SluiceConsumerGroupBehind
         expr: |
-          max by (namespace, cluster, group, topic) (sluice_consumer_group_lag_seconds) > 300
+          max by (namespace, cluster, cluster_namespace, group, topic) (sluice_consumer_group_lag_seconds) > 300
           and
-          sum by (namespace, cluster, group, topic) (sluice_consumer_group_lag_records)
-            > sum by (namespace, cluster, group, topic) (sluice_consumer_group_lag_records offset 15m)
+          sum by (namespace, cluster, cluster_namespace, group, topic) (sluice_consumer_group_lag_records)
+            > sum by (namespace, cluster, cluster_namespace, group, topic) (sluice_consumer_group_lag_records offset 15m)
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: "MessagingCluster {{ $labels.namespace }}/{{ $labels.cluster }}: group {{ $labels.group }} falls behind in {{ $labels.topic }}"
+          summary: "MessagingCluster {{ or $labels.cluster_namespace $labels.namespace }}/{{ $labels.cluster }}: group {{ $labels.group }} falls behind in {{ $labels.topic }}"
           description: >-
             The group is {{ $value | humanizeDuration }} behind, and by more records than 15 minutes ago.
           runbook_url: docs/runbooks/SluiceConsumerGroupBehind.md
+      # The operator computes burn rates from each group's own lagObjective, so these two rules fit every group.
+      - alert: SluiceConsumerGroupBudgetBurnsFast
+        expr: |
+          max by (namespace, cluster, cluster_namespace, group) (sluice_consumer_group_error_budget_burn_rate{window="1h"}) > 14.4
+          and
+          max by (namespace, cluster, cluster_namespace, group) (sluice_consumer_group_error_budget_burn_rate{window="5m"}) > 14.4
+        labels:
+          severity: critical
+        annotations:
+          summary: "MessagingCluster {{ or $labels.cluster_namespace $labels.namespace }}/{{ $labels.cluster }}: group {{ $labels.group }} uses its error budget fast"
+          description: >-
+            In the last hour the group used the error budget of its lag objective {{ $value | humanize }} times too fast,
+            and it still does. At this rate the budget of 30 days lasts about two days or less.
+          runbook_url: docs/runbooks/SluiceConsumerGroupBudgetBurnsFast.md
+      - alert: SluiceConsumerGroupBudgetBurns
+        expr: |
+          max by (namespace, cluster, cluster_namespace, group) (sluice_consumer_group_error_budget_burn_rate{window="6h"}) > 6
+          and
+          max by (namespace, cluster, cluster_namespace, group) (sluice_consumer_group_error_budget_burn_rate{window="30m"}) > 6
+        labels:
+          severity: warning
+        annotations:
+          summary: "MessagingCluster {{ or $labels.cluster_namespace $labels.namespace }}/{{ $labels.cluster }}: group {{ $labels.group }} keeps using its error budget"
+          description: >-
+            In the last six hours the group used the error budget of its lag objective {{ $value | humanize }} times too
+            fast, and it still does. At this rate the budget of 30 days lasts five days or less.
+          runbook_url: docs/runbooks/SluiceConsumerGroupBudgetBurns.md
+      # One burst is growth for 15 minutes only, so it doesn't fire.
+      - alert: SluiceDeadLettersGrowing
+        expr: |
+          max by (namespace, cluster, cluster_namespace, group, topic) (sluice_consumer_group_dead_letters)
+            > max by (namespace, cluster, cluster_namespace, group, topic) (sluice_consumer_group_dead_letters offset 15m)
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "MessagingCluster {{ or $labels.cluster_namespace $labels.namespace }}/{{ $labels.cluster }}: dead letters of group {{ $labels.group }} pile up in {{ $labels.topic }}"
+          description: >-
+            The number of waiting dead letters has been growing for 30 minutes, and is {{ $value | humanize }} now.
+          runbook_url: docs/runbooks/SluiceDeadLettersGrowing.md
       # "An hour ago" is half an hour long: a replica that takes the lead has no series until it has seen the objects.
       - alert: SluiceReplayFailed
         expr: |
@@ -313,7 +355,7 @@ groups:
             the runbook says how to find out.
           runbook_url: docs/runbooks/SluiceReplayStuck.md
       # The series comes with its first count, so that no increase can be seen of it: what there was in the last hour is
-      # compared with the hour before. It is a sum, since another replica counts anew.
+      # compared with the hour before. It is a sum, since another replica counts from zero.
       - alert: SluiceGlassBroken
         expr: |
           sum by (namespace, name) (max_over_time(sluice_replay_glass_broken_total[1h]))

@@ -160,10 +160,21 @@ namespaceSelector:
 - apiGroups: [gateway.networking.k8s.io]
   resources: [gateways]
   verbs: [get]
-# Rolling restarts delete pods; StatefulSets make them.
+# Clients in a User's restartOnRotation.
+- apiGroups: [apps]
+  resources: [deployments, daemonsets]
+  verbs: [get, patch]
+# Certificates from cert-manager's issuers, and why one isn't issued.
+- apiGroups: [cert-manager.io]
+  resources: [certificates]
+  verbs: [get, create, patch, delete]
+- apiGroups: [cert-manager.io]
+  resources: [certificaterequests]
+  verbs: [list]
+# Rolling restarts delete pods; StatefulSets make them. A patched annotation has the kubelet deliver new certificates.
 - apiGroups: [""]
   resources: [pods]
-  verbs: [get, list, watch, delete]
+  verbs: [get, list, watch, patch, delete]
 # Marks a replay's worker on a dead machine as failed, so that another one takes over.
 - apiGroups: [""]
   resources: [pods/status]

@@ -149,7 +149,7 @@ webhooks:
     sideEffects: None
     # Above what the operator gives the API server to say what somebody may do.
     timeoutSeconds: 10
-  # Records who rotates or revokes a User's credentials.
+  # Records who rotates or revokes a User's credentials, and checks the right to restart its clients.
   - name: guard-users.sluice.dev
     admissionReviewVersions: [v1]
     clientConfig:
@@ -162,7 +162,8 @@ webhooks:
     matchConditions:
       - name: changes-what-is-guarded
         expression: >-
-          ['rotate', 'revoke', 'rotated-by', 'revoked-by'].exists(name,
+          (has(object.spec) && has(object.spec.restartOnRotation) && (oldObject == null || object.spec != oldObject.spec)) ||
+          ['rotate', 'revoke', 'rotated-by', 'revoked-by', 'not-restarted'].exists(name,
           (has(object.metadata.annotations) ? object.metadata.annotations[?'sluice.dev/' + name].orValue('') : '') !=
           (oldObject != null && has(oldObject.metadata.annotations) ?
           oldObject.metadata.annotations[?'sluice.dev/' + name].orValue('') : ''))
@@ -174,6 +175,36 @@ webhooks:
         apiVersions: [v1alpha1]
         operations: [CREATE, UPDATE]
         resources: [users]
+        scope: Namespaced
+    sideEffects: None
+    # Above what the operator gives the API server to say what somebody may do.
+    timeoutSeconds: 10
+  # Records who rotates a cluster's certificates or CAs.
+  - name: guard-messagingclusters.sluice.dev
+    admissionReviewVersions: [v1]
+    clientConfig:
+      service:
+        name: {{ include "sluice.fullname" . }}-webhook
+        namespace: {{ .Release.Namespace }}
+        path: /guard-messagingclusters
+        port: 443
+    failurePolicy: Fail
+    matchConditions:
+      - name: changes-what-is-guarded
+        expression: >-
+          ['certificates', 'ca', 'clients-ca', 'quorum-ca',
+          'certificates-by', 'ca-by', 'clients-ca-by', 'quorum-ca-by'].exists(name,
+          (has(object.metadata.annotations) ? object.metadata.annotations[?'sluice.dev/rotate-' + name].orValue('') : '') !=
+          (oldObject != null && has(oldObject.metadata.annotations) ?
+          oldObject.metadata.annotations[?'sluice.dev/rotate-' + name].orValue('') : ''))
+    matchPolicy: Equivalent
+    {{- include "sluice.namespaceSelector" . | nindent 4 }}
+    reinvocationPolicy: Never
+    rules:
+      - apiGroups: [sluice.dev]
+        apiVersions: [v1alpha1]
+        operations: [CREATE, UPDATE]
+        resources: [messagingclusters]
         scope: Namespaced
     sideEffects: None
     timeoutSeconds: {{ .Values.webhook.timeoutSeconds }}

@@ -35,6 +35,24 @@ class Model(BaseModel):
         return self.model_dump(mode="json", by_alias=True, exclude_defaults=True)
 
 
+_FIELD_SETS: dict[frozenset[str], set[str]] = {}
+
+
+def slim(part: object) -> None:
+    """Let the models in a part that is kept for long share their sets of given fields: half of a model's memory.
+
+    Models are frozen, and a copy gets a set of its own, so a shared one never changes.
+    """
+    if isinstance(part, list):
+        for item in part:
+            slim(item)
+    elif isinstance(part, Model):
+        given = part.model_fields_set
+        object.__setattr__(part, "__pydantic_fields_set__", _FIELD_SETS.setdefault(frozenset(given), given))
+        for name in given:
+            slim(getattr(part, name))
+
+
 def problems(error: ValidationError) -> list[str]:
     """Validation errors of a spec, field by field."""
     return [
@@ -146,8 +164,19 @@ class ConditionType(StrEnum):
     RECONCILING = "Reconciling"
     STALLED = "Stalled"
     LAG_WITHIN_OBJECTIVE = "LagWithinObjective"
+    WITHIN_ERROR_BUDGET = "WithinErrorBudget"
+    STUCK = "Stuck"
+    DEAD_LETTERS_WITHIN_LIMIT = "DeadLettersWithinLimit"
+    SHARE_SETTINGS_APPLIED = "ShareSettingsApplied"
     KEPT_UNTIL_CONSUMED = "KeptUntilConsumed"
     FLOOR_KEPT = "FloorKept"
+    CEILING_KEPT = "CeilingKept"
+    BACKPRESSURE = "Backpressure"
+    SLOWED = "Slowed"
+    SNAPSHOTS_TAKEN = "SnapshotsTaken"
+    OFFSETS_KEPT = "OffsetsKept"
+    DELETED_WITH_OBJECT = "DeletedWithObject"
+    CLIENTS_RESTARTED = "ClientsRestarted"
     PLANNED = "Planned"
     SUSPENDED = "Suspended"
     COMPLETE = "Complete"
@@ -157,7 +186,7 @@ class ConditionType(StrEnum):
 class Condition(Model):
     """A condition in the shape of ``metav1.Condition``."""
 
-    type: str = Field(description="What the condition is about.")
+    type: str = Field(description="Name of the condition, such as `Ready`.")
     status: Literal["True", "False", "Unknown"] = Field(description="Whether the condition holds.")
     reason: str = Field(description="Reason, as one word from a fixed set.")
     message: str = Field(default="", description="What happened, why, and what to do.")

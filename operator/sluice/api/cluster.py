@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from enum import StrEnum
 from typing import Annotated
 
 from pydantic import Field
@@ -17,15 +16,22 @@ from sluice.api.base import (
     Status,
     cel,
     rules,
-    worded,
 )
 from sluice.api.broker_config import OWNED_MESSAGE, RETENTION_DEFAULTS, owned_rule
+from sluice.api.certificates import KeysStatus
 from sluice.api.external import ExternalCluster
 from sluice.api.failover import Failover, UncleanElectionRecord
 from sluice.api.keys import ClusterKeys
-from sluice.api.kubernetes import NetworkPolicyPeer, ResourceRequirements
+from sluice.api.kubernetes import NetworkPolicyPeer
+from sluice.api.kubernetes import Toleration as Toleration
+from sluice.api.kubernetes import TopologySpreadConstraint as TopologySpreadConstraint
 from sluice.api.listener import Listener
 from sluice.api.maintenance import ROLL_ANNOTATION, MaintenanceWindow
+from sluice.api.node_pool import Encryption as Encryption
+from sluice.api.node_pool import Jvm as Jvm
+from sluice.api.node_pool import NodePool as NodePool
+from sluice.api.node_pool import Role as Role
+from sluice.api.node_pool import Storage as Storage
 from sluice.api.placement import REBALANCE_ANNOTATION, Rebalance, Transfer
 from sluice.api.pods import CLUSTER_RULES
 from sluice.api.pods import PodTemplate as PodTemplate
@@ -38,123 +44,13 @@ from sluice.api.upgrade import FINALIZE_ANNOTATION, FeatureChange, Upgrade, Upgr
 from sluice.versions import KAFKA_VERSIONS
 
 
-class Role(StrEnum):
-    """KRaft process roles."""
-
-    CONTROLLER = "controller"
-    BROKER = "broker"
-
-
-class Encryption(StrEnum):
-    """Whether volumes have to be encrypted at rest."""
-
-    REQUIRED = "Required"
-
-
-class Storage(Model):
-    """A node's volume."""
-
-    model_config = rules(
-        cel(
-            "has(self.storageClassName) == has(oldSelf.storageClassName) && (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName)",
-            "storageClassName can't be changed: Kubernetes has no way to move a volume. Add a pool with the other class, and remove this one",
-        ),
-    )
-
-    size: str = Field(
-        pattern=r"^[0-9]+(\.[0-9]+)?(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)?$",
-        max_length=30,
-        json_schema_extra={
-            **worded("size has to be a Kubernetes quantity such as 100Gi, without a sign"),
-            "x-kubernetes-validations": [
-                cel("!isQuantity(self) || quantity(self).isGreaterThan(quantity('0'))", "size has to be above zero"),
-            ],
-        },
-        description="Size, as a Kubernetes quantity. Can be raised if the storage class allows it, but never lowered.",
-    )
-    storage_class_name: str | None = Field(
-        default=None,
-        min_length=1,
-        max_length=253,
-        description="Storage class. Default: the Kubernetes cluster's default class.",
-    )
-    encryption: Encryption | None = Field(
-        default=None,
-        description="`Required`: Sluice creates volumes only with a storage class that is known to encrypt them, and reports volumes that aren't known to be encrypted. Setting it restarts nothing.",
-    )
-
-
-class Jvm(Model):
-    """The Java virtual machine of a node."""
-
-    heap: str | None = Field(
-        default=None,
-        pattern=r"^[1-9][0-9]{0,9}[kKmMgG]$",
-        max_length=11,
-        json_schema_extra=worded("heap has to be a number and k, m or g, such as 2g"),
-        description="Heap size (-Xms and -Xmx), such as `2g`. Default: half of the memory limit, at most 6 GiB.",
-    )
-    options: list[
-        Annotated[
-            str,
-            Field(
-                pattern=r"^[^ \t\r\n]+$",
-                max_length=1000,
-                json_schema_extra=worded("an option of java is one word, without spaces or line breaks"),
-            ),
-        ]
-    ] = Field(default_factory=list, max_length=50, description="Further options of `java`, one word each.")
-
-
-class NodePool(Model):
-    """Nodes that are alike: same roles, storage, rack and resources."""
-
-    model_config = rules(
-        cel("self.roles == oldSelf.roles", "roles of a pool can't be changed: add another pool"),
-    )
-
-    name: str = Field(
-        pattern=r"^[a-z]([a-z0-9-]{0,18}[a-z0-9])?$",
-        max_length=20,
-        json_schema_extra=worded(
-            "the name of a pool may have lower-case letters, digits and - only, has to start with a letter and can't end with -"
-        ),
-        description="Name of the pool; part of the names of its nodes.",
-    )
-    roles: list[Role] = Field(
-        min_length=1,
-        max_length=2,
-        description="`controller`, `broker` or both.",
-        json_schema_extra={"x-kubernetes-list-type": "set"},
-    )
-    replicas: int = Field(ge=1, le=100, description="Number of nodes.")
-    storage: Storage = Field(description="Each node's volume.")
-    rack: str | None = Field(
-        default=None,
-        min_length=1,
-        description="Rack (zone) of these nodes. Kafka gets it as `broker.rack`, and the pods only run on Kubernetes nodes whose label `rackTopologyKey` has this value.",
-    )
-    rack_topology_key: str = Field(
-        default="topology.kubernetes.io/zone", description="Label of Kubernetes nodes that names the rack."
-    )
-    resources: ResourceRequirements | None = Field(
-        default=None, description="Requests and limits of the Kafka container."
-    )
-    jvm: Jvm = Field(default=Jvm(), description="The Java virtual machine.")
-    template: PodTemplate | None = Field(default=None, description="Replaces `spec.template` for this pool.")
-    termination_grace_period_seconds: int | None = Field(
-        default=None,
-        ge=45,
-        le=7200,
-        description="Seconds that a node has to stop before Kubernetes kills it, and to check its logs when it starts. 45 unless set; brokers with thousands of partitions may need more.",
-    )
-
-
 class Probe(Model):
     """The built-in probe: a topic with a partition led by each broker, written to and read all the time."""
 
     enabled: bool = Field(default=True, description="Whether the probe runs.")
-    interval_seconds: int = Field(default=5, ge=1, le=3600, description="Seconds between two rounds.")
+    interval_seconds: int = Field(
+        default=5, ge=1, le=3600, description="Seconds between two rounds of the probe's writes and reads."
+    )
 
 
 class NetworkPolicy(Model):
@@ -162,7 +58,7 @@ class NetworkPolicy(Model):
 
     enabled: bool = Field(
         default=True,
-        description="Whether NetworkPolicies are created. They let nodes and the operator reach the internal ports, and clients the listeners.",
+        description="Whether NetworkPolicies are created. They let nodes and the operator reach the internal ports, and let clients reach the listeners.",
     )
     client_peers: list[NetworkPolicyPeer] = Field(
         default_factory=list, description="NetworkPolicyPeers that may reach the listeners; any if empty."
@@ -224,19 +120,31 @@ class MessagingClusterSpec(Model):
             "the listener names controller and replication are the operator's own: choose another name",
         ),
         cel(
-            "!has(self.external) || !has(self.keys)",
-            "keys needs Sluice's classes in the brokers, which an external cluster doesn't have: leave out keys",
+            "has(self.keys) || has(self.external) || self.listeners.all(l, !(l.authentication in ['ServiceAccount', 'OIDC']))",
+            "a listener for tokens needs Sluice's classes in the brokers: add keys: {} to the spec",
+        ),
+        cel(
+            "!has(self.external) || !has(self.keys) || !(has(self.keys.certificateLifetime) || has(self.keys.caLifetime) || has(self.keys.caOverlap) || has(self.keys.clientsCaLifetime) || has(self.keys.quorumCaLifetime) || has(self.keys.inMaintenanceWindows))",
+            "Sluice doesn't have the certificates and CAs of an external cluster: in spec.keys, set only keys.users",
         ),
         cel(
             "!has(self.keys) || !has(self.keys.users) || !has(self.keys.users.inMaintenanceWindows) || !self.keys.users.inMaintenanceWindows || (has(self.maintenanceWindows) && size(self.maintenanceWindows) > 0)",
             "keys.users.inMaintenanceWindows would wait for ever: add maintenanceWindows, or leave it out",
+        ),
+        cel(
+            "!has(self.keys) || !has(self.keys.inMaintenanceWindows) || !self.keys.inMaintenanceWindows || (has(self.maintenanceWindows) && size(self.maintenanceWindows) > 0)",
+            "keys.inMaintenanceWindows has no window to wait for: add maintenanceWindows, or leave it out",
+        ),
+        cel(
+            "has(self.keys) || self.listeners.all(l, !has(l.certificate))",
+            "a listener's certificate needs brokers that reload their keys: add keys: {} to the spec",
         ),
         *CLUSTER_RULES,
     )
 
     version: str | None = Field(
         default=None,
-        description=f"Kafka version: {', '.join(KAFKA_VERSIONS)}. Default: the newest when the cluster is created, which the status records.",
+        description=f"Kafka version: {', '.join(KAFKA_VERSIONS)}. Default: the newest of these when the cluster is created; the status records that version.",
     )
     image: str | None = Field(
         default=None,
@@ -260,12 +168,12 @@ class MessagingClusterSpec(Model):
     allow_shorter_retention: dict[str, ConfigValue] = Field(
         default_factory=dict,
         max_length=len(RETENTION_DEFAULTS),
-        description="Consent to values of `log.retention.ms` (or `.minutes`, `.hours`), `log.retention.bytes` and `log.cleanup.policy` that make Kafka delete records at once and permanently. This concerns topics that were ever written to and have no such setting of their own. The consent is for exactly these values, and for no later ones.",
+        description="Consent to values in `config` that make Kafka delete records at once and permanently. Repeat the key and its new value here: `log.retention.ms` (or `.minutes`, `.hours`), `log.retention.bytes` or `log.cleanup.policy`. Consent is needed if a topic that was ever written to has no such setting of its own. It applies to exactly these values, and to no later ones.",
         json_schema_extra={
             "x-kubernetes-validations": [
                 cel(
                     f"self.all(k, k in {sorted(RETENTION_DEFAULTS)})",
-                    "allowShorterRetention is for log.retention.ms, .minutes, .hours and .bytes and log.cleanup.policy only: other configuration needs no consent",
+                    "allowShorterRetention accepts only the keys log.retention.ms, log.retention.minutes, log.retention.hours, log.retention.bytes and log.cleanup.policy: other configuration needs no consent",
                 )
             ]
         },
@@ -278,16 +186,20 @@ class MessagingClusterSpec(Model):
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["name"]},
     )
     template: PodTemplate = Field(default=PodTemplate(), description="Additions to the pod of every node.")
-    network_policy: NetworkPolicy = Field(default=NetworkPolicy(), description="Network policies.")
-    probe: Probe = Field(default=Probe(), description="The built-in probe.")
+    network_policy: NetworkPolicy = Field(
+        default=NetworkPolicy(), description="NetworkPolicies that limit who can reach the nodes."
+    )
+    probe: Probe = Field(
+        default=Probe(), description="The built-in probe, which keeps writing and reading records through each broker."
+    )
     upgrade: Upgrade | None = Field(
         default=None,
-        description="How nodes are upgraded to another version, image or configuration. One node is upgraded first, as a canary, and watched. If it does worse than the others, Sluice rolls the upgrade back. If this isn't set, the defaults apply.",
+        description="How nodes are upgraded to another version, image or configuration. One node is upgraded first, as a canary, and watched. If it performs worse than the other nodes, Sluice rolls the upgrade back. If this isn't set, the defaults apply.",
     )
     maintenance_windows: list[MaintenanceWindow] = Field(
         default_factory=list,
         max_length=20,
-        description="When nodes may be restarted for a new release of Sluice, which creates other pods from the same spec. Changes of the spec don't wait for a window.",
+        description="Times in which Sluice may restart nodes because a new release of Sluice has changed their pods. Changes of the spec don't wait for a window.",
     )
     rebalance: Rebalance | None = Field(
         default=None,
@@ -301,28 +213,30 @@ class MessagingClusterSpec(Model):
         default=DeletionPolicy.RETAIN,
         description="What happens to volumes, keys and identity when this object is deleted, and to the volume of a broker that is removed. A later cluster of the same name adopts what was retained: it has the same data, cluster id and credentials.",
     )
-    replay_policy: ReplayPolicy | None = Field(default=None, description="What replays on this cluster need.")
-    retention: Retention | None = Field(default=None, description="How long topics keep records, by classes.")
+    replay_policy: ReplayPolicy | None = Field(default=None, description="Approvals that replays on this cluster need.")
+    retention: Retention | None = Field(
+        default=None, description="Retention classes, which define how long topics keep records."
+    )
     keys: ClusterKeys | None = Field(
         default=None,
-        description="Rotation and revocation of Users' credentials; `{}` allows both on request. Setting it for the first time restarts the nodes once.",
+        description="Rotation of the cluster's certificates and CAs without restarts, and rotation and revocation of Users' credentials. `{}` allows all of it on request. Adding it to a running cluster restarts each node twice. For an external cluster, only `keys.users` can be set.",
     )
     regions: list[Region] | None = Field(
         default=None,
         min_length=1,
         max_length=MAX_REGIONS,
-        description="All regions in which the cluster stores data, by names of your choice (`eu`, `eu-central-1`). Records of a Topic with `spec.residency` are copied here only if that list has all of these regions.",
+        description="All regions in which the cluster stores data, by names of your choice (`eu`, `eu-central-1`). Records of a Topic with `spec.residency` are copied here only if its `spec.residency` lists all of these regions.",
         json_schema_extra={"x-kubernetes-list-type": "set"},
     )
     allowed_namespaces: list[Annotated[str, Field(min_length=1, max_length=63)]] = Field(
         default_factory=list,
         max_length=1000,
-        description="Other namespaces whose objects may refer to this cluster; `*` is all.",
+        description="Other namespaces whose objects may refer to this cluster; `*` means all.",
     )
     tenants: list[Tenant] = Field(
         default_factory=list,
         max_length=500,
-        description="Namespaces whose objects may use only names in Kafka with certain prefixes. Other allowed namespaces may use the names that are no tenant's, and the cluster's own namespace all names.",
+        description="Namespaces whose objects may use only names in Kafka with certain prefixes. Other allowed namespaces may use any name that has no tenant's prefix. The cluster's own namespace may use all names.",
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["namespace"]},
     )
 
@@ -336,11 +250,11 @@ class NodeStatus(Model):
     ready: bool = Field(description="Whether the pod is ready.")
     current: bool = Field(description="Whether the pod runs what the spec asks for.")
     away_since: str | None = Field(
-        default=None, description="Since when the broker has been away; missing if it serves."
+        default=None, description="Since when the broker has been unavailable. Missing while it serves clients."
     )
     transfer: Transfer | None = Field(
         default=None,
-        description="What becomes of the broker's replicas. `Filling`: the broker is new, and gets its share. `Draining`: the spec no longer has it; it is removed when other brokers have all of its replicas. `Replaced`: it has been away for too long, and other brokers have its replicas until it is back. `Balancing`: replicas are being balanced over the brokers, as requested.",
+        description="What becomes of the broker's replicas. `Filling`: the broker is new, and gets its share of the replicas. `Draining`: the broker is no longer in the spec, and is removed when other brokers have all of its replicas. `Replaced`: the broker has been unavailable for too long, and other brokers have its replicas until it is back. `Balancing`: replicas are being balanced over the brokers, as requested.",
     )
 
 
@@ -358,7 +272,7 @@ class MessagingClusterStatus(Status):
     version: str | None = Field(default=None, description="Kafka version that every node runs.")
     format_version: str | None = Field(
         default=None,
-        description="The oldest Kafka version that can read the cluster's metadata: the version that the cluster was formatted with, or whose feature levels were finalized since.",
+        description="The oldest Kafka version that can read the cluster's metadata: the version that the cluster was formatted with, or a later version whose feature levels have been finalized.",
     )
     brokers: int | None = Field(default=None, description="Number of brokers.")
     nodes: list[NodeStatus] = Field(default_factory=list, description="Kafka nodes that Sluice runs.")
@@ -374,7 +288,10 @@ class MessagingClusterStatus(Status):
     ca_secret_name: str | None = Field(default=None, description="Secret whose `ca.crt` clients trust.")
     logins: bool | None = Field(
         default=None,
-        description="True when all nodes understand logins, so that Users' credentials can be rotated and revoked (`spec.keys`). It stays true.",
+        description="True once all nodes support logins (several names and credentials for one User), so that Users' credentials can be rotated and revoked (`spec.keys`). It never becomes false again.",
+    )
+    keys: KeysStatus | None = Field(
+        default=None, description="Ages of the cluster's certificates and CAs, and their replacements (`spec.keys`)."
     )
     upgrade: UpgradeStatus | None = Field(default=None, description="The latest upgrade.")
     features: list[FeatureChange] = Field(

@@ -89,7 +89,7 @@ class Volume(Passed):
     csi: FreeForm | None = Field(default=None, description="A volume of a CSI driver, such as that of a secret store.")
     empty_dir: FreeForm | None = Field(default=None, description="An empty folder that is deleted with the pod.")
     persistent_volume_claim: FreeForm | None = Field(
-        default=None, description="An existing PersistentVolumeClaim; every node of the pool mounts the same."
+        default=None, description="An existing PersistentVolumeClaim; all nodes of the pool mount the same claim."
     )
     ephemeral: FreeForm | None = Field(default=None, description="A volume that is created and deleted with the pod.")
     downward_api: FreeForm | None = Field(
@@ -120,11 +120,13 @@ class VolumeMount(Passed):
     )
     sub_path: str | None = Field(default=None, description="Path in the volume, if not all of it is mounted.")
     sub_path_expr: str | None = Field(default=None, description="Path in the volume, with variables: `$(POD_NAME)`.")
-    read_only: bool | None = Field(default=None, description="Whether the container can't write to it.")
+    read_only: bool | None = Field(default=None, description="Whether the volume is mounted read-only.")
     recursive_read_only: str | None = Field(
-        default=None, description="Whether volumes mounted below it are read-only, too."
+        default=None, description="Whether volumes that are mounted below this path are read-only, too."
     )
-    mount_propagation: str | None = Field(default=None, description="Whether later mounts are passed on.")
+    mount_propagation: str | None = Field(
+        default=None, description="How mounts are propagated between the host and the container."
+    )
 
 
 class KafkaVolumeMount(VolumeMount):
@@ -139,7 +141,7 @@ class KafkaVolumeMount(VolumeMount):
         ),
         cel(
             f"{[f'{path}/' for path in OWN_PATHS]}.all(taken, !taken.startsWith({_PATH}) && !{_PATH}.startsWith(taken))",
-            f"Kafka needs what it has at {', '.join(OWN_PATHS)}: mountPath can't be one of these, nor above or below one; choose another path, such as /mnt/…",
+            f"Kafka needs its files at {', '.join(OWN_PATHS)}: mountPath can't be one of these, nor above or below one; choose another path, such as /mnt/…",
             field_path=".mountPath",
         ),
     )
@@ -180,25 +182,31 @@ class Container(Passed):
     name: str = Field(min_length=1, max_length=63, description="Name of the container.")
     image: str = Field(min_length=1, description="Image.")
     image_pull_policy: str | None = Field(default=None, description="When the image is pulled.")
-    command: list[str] | None = Field(default=None, description="Command, in the place of the image's.")
+    command: list[str] | None = Field(default=None, description="Command that replaces the image's entrypoint.")
     args: list[str] | None = Field(default=None, description="Arguments of the command.")
     working_dir: str | None = Field(default=None, description="Folder in which the command runs.")
     env: list[EnvVar] | None = Field(
         default=None, max_length=MAX_VARIABLES, json_schema_extra=keyed("name"), description="Environment variables."
     )
     env_from: list[FreeForm] | None = Field(
-        default=None, max_length=MAX_VARIABLES, description="ConfigMaps and Secrets whose keys are variables."
+        default=None,
+        max_length=MAX_VARIABLES,
+        description="ConfigMaps and Secrets whose keys become environment variables.",
     )
     ports: list[ContainerPort] | None = Field(default=None, max_length=MAX_PORTS, description="Ports.")
     resources: ResourceRequirements | None = Field(default=None, description="Requests and limits.")
     volume_mounts: list[VolumeMount] | None = Field(
         default=None, max_length=MAX_MOUNTS, json_schema_extra=keyed("mountPath"), description="Mounted volumes."
     )
-    lifecycle: FreeForm | None = Field(default=None, description="What runs after its start and before its end.")
-    liveness_probe: FreeForm | None = Field(default=None, description="When Kubernetes restarts the container.")
+    lifecycle: FreeForm | None = Field(
+        default=None, description="Hooks that run after the container starts and before it stops."
+    )
+    liveness_probe: FreeForm | None = Field(
+        default=None, description="Probe that makes Kubernetes restart the container if it fails."
+    )
     readiness_probe: FreeForm | None = Field(
         default=None,
-        description="How Kubernetes finds out that the container is ready. Kafka serves clients even if it isn't.",
+        description="How Kubernetes finds out that the container is ready. Kafka serves clients even if this container isn't ready.",
     )
     startup_probe: FreeForm | None = Field(
         default=None, description="How Kubernetes finds out that the container has started."
@@ -209,10 +217,10 @@ class Container(Passed):
     )
     security_context: FreeForm | None = Field(
         default=None,
-        description="Security context. Without it, the container has no capabilities and can't gain privileges, as the Pod Security Standard `restricted` wants it.",
+        description="Security context. Without it, the container has no capabilities and can't gain privileges, as the Pod Security Standard `restricted` requires.",
     )
     termination_message_policy: str | None = Field(
-        default=None, description="`FallbackToLogsOnError` shows the end of its log in the pod's status."
+        default=None, description="`FallbackToLogsOnError` shows the end of the container's log in the pod's status."
     )
 
 
@@ -222,7 +230,7 @@ class SecurityContext(Passed):
     model_config = rules(
         cel(
             "!has(self.runAsUser) && !has(self.runAsGroup)",
-            "the user and the group are the pod's: set them in template.securityContext, and leave them out here",
+            "runAsUser and runAsGroup apply to the whole pod: set them in template.securityContext, and leave them out here",
         ),
         cel(
             "(!has(self.runAsNonRoot) || self.runAsNonRoot) && (!has(self.privileged) || !self.privileged)",
@@ -231,17 +239,21 @@ class SecurityContext(Passed):
     )
 
     allow_privilege_escalation: bool | None = Field(
-        default=None, description="Whether it may gain privileges; `false` unless set."
+        default=None, description="Whether the container may gain privileges; `false` unless set."
     )
     capabilities: FreeForm | None = Field(default=None, description="Capabilities; all are dropped unless set.")
-    privileged: bool | None = Field(default=None, description="`false`; Sluice runs nothing privileged.")
+    privileged: bool | None = Field(default=None, description="Can only be `false`: Sluice runs nothing privileged.")
     proc_mount: str | None = Field(default=None, description="How `/proc` is mounted.")
     read_only_root_filesystem: bool | None = Field(
-        default=None, description="Whether the image's files can't be written; `true` unless set."
+        default=None, description="Whether the root file system is read-only; `true` unless set."
     )
-    run_as_non_root: bool | None = Field(default=None, description="`true`; Sluice runs nothing as root.")
-    run_as_user: int | None = Field(default=None, description="Set it in `securityContext` of the template instead.")
-    run_as_group: int | None = Field(default=None, description="Set it in `securityContext` of the template instead.")
+    run_as_non_root: bool | None = Field(default=None, description="Can only be `true`: Sluice runs nothing as root.")
+    run_as_user: int | None = Field(
+        default=None, description="Not allowed here. Set it in `template.securityContext` instead."
+    )
+    run_as_group: int | None = Field(
+        default=None, description="Not allowed here. Set it in `template.securityContext` instead."
+    )
     app_armor_profile: FreeForm | None = Field(default=None, description="AppArmor profile.")
     se_linux_options: FreeForm | None = Field(default=None, description="SELinux labels.")
     seccomp_profile: FreeForm | None = Field(default=None, description="Seccomp profile. Default: the pod's.")
@@ -257,7 +269,7 @@ class PodSecurityContext(Passed):
         ),
     )
 
-    run_as_non_root: bool | None = Field(default=None, description="`true`; Sluice runs nothing as root.")
+    run_as_non_root: bool | None = Field(default=None, description="Can only be `true`: Sluice runs nothing as root.")
     run_as_user: Annotated[int, Field(ge=1, le=2**31 - 1)] | None = Field(
         default=None,
         description="User that runs the containers, and owns the files on the volumes; 1001 unless set. OpenShift may require one from the namespace's range.",
@@ -270,9 +282,11 @@ class PodSecurityContext(Passed):
     )
     fs_group_change_policy: str | None = Field(
         default=None,
-        description="When Kubernetes gives the files on the volumes to the group in `fsGroup`; `OnRootMismatch` unless set.",
+        description="When Kubernetes changes the group of the volumes' files to `fsGroup`; `OnRootMismatch` unless set.",
     )
-    supplemental_groups: list[int] | None = Field(default=None, description="Further groups.")
+    supplemental_groups: list[int] | None = Field(
+        default=None, description="Further groups of the user that runs the containers."
+    )
     supplemental_groups_policy: str | None = Field(
         default=None, description="Whether the groups that the image defines for the user apply as well."
     )

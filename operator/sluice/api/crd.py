@@ -116,8 +116,8 @@ COLUMNS: Final[Mapping[str, tuple[Schema, ...]]] = {
     "ReplayJob": (
         _column(
             "Source",
-            ".spec['source', 'rewind']..['group', 'topic']",
-            text="Topic that is read, or group that a Rewind moves",
+            ".spec['source', 'rewind']..['group', 'topic', 'deadLettersOf']",
+            text="Topic that is read, or the group of a Rewind or Redrive",
         ),
         _column("Target", ".spec.target..topic"),
         _column("Phase", ".status.phase"),

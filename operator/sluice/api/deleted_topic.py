@@ -1,4 +1,4 @@
-"""DeletedTopic: a topic whose object was deleted, and that stays in Kafka for its deletion window. Sluice creates it."""
+"""DeletedTopic: a topic whose Topic object was deleted, and that is kept in Kafka for its deletion window. Sluice creates it."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from pydantic import Field
 from sluice.api.base import GROUP, ClusterReference, FreeForm, Model, Status, Timestamp, cel, rules
 from sluice.api.duration import Duration
 from sluice.api.floor import MAX_FLOORS, Floor
+from sluice.api.former_setting import FormerSetting
 from sluice.api.retention import AppliedRetention
 from sluice.api.topic import TopicName, TopicOrigin
 
@@ -23,14 +24,16 @@ BEFORE_WINDOW: Final = f"{GROUP}/before-window"
 class FormerTopic(Model):
     """The Topic that was deleted."""
 
-    namespace: str = Field(description="Its namespace. Only a Topic in this namespace can restore the topic.")
-    name: str = Field(description="Its name.")
-    labels: dict[str, str] = Field(default_factory=dict, description="Its labels.")
-    annotations: dict[str, str] = Field(default_factory=dict, description="Its annotations.")
-    spec: FreeForm = Field(description="Its spec.")
-    origin: TopicOrigin | None = Field(default=None, description="Its `status.origin`.")
-    retention: AppliedRetention | None = Field(default=None, description="Its `status.retention`.")
-    config_keys: list[str] = Field(default_factory=list, description="Its `status.configKeys`.")
+    namespace: str = Field(
+        description="Namespace of the deleted Topic. Only a Topic in this namespace can restore the topic."
+    )
+    name: str = Field(description="Name of the deleted Topic.")
+    labels: dict[str, str] = Field(default_factory=dict, description="Labels of the deleted Topic.")
+    annotations: dict[str, str] = Field(default_factory=dict, description="Annotations of the deleted Topic.")
+    spec: FreeForm = Field(description="Spec of the deleted Topic.")
+    origin: TopicOrigin | None = Field(default=None, description="`status.origin` of the deleted Topic.")
+    retention: AppliedRetention | None = Field(default=None, description="`status.retention` of the deleted Topic.")
+    config_keys: list[str] = Field(default_factory=list, description="`status.configKeys` of the deleted Topic.")
 
 
 class DeletedTopicSpec(Model):
@@ -46,11 +49,13 @@ class DeletedTopicSpec(Model):
     )
 
     cluster_ref: ClusterReference = Field(
-        description="The cluster that has the topic. The DeletedTopic in the cluster's namespace decides. The one in the"
-        " Topic's namespace is a copy to look at."
+        description="The cluster that has the topic. Sluice acts on the DeletedTopic in the cluster's namespace. The DeletedTopic in the Topic's namespace is a copy, for information only."
     )
     topic_name: TopicName = Field(description="Name in Kafka.")
-    topic_id: str = Field(max_length=30, description="Kafka's id of the topic. No topic with another id is deleted.")
+    topic_id: str = Field(
+        max_length=30,
+        description="Kafka's id of the topic. Sluice never deletes a topic of the same name that has another id.",
+    )
     deleted_at: Timestamp = Field(description="When the Topic was deleted.")
     window: Duration | None = Field(
         default=None,
@@ -60,35 +65,31 @@ class DeletedTopicSpec(Model):
     floors: list[Floor] = Field(
         default_factory=list,
         max_length=MAX_FLOORS,
-        description="Promises of retention classes. The topic stays until they are kept.",
+        description="Minimum retention times (`atLeast`) that retention classes have promised for the topic's records. The topic isn't deleted until these times have passed.",
     )
     at_most: Duration | None = Field(
-        default=None, description="`atMost` of the topic's class. With it, Kafka goes on deleting old records."
+        default=None,
+        description="`atMost` of the topic's retention class. If it is set, Kafka goes on deleting old records during the window.",
     )
     former: FormerTopic = Field(description="The Topic as it was when it was deleted.")
-
-
-class FormerSetting(Model):
-    """A setting of the topic before its window."""
-
-    key: str = Field(description="Name of the setting.")
-    value: str = Field(description="Its value.")
-    overridden: bool = Field(description="Whether it was set on the topic itself, and wasn't the cluster's default.")
 
 
 class Restoration(Model):
     """Details of the topic's restoration."""
 
-    name: str = Field(description="Name of the Topic that has restored it.")
+    name: str = Field(description="Name of the Topic object that has restored the topic.")
     uid: str = Field(description="UID of that Topic.")
-    by: str | None = Field(default=None, description="Who asked for it.")
-    at: Timestamp = Field(description="When Sluice began to restore it.")
+    by: str | None = Field(default=None, description="User who requested the restoration.")
+    at: Timestamp = Field(description="When Sluice began to restore the topic.")
     retention_ms: int | None = Field(
         default=None,
-        description="`retention.ms` until `until`: so long that Kafka deletes no record before then.",
+        description="Temporary `retention.ms` of the topic. It is high enough that Kafka deletes no record before the time in `until`.",
     )
     until: Timestamp = Field(description="When the topic gets its own `retention.ms` back, and this object is deleted.")
-    complete: bool = Field(default=False, description="Whether offsets, settings and producers are back.")
+    complete: bool = Field(
+        default=False,
+        description="Whether the groups' offsets and the topic's settings are restored, and producers may write again.",
+    )
     missed: list[str] = Field(default_factory=list, description="Offsets that couldn't be restored, and why.")
 
 
@@ -96,15 +97,22 @@ class DeletedTopicStatus(Status):
     """State of the deletion window, and the changes that Sluice undoes if the topic is restored."""
 
     until: Timestamp | None = Field(default=None, description="When the window ends.")
-    remaining: str | None = Field(default=None, description="Time until then, in its largest unit.")
+    remaining: str | None = Field(default=None, description="Time until the window ends, in its largest unit only.")
     stopped_at: Timestamp | None = Field(
-        default=None, description="Since when no record was written to the topic. The window counts from then."
+        default=None,
+        description="Time since which no record has been written to the topic. The window counts from this time.",
     )
-    end_offsets: int | None = Field(default=None, description="Sum of the partitions' end offsets at that time.")
+    end_offsets: int | None = Field(
+        default=None, description="Sum of the partitions' end offsets at the time in `stoppedAt`."
+    )
     denies_writes: bool = Field(default=False, description="Whether Sluice denies `Write` on the topic to all users.")
     settings: list[FormerSetting] = Field(
         default_factory=list, description="Settings that Sluice has changed to keep the records, as they were before."
     )
-    retention_paused_at: Timestamp | None = Field(default=None, description="Since when Kafka deletes no records.")
+    retention_paused_at: Timestamp | None = Field(
+        default=None, description="Time since which Kafka's retention has been paused for the topic."
+    )
     groups: int | None = Field(default=None, description="Number of consumer groups whose offsets are saved.")
-    restored: Restoration | None = Field(default=None, description="Set once a Topic restores the topic.")
+    restored: Restoration | None = Field(
+        default=None, description="Details of the restoration. Present only once a Topic restores the topic."
+    )

@@ -8,6 +8,7 @@ from typing import Final
 from pydantic import Field
 
 from sluice.api.base import GROUP, ClusterReference, Model, Status, Timestamp, cel, rules, unwritten
+from sluice.api.former_setting import FormerSetting
 from sluice.api.replay_approval import ReplayApproval
 from sluice.api.topic import TopicName
 
@@ -29,15 +30,15 @@ class ErasureSpec(Model):
 
     cluster_ref: ClusterReference = Field(description="The cluster that has the topic.")
     topic: TopicName = Field(
-        description="Name in Kafka of the topic. Outside the cluster's namespace, its Topic must be in the Erasure's"
-        " namespace."
+        description="Name of the topic in Kafka. If the Erasure isn't in the cluster's namespace, the Topic object must be"
+        " in the same namespace as the Erasure."
     )
     secret_name: str = Field(
         min_length=1,
         max_length=253,
         pattern=r"^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$",
-        description=f"Secret of type `{SECRET_TYPE}` that has the record key in `{SECRET_KEY}`, byte for byte. Sluice"
-        " deletes the Secret when the erasure has its result, or is deleted.",
+        description=f"Secret of type `{SECRET_TYPE}` that has the record key, byte for byte, in its entry `{SECRET_KEY}`. Sluice"
+        " deletes the Secret when the Erasure has its result, or when the Erasure is deleted.",
     )
     allow_early_compaction: bool = Field(
         default=False,
@@ -73,20 +74,26 @@ class KeyInPartition(Model):
     """Records of one partition that have the key."""
 
     partition: int = Field(description="Partition.")
-    records: int = Field(description="How many there are, tombstones and records of aborted transactions included.")
-    first: int = Field(description="Offset of the first one.")
-    last: int = Field(description="Offset of the last one.")
+    records: int = Field(
+        description="Number of records with the key, including tombstones and records of aborted transactions."
+    )
+    first: int = Field(description="Offset of the first record with the key.")
+    last: int = Field(description="Offset of the last record with the key.")
 
 
 class ErasurePlan(Model):
     """Result of the search for the key."""
 
-    hash: str = Field(description="Hash of this plan, which approvals name.")
+    hash: str = Field(description="Hash of this plan. Approvals refer to the plan by this hash.")
     cluster_id: str | None = Field(default=None, description="Id of the Kafka cluster that was searched.")
     topic_id: str = Field(description="Kafka's id of the topic.")
-    key_hmac: str = Field(description="HMAC-SHA-256 of the key, by the namespace's Secret `sluice-erasure-hmac`.")
-    method: ErasureMethod = Field(description="`Compaction`: by a tombstone. `Retention`: the records have to expire.")
-    searched_at: Timestamp = Field(description="The search has seen all records up to this time.")
+    key_hmac: str = Field(
+        description="HMAC-SHA-256 of the record key, computed with the namespace's Secret `sluice-erasure-hmac`."
+    )
+    method: ErasureMethod = Field(
+        description="How the records are removed. `Compaction`: Sluice writes a tombstone, and Kafka compacts the topic. `Retention`: the records have to expire."
+    )
+    searched_at: Timestamp = Field(description="Time up to which the search has seen all records.")
     ends: list[int] = Field(default_factory=list, description="Offset up to which each partition was searched.")
     partitions: list[KeyInPartition] = Field(default_factory=list, description="Partitions that have the key.")
 
@@ -96,14 +103,6 @@ class RecordPlace(Model):
 
     partition: int = Field(description="Partition.")
     offset: int = Field(description="Offset.")
-
-
-class FormerSetting(Model):
-    """A setting of the topic as it was before the erasure."""
-
-    name: str = Field(description="Name of the setting.")
-    value: str = Field(description="Its value.")
-    overridden: bool = Field(description="Whether it was set on the topic itself, or was the cluster's default.")
 
 
 class Compaction(Model):
@@ -118,44 +117,51 @@ class Compaction(Model):
     )
     rolled_at: Timestamp | None = Field(default=None, description="When Sluice last tried to close the segment.")
     awaited: RecordPlace | None = Field(
-        default=None, description="A record that Kafka hadn't removed at the last proof."
+        default=None, description="A record with the key that Kafka hadn't removed yet when Sluice last checked."
     )
 
 
 class Copy(Model):
     """A place outside the topic that may have the key. The erasure doesn't change it."""
 
-    where: str = Field(description="A topic, or an object.")
-    why: str = Field(description="How the key may have come there.")
+    where: str = Field(description="Name of the topic or object that may have the key.")
+    why: str = Field(description="How the key may have got there.")
 
 
 class ErasureResult(Model):
     """Outcome of the erasure."""
 
-    phase: ErasurePhase = Field(description="The phase that it ends in.")
-    at: Timestamp = Field(description="When Sluice found that.")
+    phase: ErasurePhase = Field(description="Phase in which the erasure has ended.")
+    at: Timestamp = Field(description="When Sluice determined the result.")
     message: str = Field(description="The result in words.")
     left: list[RecordPlace] = Field(
-        default_factory=list, description="The last record with the key in each partition that still has one."
+        default_factory=list,
+        description="Records that remain: for each partition that still has the key, the position of the last record with it.",
     )
-    brokers: list[int] = Field(default_factory=list, description="Brokers whose replicas were read for the proof.")
-    gone_by: Timestamp | None = Field(default=None, description="With `Expiring`: when the records are gone.")
+    brokers: list[int] = Field(
+        default_factory=list, description="Brokers whose replicas Sluice read to prove that the records are gone."
+    )
+    gone_by: Timestamp | None = Field(
+        default=None, description="In phase `Expiring`: time by which the records will be gone."
+    )
     rewrite: str | None = Field(
         default=None,
-        description="For a topic that isn't compacted: `select.value.cel` of a ReplayJob that copies all other records."
-        " It names offsets, not the key.",
+        description="For a topic that isn't compacted: an expression for `select.value.cel` of a ReplayJob that copies all records except those with the key. The expression contains offsets, not the key.",
     )
 
 
 class ErasureStatus(Status):
     """Plan, progress and proof of an erasure."""
 
-    phase: ErasurePhase | None = Field(default=None, description="How far the erasure is.")
+    phase: ErasurePhase | None = Field(default=None, description="Phase of the erasure.")
     plan: ErasurePlan | None = Field(default=None, description="What the search has found.")
-    approval: ReplayApproval | None = Field(default=None, description="Who let it begin, if it needed approval.")
-    compaction: Compaction | None = Field(default=None, description="How far compaction is.")
+    approval: ReplayApproval | None = Field(
+        default=None, description="Approvals with which the erasure began, if it needed any."
+    )
+    compaction: Compaction | None = Field(default=None, description="Progress of compaction.")
     former_settings: list[FormerSetting] = Field(
-        default_factory=list, description="Settings that Sluice lowers for now, with the values that they get back."
+        default_factory=list,
+        description="Settings of the topic that Sluice has lowered for the erasure, with the values that it restores afterwards.",
     )
     result: ErasureResult | None = Field(default=None, description="What the erasure has achieved.")
     copies: list[Copy] = Field(default_factory=list, description="Other places that may have the key.")

@@ -48,7 +48,7 @@ class ExternalCluster(Model):
         ),
         cel(
             "!has(self.authentication) || self.authentication.type != 'PLAIN' || has(self.tls)",
-            "PLAIN sends the password as it is: set external.tls too (tls: {} trusts the system's CAs), or use SCRAM",
+            "PLAIN sends the password unencrypted: set external.tls too (tls: {} trusts the system's CAs), or use SCRAM",
         ),
     )
 
@@ -62,6 +62,6 @@ class ExternalCluster(Model):
     read_only: bool = Field(
         default=False,
         description="Only read from this Kafka. Sluice changes nothing in it: no topic, configuration, ACL, quota,"
-        " credential or position. The condition `Ready` of objects that refer to the cluster says what Sluice would change.",
+        " credential or committed offset. Each object that refers to the cluster reports in its condition `Ready` what Sluice would change.",
         json_schema_extra=unwritten(),
     )

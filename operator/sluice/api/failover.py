@@ -62,9 +62,9 @@ class Failover(Model):
         json_schema_extra=worded(
             "replaceAfter has to be whole numbers with s, m, h or d, such as 30m or 1d12h, or Never"
         ),
-        description="Time without a broker (`30m`, `1h30m`, `2d`) after which Sluice creates its replicas on other "
+        description="Time for which a broker may be unavailable (`30m`, `1h30m`, `2d`) before Sluice creates its replicas on other "
         "brokers, spread over as many racks as are left. The broker gets them back when it returns. "
-        "`Never`: its replicas wait for it.",
+        "`Never`: Sluice waits for the broker, and moves no replicas.",
     )
     lost_volume: LostVolume = Field(
         default=LostVolume.RETAIN,
@@ -76,7 +76,7 @@ class Failover(Model):
     unclean_election: list[UncleanElection] = Field(
         default_factory=list,
         max_length=100,
-        description="Partitions that may get a leader that lacks records, each once. Without an entry here, Sluice never does that.",
+        description="Consents to unclean leader elections. Each entry allows one partition to get, once, a leader that lacks acknowledged records. Without an entry, Sluice never starts such an election.",
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["topic", "partition"]},
     )
 
@@ -93,7 +93,7 @@ class UncleanElectionRecord(Model):
     topic_id: str = Field(description="Kafka's id of the topic.")
     partition: int = Field(description="The partition.")
     leader_epoch: int = Field(description="Leader epoch in which the partition had no leader.")
-    reason: str = Field(description="Why it was allowed.")
+    reason: str = Field(description="Reason that was given for allowing the election.")
     abandoned: list[int] = Field(default_factory=list, description="Brokers whose return Sluice didn't wait for.")
     allowed_at: str = Field(description="When Sluice recorded the consent, before it did anything.")
     leader: int | None = Field(

@@ -17,8 +17,8 @@ class Floor(Model):
     """The `atLeast` of a retention class under which records were written."""
 
     class_: str = Field(alias="class", description="Name of the class.")
-    at_least: Duration = Field(description="Its `atLeast`.")
-    keep: Duration = Field(description="Its `keep`.")
+    at_least: Duration = Field(description="`atLeast` of the class.")
+    keep: Duration = Field(description="`keep` of the class.")
     left_at: Timestamp | None = Field(
         default=None, description="When the topic left the class. `atLeast` counts from then."
     )

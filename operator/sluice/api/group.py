@@ -6,8 +6,14 @@ from enum import StrEnum
 
 from pydantic import Field
 
-from sluice.api.base import ClusterReference, Model, Status, Timestamp, cel, rules
-from sluice.api.topic import TopicName
+from sluice.api.backpressure import NEEDS_OBJECTIVE, Backpressure, BackpressureStatus
+from sluice.api.base import ClusterReference, Model, Status, Timestamp, cel, rules, unwritten
+from sluice.api.choices import DeadLetterFormat
+from sluice.api.group_dead_letters import DeadLetters, DeadLettersStatus
+from sluice.api.group_lag import Breach, LagReport, MembershipStatus, StuckPartition
+from sluice.api.group_share import SHARE_RULES, GroupType, Share
+from sluice.api.group_snapshots import SnapshotSchedule, SnapshotsStatus
+from sluice.api.topic import DeletionPolicy, TopicName
 
 
 class StartFrom(StrEnum):
@@ -19,31 +25,58 @@ class StartFrom(StrEnum):
     CLIENT = "Client"
 
 
+class GroupOrigin(StrEnum):
+    """Origin of a group."""
+
+    CREATED = "Created"
+    ADOPTED = "Adopted"
+
+
 class StartPosition(Model):
     """Start position of the group, set before its first member connects."""
 
     model_config = rules(
-        cel("(self.from == 'Time') == has(self.time)", "time is needed with from: Time, and not allowed otherwise"),
+        cel(
+            "(self.from == 'Time') == has(self.time)",
+            "startPosition.time is needed with from: Time, and not allowed otherwise",
+        ),
     )
 
     from_: StartFrom = Field(
         alias="from",
         default=StartFrom.EARLIEST,
-        description="Earliest, Latest, Time or Client. With `Client`, no offset is committed, and the members' `auto.offset.reset` decides.",
+        description="Where the group starts: `Earliest`, `Latest`, `Time` or `Client`. With `Client`, no offset is committed, and the members' `auto.offset.reset` decides.",
     )
     time: Timestamp | None = Field(
-        default=None, description="With `from: Time`: the first record at or after this time."
+        default=None, description="With `from: Time`: the group starts at the first record at or after this time."
     )
 
 
 class LagObjective(Model):
     """Maximum lag of the group."""
 
+    model_config = rules(
+        cel(
+            "!has(self.targetPercent) || has(self.maxRecords) || has(self.maxSeconds)",
+            "targetPercent needs a limit for the lag: set maxRecords or maxSeconds",
+        ),
+    )
+
     max_records: int | None = Field(
-        default=None, ge=0, description="Records between the committed offsets and the ends of all partitions."
+        default=None,
+        ge=0,
+        description="Highest allowed lag in records: the distance from the committed offset to the end, summed over all partitions.",
     )
     max_seconds: int | None = Field(
-        default=None, ge=0, description="Age of the oldest record not yet consumed, in seconds, in the worst partition."
+        default=None,
+        ge=0,
+        description="Highest allowed lag in seconds: the age of the oldest record that the group hasn't consumed, in any partition.",
+    )
+    target_percent: float | None = Field(
+        default=None,
+        ge=95,
+        le=99.99,
+        description="Percentage of the time, over 30 days, in which the lag must be within `maxRecords` and `maxSeconds`, such as 99.9. The rest is the group's error budget.",
     )
 
 
@@ -56,6 +89,8 @@ class ConsumerGroupSpec(Model):
             "has(self.groupId) == has(oldSelf.groupId) && (!has(self.groupId) || self.groupId == oldSelf.groupId)",
             "groupId can't be changed: create another ConsumerGroup",
         ),
+        NEEDS_OBJECTIVE,
+        *SHARE_RULES,
     )
 
     cluster_ref: ClusterReference = Field(description="The cluster that the group consumes from.")
@@ -68,11 +103,47 @@ class ConsumerGroupSpec(Model):
         description="Names in Kafka of the topics that the group consumes.",
         json_schema_extra={"x-kubernetes-list-type": "set"},
     )
+    backpressure: Backpressure | None = Field(
+        default=None, description="Producers that are slowed while the group is behind, or a disk is nearly full."
+    )
     start_position: StartPosition = Field(
         default=StartPosition(),
-        description="Position that Sluice commits in each partition without a committed offset, while the group has no members. So no client's `auto.offset.reset` decides. It applies again where committed offsets have expired. Partitions that are added to a topic later always start at their first record.",
+        description="Position that Sluice commits in each partition without a committed offset, while the group has no members. The clients' `auto.offset.reset` then has no effect. The position applies again where committed offsets have expired, unless `snapshots` is set. Partitions that are added to a topic later always start at their first record.",
+    )
+    snapshots: SnapshotSchedule | None = Field(
+        default=None,
+        description="Take snapshots of the committed offsets, and restore offsets from the newest one when they expire.",
+    )
+    deletion_policy: DeletionPolicy = Field(
+        default=DeletionPolicy.RETAIN,
+        json_schema_extra=unwritten(),
+        description="What happens to the group in Kafka, with its offsets and snapshots, when this object is deleted.",
+    )
+    allow_removal_of: str | None = Field(
+        default=None,
+        min_length=1,
+        max_length=1000,
+        description="Consent to deleting a group that existed before this object (see `status.origin`). Set it to the group's id. The group is then deleted with the object if `deletionPolicy` is `Delete`.",
     )
     lag_objective: LagObjective | None = Field(default=None, description="How far behind the group may be.")
+    type: GroupType | None = Field(
+        default=None,
+        description="`Share`: a share group, whose members take records as from a queue (Kafka 4.2). Default: `Consumer`, for all other groups.",
+    )
+    share: Share | None = Field(default=None, description="With `type: Share`: settings of the group in Kafka.")
+    dead_letters: DeadLetters | None = Field(default=None, description="The group's dead-letter topic, and its limits.")
+
+    @property
+    def is_share(self) -> bool:
+        """Whether it is a share group."""
+        return self.type is GroupType.SHARE
+
+    @property
+    def dead_letter_format(self) -> DeadLetterFormat | None:
+        """Format of the group's dead letters, if it is known."""
+        if self.dead_letters is None:
+            return None
+        return DeadLetterFormat.SHARE_GROUP if self.is_share else self.dead_letters.format
 
 
 class ConsumerGroupStatus(Status):
@@ -80,6 +151,33 @@ class ConsumerGroupStatus(Status):
 
     group_id: str | None = Field(default=None, description="Group id in Kafka.")
     cluster_id: str | None = Field(default=None, description="Cluster id of the Kafka that has the group.")
+    backpressure: BackpressureStatus | None = Field(
+        default=None, description="The Users that the group may slow, and their present limits."
+    )
+    origin: GroupOrigin | None = Field(
+        default=None,
+        description="`Created`: the group didn't exist before this object. `Adopted`: the group existed already. Missing if an earlier release of Sluice saw the object first.",
+    )
+    snapshots: SnapshotsStatus | None = Field(default=None, description="Scheduled and manual snapshots.")
+    membership: MembershipStatus | None = Field(
+        default=None, description="State and members of the group. It changes at most once a minute."
+    )
+    stuck: list[StuckPartition] = Field(
+        default_factory=list,
+        description="The first 20 partitions in which members commit nothing while records arrive.",
+    )
+    breaches: list[Breach] = Field(
+        default_factory=list,
+        description="With `lagObjective.targetPercent`: the periods of the last 30 days in which the lag was above the objective.",
+    )
+    lag_report: LagReport | None = Field(
+        default=None, description="Lag in each partition. Present only while `kubectl sluice group show` asks for it."
+    )
+    dead_letters: DeadLettersStatus | None = Field(default=None, description="State of the dead-letter topic.")
+    share_settings: list[str] | None = Field(
+        default=None,
+        description="Settings of the share group that Sluice has set in Kafka. If you remove a field from the spec, Sluice removes its setting from Kafka.",
+    )
     topic_ids: dict[str, str] = Field(
         default_factory=dict,
         description="Topics in which the group has started, with their Kafka ids. A topic that was created again has another id, and the group consumes it from its first record.",

@@ -9,6 +9,7 @@ from pydantic import Field
 from pydantic.config import JsonDict
 
 from sluice.api.base import GROUP, Model, Timestamp, cel, rules
+from sluice.api.company_pki import CertificateSource
 from sluice.api.duration import DURATION, Duration, length_in_cel, milliseconds
 
 ROTATE_ANNOTATION: Final = f"{GROUP}/rotate"
@@ -35,7 +36,9 @@ class UserKeys(Model):
 
     model_config = rules(
         _between("passwordLifetime", "10m", "3650d", "clients need time to read a new password"),
-        _between("certificateLifetime", "10m", "240d", "certificates are always renewed after two thirds of a year"),
+        _between(
+            "certificateLifetime", "10m", "240d", "certificates are renewed after two thirds of a year at the latest"
+        ),
         _between("unusedFor", "10m", "3650d", "a client that restarts is without a connection for a while"),
         _between("maxOverlap", "1m", "3650d", "to end logins at once, run kubectl sluice revoke user"),
     )
@@ -49,11 +52,11 @@ class UserKeys(Model):
     )
     unused_for: Duration | None = Field(
         default=None,
-        description="A former login ends when no broker has had a connection with it for this long. Default: `1d`.",
+        description="Time without a connection at any broker after which a former login (credentials that were replaced) stops being valid. On an external cluster, such a login stays valid until the next rotation. Default: `1d`.",
     )
     max_overlap: Duration | None = Field(
         default=None,
-        description="A former login ends this long after it was replaced, even if clients still use it. Default: no limit.",
+        description="Time after its replacement at which a former login stops being valid, even if clients still use it. Default: no limit.",
     )
     in_maintenance_windows: bool | None = Field(
         default=None,
@@ -64,6 +67,56 @@ class UserKeys(Model):
 class ClusterKeys(Model):
     """Rotation and revocation of a cluster's keys."""
 
+    model_config = rules(
+        _between("certificateLifetime", "3m", "3650d", "brokers need a minute to load a new certificate"),
+        _between("caLifetime", "30m", "3650d", "clients need time to read a new CA"),
+        _between("caOverlap", "10s", "365d", "clients need time to read a new CA"),
+        _between("clientsCaLifetime", "30m", "3650d", "clients need time to read a new certificate"),
+        _between("quorumCaLifetime", "1d", "3650d", "each new CA of the quorum restarts all nodes"),
+        cel(
+            f"!has(self.caLifetime) || !has(self.caOverlap) || !self.caLifetime.matches('{_PATTERN}') || "
+            f"!self.caOverlap.matches('{_PATTERN}') || "
+            f"({length_in_cel('self.caOverlap')}) * 4 <= ({length_in_cel('self.caLifetime')})",
+            "caOverlap can be a quarter of caLifetime at most, since the overlap has to end before the former CA expires",
+        ),
+        cel(
+            "!(has(self.ca) && has(self.caLifetime)) && !(has(self.clientsCa) && has(self.clientsCaLifetime))",
+            "Sluice doesn't renew a CA of your own: leave out caLifetime if keys.ca is set, and clientsCaLifetime if keys.clientsCa is set",
+        ),
+    )
+
+    certificate_lifetime: Duration | None = Field(
+        default=None,
+        description="Validity of the brokers' certificates, such as `24h`. Sluice renews them after two thirds of this time, without a restart. Default: `365d`.",
+    )
+    ca_lifetime: Duration | None = Field(
+        default=None,
+        description="Validity of the listeners' CA, which clients trust. Sluice replaces it after two thirds of this time, without a restart. Default: ten years, and replaced only on request.",
+    )
+    ca_overlap: Duration | None = Field(
+        default=None,
+        description="Time that clients get to load the new `ca.crt`, before the listeners' new CA begins to sign certificates. Default: `7d`, or a quarter of `caLifetime` if that is less.",
+    )
+    clients_ca_lifetime: Duration | None = Field(
+        default=None,
+        description="Validity of the CA that signs Users' certificates. Sluice replaces it after two thirds of this time, without a restart. Default: ten years, and replaced only on request.",
+    )
+    quorum_ca_lifetime: Duration | None = Field(
+        default=None,
+        description="Validity of the CA and the certificates for connections to the controllers. Sluice replaces them after two thirds of this time, which restarts each node once. Default: ten years.",
+    )
+    in_maintenance_windows: bool | None = Field(
+        default=None,
+        description="Whether renewals of the cluster's certificates and CAs wait for one of the `maintenanceWindows`. They wait for half of the remaining validity at most. Default: false.",
+    )
+    ca: CertificateSource | None = Field(
+        default=None,
+        description="Your own CA for listeners and replication. Anybody with a certificate from this CA can be a super user, so use the CA for this cluster only.",
+    )
+    clients_ca: CertificateSource | None = Field(
+        default=None,
+        description="Your own CA for Users' certificates. Anybody with a certificate from this CA can be a super user, so use the CA for this cluster only.",
+    )
     users: UserKeys | None = Field(default=None, description="Defaults for `spec.keys` of the cluster's Users.")
 
 
@@ -79,29 +132,65 @@ class Login(Model):
     """The login in a User's Secret."""
 
     name: str = Field(description="User name for SCRAM, or common name of the certificate.")
-    since: Timestamp = Field(description="When its credentials were created.")
-    rotate_at: Timestamp | None = Field(default=None, description="When Sluice replaces it.")
+    since: Timestamp = Field(description="When the login's credentials were created.")
+    rotate_at: Timestamp | None = Field(default=None, description="When Sluice will replace the login.")
 
 
 class NextLogin(Model):
     """A login that Sluice is creating."""
 
-    name: str = Field(description="Its name.")
-    cause: Cause = Field(description="Why it is created.")
-    revoke: str | None = Field(default=None, description=f"Value of `{REVOKE_ANNOTATION}` when this began.")
+    name: str = Field(description="Name of the login.")
+    cause: Cause = Field(description="Why the login is created.")
+    revoke: str | None = Field(
+        default=None, description=f"Value of `{REVOKE_ANNOTATION}` when Sluice began to create the login."
+    )
+
+
+MOST_MEMBERS: Final = 100
+
+
+class FormerMember(Model):
+    """A member that was in one of a User's groups when a principal was replaced, and still is."""
+
+    group: str = Field(description="The member's consumer group.")
+    id: str = Field(description="The member's id.")
+    host: str = Field(description="The member's address, as the broker sees it.")
+
+
+MOST_CLIENTS: Final = 20
+
+
+class FormerClient(Model):
+    """A client that has used a former login."""
+
+    address: str = Field(description="The client's address, as brokers see it.")
+    last_used: Timestamp = Field(description="Last minute in which the client was connected with this login.")
 
 
 class FormerLogin(Model):
     """A login that was replaced, and is still valid."""
 
-    name: str = Field(description="Its name.")
-    replaced_at: Timestamp = Field(description="When it was replaced.")
+    name: str = Field(description="Name of the login.")
+    replaced_at: Timestamp = Field(description="When the login was replaced.")
     in_use: bool | None = Field(
         default=None,
-        description="Whether a broker has had a connection with it in the last ten minutes. Not set if that isn't known.",
+        description="Whether a broker has had a connection with this login in the last ten minutes. Missing if that isn't known.",
     )
-    last_used: Timestamp | None = Field(default=None, description="Last minute in which a connection was seen.")
+    last_used: Timestamp | None = Field(
+        default=None, description="Last minute in which a connection with this login was seen."
+    )
     last_client: str | None = Field(default=None, description="Address from which that connection came.")
+    clients: list[FormerClient] | None = Field(
+        default=None,
+        description=f"Clients that were connected with this login within `keys.unusedFor`: the latest {MOST_CLIENTS}, the latest first. Missing on an external cluster.",
+    )
+    more_clients: bool | None = Field(
+        default=None, description="True if brokers have seen more clients in that time than `clients` lists."
+    )
+    members: list[FormerMember] | None = Field(
+        default=None,
+        description=f"On an external cluster: at most {MOST_MEMBERS} group members that haven't been restarted since the login was replaced. On such a cluster, Kafka shows no other sign that a login is in use.",
+    )
     ends_at_latest: Timestamp | None = Field(
-        default=None, description="When it ends even if it is in use, by `maxOverlap`."
+        default=None, description="When the login stops being valid even if it is in use, because of `maxOverlap`."
     )

@@ -23,17 +23,19 @@ class Passed(Model):
 class ResourceRequirements(Passed):
     """Requests and limits of a container."""
 
-    requests: FreeForm | None = Field(default=None, description="What is reserved, by resource, such as `cpu`.")
-    limits: FreeForm | None = Field(default=None, description="What may not be exceeded, by resource.")
+    requests: FreeForm | None = Field(
+        default=None, description="Amounts that are reserved, by resource (such as `cpu`)."
+    )
+    limits: FreeForm | None = Field(default=None, description="Amounts that may not be exceeded, by resource.")
 
 
 class Toleration(Passed):
     """A taint that pods tolerate."""
 
-    key: str | None = Field(default=None, description="Key of the taint; all if empty.")
+    key: str | None = Field(default=None, description="Key of the taint. If empty, all keys match.")
     operator: str | None = Field(default=None, description="How key and value are compared; `Equal` unless set.")
     value: str | None = Field(default=None, description="Value of the taint.")
-    effect: str | None = Field(default=None, description="Effect of the taint; all if empty.")
+    effect: str | None = Field(default=None, description="Effect of the taint. If empty, all effects match.")
     toleration_seconds: int | None = Field(
         default=None, description="Seconds for which `NoExecute` is tolerated; forever unless set."
     )
@@ -64,9 +66,12 @@ class TopologySpreadConstraint(Passed):
     when_unsatisfiable: str = Field(description="`DoNotSchedule` or `ScheduleAnyway`.")
     label_selector: LabelSelector | None = Field(default=None, description="Pods that are counted.")
     match_label_keys: list[str] = Field(
-        default_factory=list, description="Labels whose values the counted pods share with the pod."
+        default_factory=list,
+        description="Keys of labels. Only pods that have the same values in these labels as this pod are counted.",
     )
-    min_domains: int | None = Field(default=None, description="Minimum number of values over which pods are spread.")
+    min_domains: int | None = Field(
+        default=None, description="Minimum number of domains (values of `topologyKey`) over which pods are spread."
+    )
     node_affinity_policy: str | None = Field(default=None, description="`Honor` or `Ignore` node affinity.")
     node_taints_policy: str | None = Field(default=None, description="`Honor` or `Ignore` taints.")
 
@@ -81,9 +86,13 @@ class IPBlock(Passed):
 class NetworkPolicyPeer(Passed):
     """Pods or addresses that may connect."""
 
-    pod_selector: LabelSelector | None = Field(default=None, description="Pods; all of the namespaces if empty.")
+    pod_selector: LabelSelector | None = Field(
+        default=None,
+        description="Pods that may connect. An empty selector matches all pods of the selected namespaces.",
+    )
     namespace_selector: LabelSelector | None = Field(
-        default=None, description="Namespaces; the cluster's own unless set, all if empty."
+        default=None,
+        description="Namespaces whose pods may connect. An empty selector matches all namespaces. Default: the cluster's namespace.",
     )
     ip_block: IPBlock | None = Field(
         default=None, description="Addresses, instead of `podSelector` and `namespaceSelector`."

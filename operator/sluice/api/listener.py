@@ -8,6 +8,8 @@ from typing import Annotated, Final, Literal
 from pydantic import Field
 
 from sluice.api.base import Model, cel, rules, unwritten, worded
+from sluice.api.company_pki import ListenerCertificate
+from sluice.api.tokens import Oidc
 from sluice.api.user import AuthenticationType
 
 
@@ -45,7 +47,10 @@ class GatewayReference(Model):
         description="Namespace of the Gateway. Default: the cluster's namespace. The Gateway has to allow routes from the cluster's namespace.",
     )
     section_name: str | None = Field(
-        default=None, min_length=1, max_length=253, description="Listener of the Gateway. Default: all that fit."
+        default=None,
+        min_length=1,
+        max_length=253,
+        description="Listener of the Gateway. Default: all matching listeners.",
     )
 
 
@@ -103,6 +108,10 @@ class Listener(Model):
             "self.type != 'ClusterIP' || !has(self.advertisedHost)",
             "clients reach the brokers of a ClusterIP listener by the names of its Services: leave advertisedHost out",
         ),
+        cel(
+            "(self.authentication == 'OIDC') == has(self.oidc)",
+            "authentication: OIDC and the field oidc need each other: set both, or leave both out",
+        ),
         cel("!has(self.nodePorts) || self.type == 'NodePort'", "nodePorts need type NodePort: leave them out"),
         cel(
             "!(has(self.loadBalancerClass) || has(self.loadBalancerSourceRanges) || has(self.externalTrafficPolicy)) || self.type == 'LoadBalancer'",
@@ -110,7 +119,7 @@ class Listener(Model):
         ),
         cel(
             "(self.type == 'TLSRoute') == has(self.tlsRoute)",
-            "type TLSRoute and tlsRoute need each other: set both, or leave both out",
+            "type TLSRoute and the field tlsRoute need each other: set both, or leave both out",
         ),
         cel(
             "self.type != 'TLSRoute' || !has(self.advertisedHost)",
@@ -142,12 +151,18 @@ class Listener(Model):
     )
     type: ListenerType = Field(
         default=ListenerType.CLUSTER_IP,
-        description="Inside the cluster, or from outside by NodePort, LoadBalancer or TLSRoute (one address for all, through a Gateway).",
+        description="How clients reach the listener. `ClusterIP`: from inside Kubernetes. `NodePort`, `LoadBalancer` or `TLSRoute`: from outside. `TLSRoute` uses one address for all brokers, through a Gateway.",
     )
-    authentication: Literal[AuthenticationType.TLS, AuthenticationType.SCRAM_SHA_512] = Field(
+    authentication: Literal[
+        AuthenticationType.TLS,
+        AuthenticationType.SCRAM_SHA_512,
+        AuthenticationType.SERVICE_ACCOUNT,
+        AuthenticationType.OIDC,
+    ] = Field(
         default=AuthenticationType.TLS,
-        description="How clients authenticate: by certificate (mTLS) or by password (SCRAM over TLS).",
+        description="How clients authenticate: by certificate (mTLS), by password (SCRAM over TLS), or by a token of Kubernetes (`ServiceAccount`) or of another issuer (`OIDC`). Tokens need `spec.keys`.",
     )
+    oidc: Oidc | None = Field(default=None, description="With OIDC: the issuer of the tokens.")
     advertised_host: str | None = Field(
         default=None,
         min_length=1,
@@ -196,3 +211,7 @@ class Listener(Model):
         description="With LoadBalancer: networks that may connect, where the load balancer supports it; any if empty.",
     )
     tls_route: TlsRoute | None = Field(default=None, description="With TLSRoute: the Gateway and the host names.")
+    certificate: ListenerCertificate | None = Field(
+        default=None,
+        description="A certificate of your own PKI, instead of one that Sluice signs. It needs `spec.keys`. Setting and renewing it restarts nothing.",
+    )

@@ -16,6 +16,7 @@ from sluice.api.erasure import ErasureSpec, ErasureStatus
 from sluice.api.group import ConsumerGroupSpec, ConsumerGroupStatus
 from sluice.api.reading import read, read_what_is_known, unknown_fields
 from sluice.api.replay import ReplayJobSpec, ReplayJobStatus
+from sluice.api.replay_source import with_source_topic
 from sluice.api.retention_hold import RetentionHoldSpec, RetentionHoldStatus
 from sluice.api.topic import TopicSpec, TopicStatus
 from sluice.api.user import UserSpec, UserStatus
@@ -125,6 +126,11 @@ RetentionHold = Resource[RetentionHoldSpec, RetentionHoldStatus]
 Erasure = Resource[ErasureSpec, ErasureStatus]
 
 
+def is_paused(body: Mapping[str, Any]) -> bool:
+    """`Resource.paused` for a body that isn't read into types."""
+    return (body["metadata"].get("annotations") or {}).get(PAUSED_ANNOTATION) == "true"
+
+
 def key_of(body: Mapping[str, Any]) -> Key:
     """Key of an object as it comes from the API server."""
     metadata = body["metadata"]
@@ -160,7 +166,7 @@ def parse(body: Mapping[str, Any], *, to_act: bool = True, to_stop: bool = False
     kind = KINDS[key.kind]
     metadata = body["metadata"]
     deleting = "deletionTimestamp" in metadata
-    spec, unknown = _spec(kind, body.get("spec") or {}, to_act=to_act, to_stop=to_stop or deleting)
+    spec, unknown = _spec(kind, with_source_topic(body), to_act=to_act, to_stop=to_stop or deleting)
     return Resource(
         key=key,
         uid=metadata["uid"],

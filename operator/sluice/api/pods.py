@@ -108,7 +108,7 @@ class PodTemplate(WorkerPodTemplate):
             "x-kubernetes-validations": [
                 cel(
                     _free_of(OWN_VARIABLE_PREFIXES, OWN_VARIABLES),
-                    f"{', '.join(OWN_VARIABLES)} and variables that begin with {' or '.join(OWN_VARIABLE_PREFIXES)} are Sluice's: leave them out of env. The heap is set in jvm.heap, options of java in jvm.options, Kafka's configuration in spec.config",
+                    f"{', '.join(OWN_VARIABLES)} and variables that begin with {' or '.join(OWN_VARIABLE_PREFIXES)} are Sluice's: leave them out of env. Set the heap in jvm.heap, Java options in jvm.options, and Kafka's configuration in spec.config",
                 )
             ],
         },
@@ -128,7 +128,7 @@ class PodTemplate(WorkerPodTemplate):
     sidecars: list[Container] = Field(
         default_factory=list,
         max_length=MAX_CONTAINERS,
-        description="Containers beside Kafka. Kafka serves clients, and Sluice restarts nodes, whether they run or not.",
+        description="Containers beside Kafka. Kafka serves clients, and Sluice restarts nodes, even if these containers aren't running.",
         json_schema_extra=keyed("name"),
     )
     init_containers: list[Container] = Field(
@@ -139,7 +139,7 @@ class PodTemplate(WorkerPodTemplate):
     )
     automount_service_account_token: bool | None = Field(
         default=None,
-        description="Whether the pods get a token for the Kubernetes API, which Vault's agent needs, for example. They get none unless set.",
+        description="Whether the pods get a token for the Kubernetes API, which Vault's agent needs, for example. Default: false.",
     )
 
 
@@ -166,7 +166,7 @@ CLUSTER_RULES: Final = (
     ),
     cel(
         f"!has(self.nodePools) || !has(oldSelf.nodePools) || self.nodePools.all(n, oldSelf.nodePools.all(o, o.name != n.name || {_user('self', 'n')} == {_user('oldSelf', 'o')}))",
-        "template.securityContext.runAsUser can't be changed: the files on the volumes belong to the user that the pool began with. Put it back; for brokers, another pool can have another user",
+        "template.securityContext.runAsUser can't be changed: the files on the volumes belong to the user that the pool began with. Restore the former value. To run brokers as another user, add another pool",
     ),
 )
 """Rules on templates that need the rest of a cluster's spec."""

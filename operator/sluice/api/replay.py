@@ -9,6 +9,7 @@ from pydantic import Field, model_validator
 
 from sluice.api import replay_needs as needs
 from sluice.api.base import ClusterReference, Model, Status, Timestamp, cel, rules
+from sluice.api.pods import PodTemplate as PodTemplate
 from sluice.api.pods import WorkerPodTemplate
 from sluice.api.replay_approval import ReplayApproval
 from sluice.api.replay_estimate import ReplayEstimate
@@ -20,6 +21,7 @@ from sluice.api.replay_rewind import Rewind, RewindStatus
 from sluice.api.replay_selection import HeaderChanges, Provenance, Selection, SkipPresent
 from sluice.api.replay_source import Source
 from sluice.api.replay_target import Target, TargetPartitioning
+from sluice.api.replay_validation import InvalidRecord as InvalidRecord
 from sluice.api.replay_validation import Validation
 
 Part = TypeVar("Part", bound=Model)
@@ -82,11 +84,11 @@ class ReplayJobSpec(Model):
             needs.COPY_ONTO_ITSELF,
         ),
         cel(
-            "!has(self.validation) || !has(self.validation.deadLetterTopic) || !has(self.source) || !has(self.target) || ((has(self.target.clusterRef) || (has(self.source.topic) ? self.source.topic != self.validation.deadLetterTopic : !self.source.topics.exists(s, s.topic == self.validation.deadLetterTopic))) && (has(self.target.topic) ? self.target.topic != self.validation.deadLetterTopic : !self.target.topics.exists(t, t.topic == self.validation.deadLetterTopic)))",
+            "!has(self.validation) || !has(self.validation.deadLetterTopic) || !has(self.source) || !has(self.target) || ((has(self.target.clusterRef) || (has(self.source.topic) ? self.source.topic != self.validation.deadLetterTopic : !has(self.source.topics) || !self.source.topics.exists(s, s.topic == self.validation.deadLetterTopic))) && (has(self.target.topic) ? self.target.topic != self.validation.deadLetterTopic : !self.target.topics.exists(t, t.topic == self.validation.deadLetterTopic)))",
             needs.NO_DEAD_LETTERS_THERE,
         ),
         cel(
-            "!has(self.validation) || !has(self.validation.deadLetterTopic) || !has(self.redrive) || !has(self.source) || !has(self.source.topic) || (self.source.topic != self.validation.deadLetterTopic && !self.redrive.topics.exists(t, (has(t.target) ? t.target : t.origin) == self.validation.deadLetterTopic))",
+            "!has(self.validation) || !has(self.validation.deadLetterTopic) || !has(self.redrive) || !has(self.source) || ((!has(self.source.topic) || self.source.topic != self.validation.deadLetterTopic) && !self.redrive.topics.exists(t, (has(t.target) ? t.target : t.origin) == self.validation.deadLetterTopic))",
             needs.NO_DEAD_LETTERS_THERE,
         ),
         cel(
@@ -97,6 +99,7 @@ class ReplayJobSpec(Model):
             "!has(self.target) || self.target.partitioning == 'Preserve' || (self.ordering != 'SkipSuperseded' && !has(self.skipPresent))",
             needs.LOOKS_AT_SAME_PARTITION,
         ),
+        cel("self.mode == 'Redrive' || !has(self.source) || !has(self.source.deadLettersOf)", needs.ONLY_REDRIVE),
     )
 
     cluster_ref: ClusterReference = Field(
@@ -115,7 +118,7 @@ class ReplayJobSpec(Model):
     redrive_: Redrive | None = Field(
         alias="redrive",
         default=None,
-        description="With `mode: Redrive`: who wrote the dead letters, and where they go.",
+        description="With `mode: Redrive`: the format of the dead letters, and the topics that they are sent to.",
     )
     rewind_: Rewind | None = Field(
         alias="rewind",
@@ -134,11 +137,11 @@ class ReplayJobSpec(Model):
     headers: HeaderChanges | None = Field(default=None, description="Headers to leave out or to rename.")
     provenance: Provenance = Field(
         default=Provenance.NONE,
-        description="`Headers`: each record gets `sluice-replay-job` (namespace/name, and the runId if there is one), `sluice-replay-count` (how often it was replayed) and `sluice-replay-source` (topic/partition/offset, after namespace/name of the source's cluster and a slash if `target.clusterRef` names another). They replace headers of the same names.",
+        description="Whether records get headers that tell where they come from. With `Headers`, each record gets three, which replace headers of the same names. `sluice-replay-job`: namespace/name of the ReplayJob, and its `runId` if there is one. `sluice-replay-count`: how often the record was replayed. `sluice-replay-source`: topic/partition/offset; in a copy to another cluster, this begins with namespace/name of the source's cluster and a slash.",
     )
     validation: Validation | None = Field(
         default=None,
-        description="Validate values with `spec.schema` of the target's Topic; values aren't checked unless set.",
+        description="Validate values with `spec.schema` of the target's Topic. Without this field, values aren't checked.",
     )
     ordering: Ordering = Field(
         default=Ordering.REFUSE,
@@ -155,7 +158,7 @@ class ReplayJobSpec(Model):
     )
     pace: Pace | None = Field(
         default=None,
-        description="Speed limits; as fast as brokers allow unless set. They can be changed while the replay runs: "
+        description="Speed limits. Without them, the replay is as fast as brokers allow. The limits can be changed while the replay runs: "
         "workers follow once the kubelet has brought them the change, usually within a minute.",
     )
     parallelism: int = Field(
@@ -163,13 +166,13 @@ class ReplayJobSpec(Model):
         ge=1,
         le=100,
         description="Number of workers; partitions are distributed among them by size. It can be changed while the "
-        "replay runs: the rest is then distributed again.",
+        "replay runs: the remaining work is then distributed again.",
     )
     backoff_limit: int = Field(
         default=6,
         ge=0,
         le=1000,
-        description="How often failed workers are restarted, counted over all workers. Outages of Kafka and lost machines don't count.",
+        description="How many times failed workers may be restarted, counted over all workers. Outages of Kafka and lost machines don't count.",
     )
     template: WorkerPodTemplate | None = Field(
         default=None,
@@ -208,7 +211,9 @@ class ReplayJobSpec(Model):
             raise ValueError(needs.REDRIVE_NEEDS)
         if present >= {"source"} and (problem := self._topics_fit()):
             raise ValueError(problem)
-        if self.redrive_ and self.source_ and self.source_.topic in self.redrive_.targets:
+        if self.source_ and self.source_.dead_letters_of and self.mode is not Mode.REDRIVE:
+            raise ValueError(needs.ONLY_REDRIVE)
+        if self.redrive_ and self.source_ and self.source_.topic_ in self.redrive_.targets:
             raise ValueError(needs.ONTO_ITSELF)
         looks = self.ordering is Ordering.SKIP_SUPERSEDED or self.skip_present is not None
         if looks and self.target_ and self.target_.partitioning is not TargetPartitioning.PRESERVE:
@@ -266,8 +271,8 @@ class ReplayJobSpec(Model):
 
     @property
     def sources(self) -> list[str]:
-        """Names of the topics that a Copy or a Redrive reads."""
-        return [part.source.topic for part in self.parts]
+        """Names of the topics that a Copy or a Redrive reads; none until `source.deadLettersOf` is looked up."""
+        return [part.source.topic for part in self.parts if part.source.topic_ is not None]
 
     @property
     def targets(self) -> list[str]:
@@ -336,7 +341,7 @@ class ReplayControl(Model):
     wanted: Wanted = Field(description="The latest request.")
     handled: list[str] = Field(
         default_factory=list,
-        description="Requests that were carried out, and aren't again: the action, and the start of its token's SHA-256. The latest is the last.",
+        description="Requests that Sluice has carried out, and won't repeat, the latest last. Each entry has the action, and the start of the SHA-256 of the annotation's value.",
     )
 
 
@@ -344,10 +349,14 @@ class ReplayJobStatus(Status):
     """Observed state of a replay."""
 
     phase: ReplayPhase | None = Field(default=None, description="State of the replay.")
+    source_topic: str | None = Field(
+        default=None,
+        description="With `source.deadLettersOf`: the group's dead-letter topic when the replay was planned.",
+    )
     plan: ReplayPlan | None = Field(default=None, description="The frozen plan of a Copy.")
     estimate: ReplayEstimate | None = Field(
         default=None,
-        description="With `dryRun`, for a Copy or a Redrive: estimate of what the replay would write. Missing if the range is empty or can't be read. Also missing if the replay needs approval or its workers get no credentials, because the estimate reveals contents of records.",
+        description="With `dryRun`, for a Copy or a Redrive: estimate of what the replay would write. Missing if the range is empty or can't be read. Also missing if the replay needs approval, or if its workers would get no credentials, because the estimate reveals contents of records.",
     )
     rewind: RewindStatus | None = Field(default=None, description="The plan of a Rewind.")
     progress: ReplayProgress | None = Field(default=None, description="Progress of the replay.")

@@ -11,7 +11,7 @@ class Approver(Model):
     """Somebody who approved a plan."""
 
     user: str = Field(description="Name of the user, as the API server authenticated them.")
-    at: str = Field(description="Time, by the clock of the operator that admitted the request.")
+    at: str = Field(description="Time of the request, by the clock of the operator that admitted it.")
 
 
 class BrokenGlass(Model):
@@ -19,15 +19,15 @@ class BrokenGlass(Model):
 
     user: str = Field(description="Name of the user, as the API server authenticated them.")
     reason: str = Field(description="Reason that the user gave.")
-    at: str = Field(description="Time, by the clock of the operator that admitted the request.")
+    at: str = Field(description="Time of the request, by the clock of the operator that admitted it.")
 
 
 class ReplayApproval(Model):
     """The approvals, or the break-glass override, that let a replay begin."""
 
     plan_hash: str = Field(description="Hash of the plan that was approved.")
-    needed: int = Field(description="How many approvals it needed.")
-    approvers: list[Approver] = Field(default_factory=list, description="Who approved it.")
+    needed: int = Field(description="Number of approvals that the plan needed.")
+    approvers: list[Approver] = Field(default_factory=list, description="Users who approved the plan.")
     broken_glass: BrokenGlass | None = Field(
-        default=None, description="Who started the replay without those approvals, if somebody did."
+        default=None, description="Who started the replay without the needed approvals, if somebody did."
     )

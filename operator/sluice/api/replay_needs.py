@@ -9,12 +9,13 @@ REDRIVE_NEEDS: Final = "mode Redrive needs source, redrive and provenance: Heade
 REWIND_NEEDS: Final = "mode Rewind needs rewind, and copies nothing: remove source, target, redrive, select, headers, provenance, validation, excludeReplayed, skipPresent, ordering, pace, parallelism, backoffLimit and template"
 ANOTHER_CLUSTER: Final = "target.clusterRef names the source's cluster: remove it, or set another cluster"
 ONTO_ITSELF: Final = "dead letters can't go to the topic that they are in: set another target in redrive.topics"
-LOOKS_AT_SAME_PARTITION: Final = "ordering: SkipSuperseded and skipPresent can't be used with this target.partitioning: they search the target's partition of the same number, but records go to other partitions. Remove one of the two"
+ONLY_REDRIVE: Final = "source.deadLettersOf works only in mode Redrive: set this mode, or use source.topic instead"
+LOOKS_AT_SAME_PARTITION: Final = "ordering: SkipSuperseded and skipPresent can't be used with this target.partitioning: they search the target's partition of the same number, but records go to other partitions. Remove ordering: SkipSuperseded and skipPresent, or set target.partitioning: Preserve"
 SEVERAL_TOPICS: Final = (
     "in mode Copy, each topic of source.topics needs an entry in target.topics, and the other way "
     "round: set a target for each"
 )
 # Records of two topics would have no order between them, and, from another cluster, one position for both.
 OWN_TARGETS: Final = "two source topics can't go to one target: create a ReplayJob for each"
-COPY_ONTO_ITSELF: Final = "a topic can't be copied onto itself, nor onto another topic that is copied, because records would come twice: choose another target"
+COPY_ONTO_ITSELF: Final = "a topic can't be copied onto itself, nor onto another source topic of the same replay, because records would be duplicated: choose another target"
 NO_DEAD_LETTERS_THERE: Final = "validation.deadLetterTopic can be neither a source nor a target: choose another topic"

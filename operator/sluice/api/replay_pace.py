@@ -32,7 +32,7 @@ class LagHold(Model):
     )
     lag_above: int = Field(
         ge=1,
-        description="The replay holds while the group's lag, over all partitions, is above this number of records. Sluice raises a lower limit to the number of partitions, because groups never commit past a transaction's last marker. In partitions without a committed offset, all records count.",
+        description="The replay pauses while the group's lag, summed over all partitions, is above this number of records. If the number is below the number of partitions, Sluice uses the number of partitions instead: groups never commit past the last transaction marker, so each partition may keep a lag of 1. In partitions without a committed offset, all records count as lag.",
     )
     resume_at: int | None = Field(
         default=None,
@@ -59,11 +59,11 @@ class HoldWhile(Model):
 
     consumer_group: LagHold | None = Field(
         default=None,
-        description="A consumer group that has to keep up. Workers read its lag every two seconds, and hold while they can't read it.",
+        description="A consumer group that has to keep up. Workers read its lag every two seconds, and pause while they can't read it.",
     )
     throttled: bool = Field(
         default=False,
-        description="Hold all writes while one broker of the target throttles the replay, because it exceeds a quota. Without this, only writes to that broker wait.",
+        description="Pause all writes while any broker of the target throttles the replay for exceeding a quota. Without this, only writes to that broker wait.",
     )
 
     def __str__(self) -> str:
@@ -83,12 +83,12 @@ class Original(Model):
         default=1.0,
         ge=0.01,
         le=100_000,
-        description="Speed, as a multiple of the original one: with 2, ten minutes take five.",
+        description="Speed, as a multiple of the original speed: with 2, the records of ten minutes are replayed in five.",
     )
     longest_gap_seconds: int | None = Field(
         default=None,
         ge=1,
-        description="Longest interval between two records. Longer ones are cut to it, and all later records come earlier by the difference. Default: no limit, whatever timestamps say.",
+        description="Longest interval between two records. Longer intervals are shortened to this many seconds, so all later records are written earlier. Default: no limit, however far apart the timestamps are.",
     )
 
     def __str__(self) -> str:
@@ -113,15 +113,15 @@ class Pace(Model):
     bytes_per_second: int | None = Field(
         default=None,
         ge=1024,
-        description="Highest number of bytes written to the target in a second, counted in record batches as they are compressed. If the replay has its own user in Kafka, that user gets a quota (`producer_byte_rate`, a tenth higher), so that no broker accepts more, whatever the workers do. The quota is removed at the end. With `ByKey`, a Redrive or `onInvalid: DeadLetter`, the quota is never lower than 4 MiB in 20 s for each worker, because records that belong together are written in one transaction.",
+        description="Highest number of bytes written to the target in a second, counted in compressed record batches. If the replay has its own user in Kafka, that user gets a quota (`producer_byte_rate`, 10 % above this limit), so that no broker accepts more, whatever the workers do. The quota is removed at the end. With `ByKey`, a Redrive or `onInvalid: DeadLetter`, the quota is never lower than 4 MiB in 20 s for each worker, because records that belong together are written in one transaction.",
     )
     original: Original | None = Field(
         default=None,
-        description="Write the records of each partition at the intervals of their timestamps, beginning with the first one of its range. Other limits can delay records, and the replay catches up by at most one second.",
+        description="Write the records of each partition at the intervals of their timestamps, beginning with the partition's first record in the range. If other limits delay records, the replay makes up for at most one second of the delay.",
     )
     hold_while: HoldWhile | None = Field(
         default=None,
-        description="When the replay holds: while consumers are behind, or while brokers throttle it.",
+        description="Conditions under which the replay pauses: while consumers are behind, or while brokers throttle it.",
     )
 
     def __str__(self) -> str:

@@ -15,25 +15,25 @@ class TopicPlan(Model):
     """Plan for one of several topics."""
 
     source: str = Field(description="The topic that is read.")
-    source_id: str = Field(description="Kafka's id of it.")
-    target: str = Field(description="The topic that its records go to.")
-    target_id: str = Field(description="Kafka's id of it.")
-    offsets: int = Field(description="Offsets in its range. There are at most as many records.")
+    source_id: str = Field(description="Kafka's id of the source topic.")
+    target: str = Field(description="The topic that the records are copied to.")
+    target_id: str = Field(description="Kafka's id of the target topic.")
+    offsets: int = Field(description="Number of offsets in the topic's range. The number of records can be lower.")
     schema_hash: str | None = Field(default=None, description="With `validation`: hash of the target's schema.")
     source_schema_hash: str | None = Field(
         default=None,
-        description="Hash of the Avro schema by which its values are read. Only with `select.value` or `skipPresent` by `Field`.",
+        description="Hash of the Avro schema with which the source's values are read. Present only with `select.value` or `skipPresent.by: Field`.",
     )
     target_schema_hash: str | None = Field(
         default=None,
-        description="With `skipPresent` by `Field`: hash of the Avro schema that the target's values are read by.",
+        description="With `skipPresent.by: Field`: hash of the Avro schema with which the target's values are read.",
     )
     target_partitions: int | None = Field(
         default=None,
         description="With `target.partitioning: ByKey`: number of the target's partitions over which keys are distributed.",
     )
     residency: list[str] | None = Field(
-        default=None, description="Regions in which its records must stay, as set in the source's Topic."
+        default=None, description="Regions in which the topic's records must stay, as set in the source's Topic."
     )
 
 
@@ -44,18 +44,20 @@ class PartitionRange(Model):
     partition: int = Field(description="Partition.")
     start: int = Field(description="First offset.")
     end: int = Field(description="First offset that isn't replayed.")
-    shard: int = Field(description="Worker that copies this partition, unless `sharing` names another.")
+    shard: int = Field(
+        description="Number of the worker that copies this partition, unless `plan.sharing` assigns it to another worker."
+    )
     from_time: Timestamp | None = Field(
         default=None,
-        description="Records before this time are left out. Set only if partitions have different times.",
+        description="Start time for this partition: earlier records are left out. Present only if the partitions have different start or end times, or if `source.range.overrides` is set. Otherwise see `plan.fromTime`.",
     )
     to_time: Timestamp | None = Field(
         default=None,
-        description="Records at or after this time are left out. Set only if partitions have different times.",
+        description="End time for this partition: records at or after it are left out. Present only if the partitions have different start or end times, or if `source.range.overrides` is set. Otherwise see `plan.toTime`.",
     )
     unread_from: int | None = Field(
         default=None,
-        description="With an end by time: the replay reads nothing from this offset on, because all records that Sluice looked at there are later. Not set if no record of the range can come after `end`. To read the whole partition, set `source.range.readToEnd`.",
+        description="For a range that ends at a time: first offset that the replay doesn't read, because all records that Sluice sampled from there on are later than the range. Missing if no record of the range can come after the offset in `end`. To read the whole partition, set `source.range.readToEnd`.",
     )
 
     @property
@@ -75,7 +77,7 @@ class Sharing(Model):
     shards: list[int] = Field(description="Worker of each partition, in the order of `partitions`.")
     left: list[int] = Field(
         default_factory=list,
-        description="Offsets that each worker had left to copy then. `pace` is divided among the workers in this proportion.",
+        description="Offsets that each worker had left to copy when the partitions were reassigned. `pace` is divided among the workers in this proportion.",
     )
     producers: int = Field(
         default=0,
@@ -88,9 +90,11 @@ class ReplayPlan(Model):
 
     hash: str = Field(description="Hash of this plan.")
     planned_at: Timestamp = Field(description="When the range was frozen.")
-    source_topic_id: str = Field(description="Kafka's id of the source topic; empty with `topics`.")
-    target_topic_id: str = Field(description="Kafka's id of the target topic; empty with `topics` and `destinations`.")
-    topics: list[TopicPlan] | None = Field(default=None, description="With several `source.topics`: each of them.")
+    source_topic_id: str = Field(description="Kafka's id of the source topic; empty if the plan has `topics`.")
+    target_topic_id: str = Field(
+        description="Kafka's id of the target topic; empty if the plan has `topics` or `destinations`."
+    )
+    topics: list[TopicPlan] | None = Field(default=None, description="With `source.topics`: the plan for each topic.")
     destinations: list[Destination] | None = Field(
         default=None, description="With `mode: Redrive`: where the dead letters of each topic go."
     )
@@ -98,24 +102,24 @@ class ReplayPlan(Model):
     to_time: Timestamp | None = Field(default=None, description="Records at or after this time are left out.")
     schema_hash: str | None = Field(
         default=None,
-        description="With `validation`: hash of the target's schema, which is frozen with the plan; of a Redrive: of the schemas of all its targets.",
+        description="With `validation`: hash of the target's schema, which is frozen with the plan. For a Redrive, the hash covers the schemas of all its targets.",
     )
     source_schema_hash: str | None = Field(
         default=None,
-        description="Hash of the Avro schema by which values are read. It is frozen with the plan. Only with `select.value` or `skipPresent` by `Field`, and if the source's Topic says that values are Avro.",
+        description="Hash of the Avro schema with which the source's values are read. The schema is frozen with the plan. Present only with `select.value` or `skipPresent.by: Field`, and only if the source's Topic has an Avro schema.",
     )
     target_schema_hash: str | None = Field(
         default=None,
-        description="With `skipPresent` by `Field`: hash of the schema by which the target's values are read.",
+        description="With `skipPresent.by: Field`: hash of the schema with which the target's values are read.",
     )
     dead_letter_topic_id: str | None = Field(
         default=None, description="With `onInvalid: DeadLetter`: Kafka's id of the dead-letter topic."
     )
-    offsets: int = Field(description="Offsets in the range. There are at most as many records.")
+    offsets: int = Field(description="Number of offsets in the range. The number of records can be lower.")
     partitions: list[PartitionRange] = Field(default_factory=list, description="Range by partition.")
     sharing: Sharing | None = Field(
         default=None,
-        description="Assignment of partitions to workers, if `spec.parallelism` was changed during the replay. The hash doesn't cover it.",
+        description="Assignment of partitions to workers, if `spec.parallelism` was changed during the replay. The plan's hash doesn't cover this field.",
     )
     residency: list[str] | None = Field(
         default=None, description="Regions in which the records must stay, as set in the sources' Topics."
@@ -124,7 +128,7 @@ class ReplayPlan(Model):
         default=None,
         description="With `target.partitioning: ByKey`: number of the target's partitions over which keys are distributed.",
     )
-    warnings: list[str] = Field(default_factory=list, description="What to know before the replay runs.")
+    warnings: list[str] = Field(default_factory=list, description="Warnings to read before the replay runs.")
 
     @property
     def epoch(self) -> int:

@@ -11,7 +11,7 @@ from sluice.api.replay_validation import InvalidRecord
 class ReplayOutage(Model):
     """A time in which nothing moves, and not by anybody's wish."""
 
-    since: Timestamp = Field(description="Since when.")
+    since: Timestamp = Field(description="When the outage began.")
     reason: str = Field(
         description="Reason of the condition `Ready`: `KafkaUnreachable`, or `Running` if Kafka answers."
     )
@@ -21,27 +21,30 @@ class ReplayOutage(Model):
 class ReplayProgress(Model):
     """Progress of the replay, from the committed positions."""
 
-    offsets_done: int = Field(description="Offsets passed.")
-    percent: int = Field(ge=0, le=100, description="Offsets passed, in per cent.")
+    offsets_done: int = Field(description="Number of offsets that the replay has processed.")
+    percent: int = Field(ge=0, le=100, description="Percentage of the range's offsets that the replay has processed.")
     records: int = Field(description="Records written to the target.")
     bytes: int = Field(description="Bytes of record batches written to the target.")
     filtered: int = Field(default=0, description="Records that `select` or `excludeReplayed` left out.")
     superseded: int = Field(
-        default=0, description="Records that `ordering: SkipSuperseded` left out: the target has newer ones."
+        default=0,
+        description="Records that `ordering: SkipSuperseded` left out, because the target has newer records with their keys.",
     )
-    present: int = Field(default=0, description="Records that `skipPresent` left out: the target has them.")
+    present: int = Field(
+        default=0, description="Records that `skipPresent` left out, because the target has them already."
+    )
     invalid: int = Field(default=0, description="Records that are invalid, and were left out (`validation`).")
     exhausted: int = Field(
         default=0,
-        description="Dead letters that were left where they are: they were replayed `maxReplays` times already.",
+        description="Dead letters that weren't sent back, because they were replayed `maxReplays` times already.",
     )
     unroutable: int = Field(
         default=0,
-        description="Dead letters that were left where they are, because their headers don't name an allowed origin.",
+        description="Dead letters that weren't sent back, because their headers don't name an allowed origin.",
     )
     unresolvable: int = Field(
         default=0,
-        description="Dead letters of share groups that were left where they are, because the records that they point to no longer exist.",
+        description="Dead letters of share groups that weren't sent back, because the records that they point to no longer exist.",
     )
     expired: int = Field(
         default=0,
@@ -57,7 +60,7 @@ class ReplayProgress(Model):
         max_length=10,
         description="Examples of records that are invalid, or that can't be sent back: the first ones of their partitions.",
     )
-    records_per_second: int = Field(description="Rate since the last report.")
+    records_per_second: int = Field(description="Records per second since the last progress report.")
     seconds_left: int | None = Field(default=None, description="Estimated time to completion.")
     holding: str | None = Field(
         default=None,
@@ -68,5 +71,5 @@ class ReplayProgress(Model):
     )
     positions: list[int] = Field(
         default_factory=list,
-        description="Committed position by partition, in the order of `plan.partitions`. If a committed position is later behind its value here, it was lost, and the replay fails.",
+        description="Committed position in each partition, in the order of `plan.partitions`. If Sluice later finds a lower position in Kafka, the committed one was lost, and the replay fails.",
     )

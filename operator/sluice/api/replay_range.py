@@ -10,11 +10,13 @@ from pydantic import Field
 from sluice.api.base import Model, Timestamp, cel, rules, unwritten, worded
 from sluice.api.duration import DURATION as DURATION
 from sluice.api.duration import length_in_cel
+from sluice.api.group_snapshots import GroupSnapshotAt
 
 _ONE_BOUND: Final = (
-    "[has(self.offset), has(self.time), has(self.at), has(self.ago), has(self.snapshot)].filter(x, x).size() == 1"
+    "[has(self.offset), has(self.time), has(self.at), has(self.ago), has(self.snapshot), has(self.snapshotAt)]"
+    ".filter(x, x).size() == 1"
 )
-_ONE_BOUND_MESSAGE: Final = "set exactly one of offset, time, at, ago and snapshot"
+_ONE_BOUND_MESSAGE: Final = "set exactly one of offset, time, at, ago, snapshot and snapshotAt"
 
 ORDERED: Final = (
     cel(
@@ -63,15 +65,21 @@ class Start(Model):
     offset: int | None = Field(
         default=None, ge=0, description="First offset, in every partition to which this applies."
     )
-    time: Timestamp | None = Field(default=None, description="Records whose timestamp is at or after this time.")
-    at: From | None = Field(default=None, description="`Earliest`: the first record there is.")
+    time: Timestamp | None = Field(
+        default=None, description="Start time: the range has records whose timestamp is at or after it."
+    )
+    at: From | None = Field(default=None, description="`Earliest`: the first record that the partition still has.")
     ago: Ago | None = Field(
         default=None,
-        description="Records that are at most this old when the plan is made, by their timestamps: `7d`, `6h` or `1h30m`. The plan records the time that this comes to.",
+        description="Start time as an age, such as `7d`, `6h` or `1h30m`: the range has records whose timestamps are at most this old when the plan is made. The plan records the resulting time.",
     )
     snapshot: SnapshotName | None = Field(
         default=None,
-        description="Start at the positions that a group had before a Rewind. Set the name that is in `status.rewind.snapshot` of that Rewind, which must be in this namespace.",
+        description="Start at the positions in a snapshot of this namespace. `kubectl sluice group snapshots` lists their names.",
+    )
+    snapshot_at: GroupSnapshotAt | None = Field(
+        default=None,
+        description="Start at the positions that a group had at a given time, taken from its newest snapshot at or before that time.",
     )
 
 
@@ -83,15 +91,21 @@ class End(Model):
     offset: int | None = Field(
         default=None, ge=0, description="First offset that isn't replayed, in every partition to which this applies."
     )
-    time: Timestamp | None = Field(default=None, description="Records whose timestamp is before this time.")
+    time: Timestamp | None = Field(
+        default=None, description="End time: the range has records whose timestamp is before it."
+    )
     at: To | None = Field(default=None, description="`Latest`: the last stable offset when the job is planned.")
     ago: Ago | None = Field(
         default=None,
-        description="Records that are older than this when the plan is made, by their timestamps.",
+        description="End time as an age: the range has records whose timestamps are older than this when the plan is made.",
     )
     snapshot: SnapshotName | None = Field(
         default=None,
-        description="End at the positions that a group had before a Rewind. Set the name that is in `status.rewind.snapshot` of that Rewind, which must be in this namespace.",
+        description="End at the positions in a snapshot of this namespace. `kubectl sluice group snapshots` lists their names.",
+    )
+    snapshot_at: GroupSnapshotAt | None = Field(
+        default=None,
+        description="End at the positions that a group had at a given time, taken from its newest snapshot at or before that time.",
     )
 
 
@@ -129,10 +143,10 @@ class Range(Model):
     lateness_seconds: int = Field(
         default=3600,
         ge=0,
-        description="With an end by time: how much later than the end Sluice still looks for records of the range, since records needn't be in order of time. It reads each partition at least until the first record that is so much later, and leaves out records outside of the range.",
+        description="For a range that ends at a time: how far past that time Sluice keeps reading, in seconds, because records needn't be in order of time. Sluice reads each partition at least up to the first record that is this much later than the end. Records outside the range are left out.",
     )
     read_to_end: bool = Field(
         default=False,
         json_schema_extra=unwritten(),
-        description="Only for ranges that end at a time. If true, Sluice reads each partition to its end (the last stable offset when the job is planned), and leaves out what is outside the range. If false, it stops earlier where it finds only later records. `unreadFrom` in `status.plan.partitions` is then the first offset that it doesn't read.",
+        description="Only for ranges that end at a time. If true, Sluice reads each partition to its end (the last stable offset when the job is planned), and leaves out what is outside the range. If false, Sluice stops reading a partition where it finds only records that are later than the range. `unreadFrom` in `status.plan.partitions` is then the first offset that it doesn't read.",
     )

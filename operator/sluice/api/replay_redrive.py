@@ -56,23 +56,23 @@ class Redrive(Model):
     """Sends dead letters back."""
 
     format: DeadLetterFormat = Field(
-        description="Which headers name the topic that a record comes from. `Connect`: Kafka Connect's, `__connect.errors.topic` and `.partition` (written with `errors.deadletterqueue.context.headers.enable`). `Spring`: Spring for Apache Kafka's, `kafka_dlt-original-topic` and `-partition`, or `kafka_original-topic` and `-partition` after non-blocking retries (`@RetryableTopic`). `Sluice`: those of `validation.onInvalid: DeadLetter`, `sluice-dead-letter-source`. `ShareGroup`: Kafka's own for share groups (KIP-1191), `__dlq.errors.topic`, `.partition` and `.offset`; a record with neither key nor value is a pointer, and the replay sends the record that it points to. `SmallRye`: those of Quarkus, `dead-letter-topic` and `-partition`, or `delayed-retry-topic` and `-partition`. If a header occurs more than once, the oldest one counts: the first, and for `SmallRye` the last. All headers of that kind are removed from the records that are sent, unless `headers.rename` keeps them.",
+        description="Format of the headers that name the topic which a dead letter comes from. `Connect` (Kafka Connect with `errors.deadletterqueue.context.headers.enable`): `__connect.errors.topic` and `.partition`. `Spring` (Spring for Apache Kafka): `kafka_dlt-original-topic` and `-partition`, or `kafka_original-topic` and `-partition` after non-blocking retries (`@RetryableTopic`). `Sluice` (replays with `validation.onInvalid: DeadLetter`): `sluice-dead-letter-source`. `ShareGroup` (Kafka's share groups, KIP-1191): `__dlq.errors.topic`, `.partition` and `.offset`. In this format, a record with neither key nor value is a pointer, and the replay sends the record that it points to. `SmallRye` (Quarkus): `dead-letter-topic` and `-partition`, or `delayed-retry-topic` and `-partition`. If a header occurs more than once, Sluice uses the oldest: that is the first one, or with `SmallRye` the last one. All headers of the format are removed from the records that are sent, unless `headers.rename` renames them.",
     )
     topics: list[RedriveTopic] = Field(
         min_length=1,
         max_length=100,
-        description="The topics that records may come from, and where they are sent. The partition is the one in their headers, if it exists; otherwise it is chosen by key, as by Kafka's default partitioner. The job's credentials are valid for these topics only.",
+        description="The topics that records may come from, and where they are sent. A record goes to the partition that its headers name, if that partition exists. Otherwise the partition is chosen by key, as Kafka's default partitioner does. The job's credentials are valid for these topics only.",
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["origin"]},
     )
     max_replays: int = Field(
         default=3,
         ge=1,
         le=1000,
-        description="Highest number of times that a record is replayed, counted in its header `sluice-replay-count`, which each replay with `provenance: Headers` raises. A record that has reached this number isn't sent again, so that none goes round for ever: it is counted (`status.progress.exhausted`), and stays where it is.",
+        description="Highest number of times that a record is replayed, counted in its header `sluice-replay-count`, which each replay with `provenance: Headers` raises. A record that has reached this number isn't sent again, which prevents endless loops. It is counted in `status.progress.exhausted`, and remains in the dead-letter topic.",
     )
     on_unroutable: OnUnroutable = Field(
         default=OnUnroutable.FAIL,
-        description="What happens to a record whose headers don't name the topic it comes from, or name one that isn't in `topics`. `Fail`: the replay fails, and the record isn't sent; records that were committed before it stay in their targets. `Skip`: the record is counted (`status.progress.unroutable`) and shown (`status.progress.invalidRecords`), and stays where it is.",
+        description="What happens to a record whose headers don't name the topic it comes from, or name one that isn't in `topics`. `Fail`: the replay fails, and the record isn't sent; records that were committed before it stay in their targets. `Skip`: the record is counted (`status.progress.unroutable`) and shown (`status.progress.invalidRecords`), and remains in the dead-letter topic.",
     )
 
     @property
@@ -84,10 +84,11 @@ class Redrive(Model):
 class Destination(Model):
     """Planned destination of the dead letters of one topic."""
 
-    origin: str = Field(description="The topic that they come from.")
+    origin: str = Field(description="The topic that the dead letters come from.")
     origin_id: str | None = Field(
-        default=None, description="With `format: ShareGroup`: Kafka's id of that topic, which pointers point to."
+        default=None,
+        description="With `format: ShareGroup`: Kafka's id of the topic in `origin`. Dead letters without key and value point to records of that topic.",
     )
-    target: str = Field(description="The topic that they go to.")
-    target_id: str = Field(description="Kafka's id of it.")
-    partitions: int = Field(description="How many partitions it has.")
+    target: str = Field(description="The topic that the dead letters are sent to.")
+    target_id: str = Field(description="Kafka's id of the target topic.")
+    partitions: int = Field(description="Number of partitions of the target topic.")

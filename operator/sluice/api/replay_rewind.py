@@ -8,6 +8,8 @@ from typing import Annotated, Final
 from pydantic import Field
 
 from sluice.api.base import Model, Timestamp, cel, rules, unwritten, worded
+from sluice.api.choices import OnExpired
+from sluice.api.group_snapshots import SnapshotAt
 from sluice.api.topic import NOT_A_TOPIC_NAME, TOPIC_NAME
 
 RESERVED_GROUPS: Final = "sluice-"
@@ -28,18 +30,20 @@ class RewindTo(Model):
 
     model_config = rules(
         cel(
-            "[has(self.offset), has(self.time), has(self.at), has(self.shift), has(self.snapshot)]"
+            "[has(self.offset), has(self.time), has(self.at), has(self.shift), has(self.snapshot), has(self.snapshotAt)]"
             ".filter(x, x).size() == 1",
-            "set exactly one of offset, time, at, shift and snapshot",
+            "set exactly one of offset, time, at, shift, snapshot and snapshotAt",
         ),
     )
 
-    offset: int | None = Field(default=None, ge=0, description="This offset, in every partition.")
+    offset: int | None = Field(default=None, ge=0, description="Offset to move to, in every partition.")
     time: Timestamp | None = Field(
-        default=None, description="The first record whose timestamp is at or after this time; the end if there is none."
+        default=None,
+        description="The first record whose timestamp is at or after this time; the partition's end if there is no such record.",
     )
     at: Edge | None = Field(
-        default=None, description="`Earliest`: the first record there is. `Latest`: the last stable offset."
+        default=None,
+        description="`Earliest`: the first record that the partition still has. `Latest`: the last stable offset.",
     )
     shift: int | None = Field(
         default=None,
@@ -49,7 +53,11 @@ class RewindTo(Model):
         default=None,
         min_length=1,
         max_length=320,
-        description="The positions that the group had before another Rewind. Set the name that is in `status.rewind.snapshot` of that Rewind, which must be in this namespace.",
+        description="The positions in a snapshot of this namespace. `kubectl sluice group snapshots` lists their names.",
+    )
+    snapshot_at: SnapshotAt | None = Field(
+        default=None,
+        description="The positions that the group had at a given time, taken from its newest snapshot at or before that time.",
     )
 
 
@@ -61,7 +69,7 @@ class RewindTopic(Model):
         max_length=249,
         pattern=TOPIC_NAME,
         json_schema_extra=worded(f"topic {NOT_A_TOPIC_NAME}"),
-        description="Name in Kafka of the topic.",
+        description="Name of the topic in Kafka.",
     )
     partitions: list[Annotated[int, Field(ge=0)]] = Field(
         default_factory=list, max_length=1000, description="Partitions. Default: all in which the group has a position."
@@ -76,6 +84,10 @@ class Rewind(Model):
             f"!self.group.startsWith('{RESERVED_GROUPS}')",
             "group can't start with sluice-: such groups are reserved for Sluice; choose another group",
         ),
+        cel(
+            "!has(self.onExpired) || has(self.to.snapshot) || has(self.to.snapshotAt)",
+            "onExpired applies only if to.snapshot or to.snapshotAt is set: remove onExpired",
+        ),
     )
 
     group: str = Field(min_length=1, max_length=1000, description="Name in Kafka of the consumer group.")
@@ -85,17 +97,21 @@ class Rewind(Model):
         description="Topics whose positions are moved. Default: all in which the group has a position.",
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["topic"]},
     )
-    to: RewindTo = Field(description="Where to.")
+    to: RewindTo = Field(description="Where the group's positions are moved to.")
     only_back: bool = Field(
         default=False,
         json_schema_extra=unwritten(),
-        description="Move positions back only, so that the group skips no record. A position before its goal stays where it is.",
+        description="Move positions back only, so that the group skips no record. A position that would have to move forward isn't changed.",
+    )
+    on_expired: OnExpired | None = Field(
+        default=None,
+        description="With `to.snapshot` or `to.snapshotAt`: what happens if Kafka has deleted records at the snapshot's positions. `Fail`: the Rewind is refused. `Skip`: the group goes to the first records that are left. Default: `Skip` if `to.snapshot` names a snapshot that was taken for a Rewind or a deletion window, otherwise `Fail`.",
     )
     wait_for_inactive_seconds: int = Field(
         default=0,
         ge=0,
         le=604_800,
-        description="How long to wait for the group to have no members. With 0 a group with members is refused at once.",
+        description="How long to wait for the group to have no members. With 0, the Rewind is refused at once if the group has members.",
     )
 
 
@@ -116,17 +132,19 @@ class RewindStatus(Model):
     hash: str = Field(description="Hash of this plan.")
     planned_at: Timestamp = Field(description="When the plan was made.")
     snapshot: str | None = Field(
-        default=None, description="Name of the snapshot with all positions that the group had before."
+        default=None, description="Name of the snapshot with all positions that the group had before the Rewind."
     )
-    moved: int = Field(description="Number of positions that are moved. The others already are where they should be.")
+    moved: int = Field(description="Number of positions that are moved. The group's other positions need no change.")
     backward: int = Field(description="Offsets that the group consumes again, because positions move back.")
     forward: int = Field(description="Offsets that the group never consumes, because positions move forward.")
     skipped: int | None = Field(
         default=None,
-        description="Offsets in `forward` that still exist: the group skips at most so many records.",
+        description="Number of the offsets counted in `forward` that still exist in Kafka. The group skips at most this many records.",
     )
     positions: list[RewoundPosition] = Field(
         default_factory=list,
         description="The positions that are moved, in order. If there are more than 100, those that move furthest.",
     )
-    warnings: list[str] = Field(default_factory=list, description="What to know before the group is moved.")
+    warnings: list[str] = Field(
+        default_factory=list, description="Warnings to read before the group's positions are moved."
+    )

@@ -39,7 +39,7 @@ class KeySelection(Model):
         )
     )
 
-    exact: Exact | None = Field(default=None, description="Keys, as UTF-8.")
+    exact: Exact | None = Field(default=None, description="Keys, as UTF-8; one of them has to match.")
     prefix: Prefixes | None = Field(default=None, description="Beginnings of keys, as UTF-8; one of them has to match.")
     regex: Regex | None = Field(
         default=None,
@@ -62,7 +62,7 @@ class HeaderSelection(Model):
     )
 
     name: HeaderName = Field(description="Name of the header.")
-    exact: Exact | None = Field(default=None, description="Values, as UTF-8.")
+    exact: Exact | None = Field(default=None, description="Values, as UTF-8; one of them has to match.")
     prefix: Prefixes | None = Field(
         default=None, description="Beginnings of the value, as UTF-8; one of them has to match."
     )
@@ -84,7 +84,7 @@ class ValueSelection(Model):
     )
     on_error: OnError = Field(
         default=OnError.FAIL,
-        description="What to do with a record for which the expression can't be evaluated, because its value can't be read, lacks a field, or has another type. `Fail`: the replay fails, and names the record. `Exclude`: the record is left out (counted in `filtered`). `Include`: it is taken.",
+        description="What to do with a record for which the expression can't be evaluated, because its value can't be read, lacks a field, or has another type. `Fail`: the replay fails, and names the record. `Exclude`: the record is left out (counted in `filtered`). `Include`: the record is selected.",
     )
 
 
@@ -110,13 +110,15 @@ class Selection(Model):
         ),
     )
 
-    key: KeySelection | None = Field(default=None, description="By the record's key.")
+    key: KeySelection | None = Field(default=None, description="Select records by key.")
     headers: list[HeaderSelection] = Field(
-        default_factory=list, max_length=20, description="By the record's headers; all of these must hold."
+        default_factory=list,
+        max_length=20,
+        description="Select records by headers. A record has to meet all of these conditions.",
     )
     value: ValueSelection | None = Field(
         default=None,
-        description="By the contents of the record. They are only read if the record meets all other conditions.",
+        description="Select records by their contents. The contents are read only if the record meets all other conditions.",
     )
     latest_per_key: bool = Field(
         default=False,
@@ -197,7 +199,9 @@ class HeaderChanges(Model):
 
     drop: list[HeaderName] = Field(default_factory=list, max_length=50, description="Names of headers to leave out.")
     rename: dict[str, HeaderName] = Field(
-        default_factory=dict, max_length=50, description="Headers to rename: new names by present names."
+        default_factory=dict,
+        max_length=50,
+        description="Headers to rename, as a map from the present name to the new name.",
     )
 
 

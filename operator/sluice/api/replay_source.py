@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from typing import Annotated, Final
+from collections.abc import Mapping
+from typing import Annotated, Any, Final
 
 from pydantic import Field, model_validator
 
@@ -12,10 +13,8 @@ from sluice.api.replay_range import ORDERED, End, Range, Start
 from sluice.api.replay_target import MAX_TOPICS
 from sluice.api.topic import NOT_A_TOPIC_NAME, TOPIC_NAME
 
-_ONE_OR_SEVERAL: Final = "source needs either topic, or topics for several: set one of them"
-_OVERRIDES: Final = (
-    "source.range.overrides are for one topic: with source.topics, set from, to and partitions of a topic there"
-)
+_ONE_OR_SEVERAL: Final = "source needs exactly one of the fields topic, topics (for several topics) and deadLettersOf (in a Redrive): set one of them"
+_OVERRIDES: Final = "source.range.overrides can't be used with source.topics: set the fields from, to and partitions in the entries of source.topics instead"
 
 
 class SourceTopic(Model):
@@ -28,14 +27,14 @@ class SourceTopic(Model):
         max_length=249,
         pattern=TOPIC_NAME,
         json_schema_extra=worded(f"source.topics.topic {NOT_A_TOPIC_NAME}"),
-        description="Name in Kafka of the topic.",
+        description="Name of the topic in Kafka.",
     )
     from_: Start | None = Field(
         alias="from", default=None, description="Start (inclusive), instead of the start of the range."
     )
     to: End | None = Field(default=None, description="End (exclusive), instead of the end of the range.")
     partitions: list[Annotated[int, Field(ge=0)]] = Field(
-        default_factory=list, max_length=1000, description="Partitions, instead of those of the range."
+        default_factory=list, max_length=1000, description="Partitions of this topic, instead of `range.partitions`."
     )
 
     def within(self, common: Range) -> Range:
@@ -48,7 +47,7 @@ class Source(Model):
     """Source of the records."""
 
     model_config = rules(
-        cel("has(self.topic) != has(self.topics)", _ONE_OR_SEVERAL),
+        cel("[has(self.topic), has(self.topics), has(self.deadLettersOf)].exists_one(one, one)", _ONE_OR_SEVERAL),
         cel(
             "!has(self.topics) || !has(self.range) || !has(self.range.overrides) || self.range.overrides.size() == 0",
             _OVERRIDES,
@@ -62,7 +61,7 @@ class Source(Model):
         max_length=249,
         pattern=TOPIC_NAME,
         json_schema_extra=worded(f"source.topic {NOT_A_TOPIC_NAME}"),
-        description="Name in Kafka of the topic.",
+        description="Name of the topic in Kafka.",
     )
     topics: list[SourceTopic] | None = Field(
         default=None,
@@ -70,6 +69,12 @@ class Source(Model):
         max_length=MAX_TOPICS,
         description="With `mode: Copy`, instead of `topic`: several topics that are replayed together, under one plan. `target.topics` sets the target of each.",
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["topic"]},
+    )
+    dead_letters_of: str | None = Field(
+        default=None,
+        min_length=1,
+        max_length=253,
+        description="With `mode: Redrive`, instead of `topic`: name of a ConsumerGroup in this namespace. Its `deadLetters.topic` is the source, and is frozen in `status.sourceTopic`.",
     )
     range: Range = Field(default=Range(), description="The part of each topic that is replayed.")
     on_expired: OnExpired = Field(
@@ -82,7 +87,8 @@ class Source(Model):
 
     @model_validator(mode="after")
     def _one_or_several(self) -> Source:
-        if (self.topic_ is None) == (self.topics is None):
+        # `with_source_topic` adds the topic to the name of a group.
+        if ((self.topic_ or self.dead_letters_of) is None) == (self.topics is None):
             raise ValueError(_ONE_OR_SEVERAL)
         if self.topics is not None and self.range.overrides:
             raise ValueError(_OVERRIDES)
@@ -94,3 +100,12 @@ class Source(Model):
         if self.topic_ is None:
             raise LookupError("it has several topics: ask its parts")
         return self.topic_
+
+
+def with_source_topic(body: Mapping[str, Any]) -> Mapping[str, Any]:
+    """The spec of an object. A Redrive that names a group gets the topic that was frozen in its status."""
+    spec: Mapping[str, Any] = body.get("spec") or {}
+    topic = (body.get("status") or {}).get("sourceTopic")
+    if topic is None or "deadLettersOf" not in (spec.get("source") or {}):
+        return spec
+    return {**spec, "source": {**spec["source"], "topic": topic}}

@@ -12,12 +12,11 @@ from sluice.api.topic import NOT_A_TOPIC_NAME, TOPIC_NAME
 
 RESERVED_TOPICS: Final = ("__", "sluice-")
 """Prefixes of Kafka's and Sluice's own topics, such as the ledger. No replay may have such a topic as its target."""
-_PARTITIONS_SAID: Final = (
-    "target.partitioning Explicit needs partition (for all records) or partitions (for those of each "
-    "source partition), and other values need neither"
-)
+_PARTITIONS_SAID: Final = "target.partitioning Explicit needs either target.partition (one for all records) or target.partitions (one for each source partition). With any other partitioning, leave both out"
 MAX_TOPICS: Final = 100
-_ONE_OR_SEVERAL: Final = "target needs either topic, or topics for several sources: set one of them"
+_ONE_OR_SEVERAL: Final = (
+    "target needs exactly one of the fields topic and topics (for several source topics): set one of them"
+)
 
 
 class TargetPartitioning(StrEnum):
@@ -89,18 +88,18 @@ class Target(Model):
         max_length=249,
         pattern=TOPIC_NAME,
         json_schema_extra=worded(f"target.topic {NOT_A_TOPIC_NAME}"),
-        description="Name in Kafka of the topic. It must exist, and have the partitions that records go to.",
+        description="Name of the topic in Kafka. It must exist, and have the partitions that records go to.",
     )
     topics: list[TopicPair] | None = Field(
         default=None,
         min_length=1,
         max_length=MAX_TOPICS,
-        description="With `source.topics`, instead of `topic`: the target of each source topic. No two can have the same target.",
+        description="With `source.topics`, instead of `topic`: the target of each source topic. Each source topic needs a different target.",
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["source"]},
     )
     partitioning: TargetPartitioning = Field(
         default=TargetPartitioning.PRESERVE,
-        description="`Preserve`: the partition of the same number. `ByKey`: by the key's hash, as Kafka's default partitioner chooses among as many partitions as the target has when the job is planned; records without a key go to the number of their source partition modulo that many. `Explicit`: as `partition` or `partitions` says.",
+        description="How a record's target partition is chosen. `Preserve`: it has the same number as the source partition. `ByKey`: by the key's hash, as Kafka's default partitioner does, over the number of partitions that the target has when the job is planned. A record without a key goes to its source partition's number modulo that number. `Explicit`: as set in `partition` or `partitions`.",
     )
     partition: int | None = Field(
         default=None, ge=0, description="With `partitioning: Explicit`: the partition that all records go to."

@@ -50,16 +50,18 @@ class Validation(Model):
     )
     samples: Samples = Field(
         default=Samples.REDACTED,
-        description="How much `status.progress.invalidRecords`, error messages and `status.estimate` of a dry run show of records. `Redacted`: where a record is, and which part of the schema it breaks. `Full`: also what is wrong in words, and how key and value begin. Everybody who may read ReplayJobs can read that.",
+        description="How much of a record's contents is shown in `status.progress.invalidRecords`, in error messages, and in `status.estimate` of a dry run. `Redacted`: only the record's position, and which part of the schema it breaks. `Full`: also a description of the error, and the beginning of key and value. Everybody who may read ReplayJobs can read what is shown.",
     )
 
 
 class InvalidRecord(Model):
     """A record of the source whose value isn't what the target's schema says, or that can't be sent back."""
 
-    topic: str | None = Field(default=None, description="The source, where there are several.")
-    partition: int = Field(description="Partition of it.")
-    offset: int = Field(description="Offset in it.")
-    reason: str = Field(description="Why it is invalid.")
-    key: RecordText | None = Field(default=None, description="With `samples: Full`: how its key begins.")
-    value: RecordText | None = Field(default=None, description="With `samples: Full`: how its value begins.")
+    topic: str | None = Field(
+        default=None, description="Source topic of the record. Present only if the replay has several."
+    )
+    partition: int = Field(description="Partition of the record.")
+    offset: int = Field(description="Offset of the record.")
+    reason: str = Field(description="Why the record is invalid.")
+    key: RecordText | None = Field(default=None, description="With `samples: Full`: the beginning of the key.")
+    value: RecordText | None = Field(default=None, description="With `samples: Full`: the beginning of the value.")

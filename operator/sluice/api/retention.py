@@ -8,7 +8,7 @@ from typing import Annotated, Final
 from pydantic import Field
 
 from sluice.api.base import Model, cel, rules, worded
-from sluice.api.duration import DURATION, Duration, length_in_cel
+from sluice.api.duration import DURATION, Duration, length_in_cel, milliseconds
 
 MAX_CLASSES: Final = 30
 KEEP: Final = "keep"
@@ -36,10 +36,10 @@ class RetentionClass(Model):
     """Time for which topics keep records. Kafka counts from the timestamps that producers set."""
 
     model_config = rules(
-        cel(f"!{_READABLE} || {_KEEP} > 0", "keep has to be longer than nothing: Kafka would delete every record"),
+        cel(f"!{_READABLE} || {_KEEP} > 0", "keep has to be above zero: Kafka would delete every record"),
         cel(
             f"!{_READABLE} || !has(self.atLeast) || {_AT_LEAST} < {_KEEP} || ({_AT_LEAST} == {_KEEP} && has(self.lateRecords) && self.lateRecords == 'Accept')",
-            "atLeast has to be below keep, because the difference is how old a record may be when it is written. Raise "
+            "atLeast has to be below keep, because keep minus atLeast is how old a record may be when it is written. Raise "
             "keep, or lower atLeast",
         ),
         cel(
@@ -54,7 +54,7 @@ class RetentionClass(Model):
         pattern=_CLASS_NAME,
         max_length=63,
         json_schema_extra=worded(
-            "name of a class may have lower-case letters, digits and - only, and neither starts nor ends with -"
+            "name of a class may have lower-case letters, digits and - only, and can't start or end with a hyphen"
         ),
         description="Name of the class, for `spec.retention.class` of Topics.",
     )
@@ -64,13 +64,13 @@ class RetentionClass(Model):
     )
     at_least: Duration | None = Field(
         default=None,
-        description="Time for which every record stays after it was written. Turns off limits by size. Records that "
+        description="Minimum time for which every record is kept after it was written. Turns off limits by size. Records that "
         "Kafka would delete earlier, because of an old timestamp, are refused (`lateRecords`).",
     )
     at_most: Duration | None = Field(
         default=None,
         description="Time after which a record is gone for certain, from brokers' disks as well. Kafka deletes whole "
-        "segments, so it keeps records for longer than `keep`; Sluice sets `segment.ms` such that this time holds.",
+        "segments, so it keeps records for longer than `keep`; Sluice sets `segment.ms` so that records are gone by this time.",
     )
     late_records: LateRecords | None = Field(
         default=None,
@@ -80,14 +80,12 @@ class RetentionClass(Model):
     )
     deletion_window: Duration | None = Field(
         default=None,
-        description="Time for which a topic stays, and can be restored, after its Topic with `deletionPolicy: Delete` "
+        description="Time for which a topic is kept, and can be restored, after its Topic with `deletionPolicy: Delete` "
         "was deleted. Its producers are refused meanwhile.",
     )
     allow_shorter_keep: Duration | None = Field(
         default=None,
-        description="Consent to lowering `keep` to this value, and to no other: Kafka deletes older records of topics "
-        "that have this class already. It counts once, if it is set with the change or after it. A topic that gets this class later needs a consent of its own "
-        "(`allowShorterRetention`).",
+        description="Consent to lowering `keep` to exactly this value. Kafka then deletes older records in the topics that already have this class. Set it together with the change of `keep`, or afterwards. It applies to that one change only. A topic that gets this class later needs its own consent (`allowShorterRetention`).",
     )
 
 
@@ -97,7 +95,7 @@ class Retention(Model):
     classes: list[RetentionClass] = Field(
         min_length=1,
         max_length=MAX_CLASSES,
-        description="Classes that Topics can choose. One that a Topic has can't be removed.",
+        description="Classes that Topics can choose. A class can't be removed while a Topic uses it.",
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["name"]},
     )
 
@@ -108,12 +106,11 @@ class UntilConsumedBy(Model):
     groups: list[Annotated[str, Field(min_length=1, max_length=1000)]] = Field(
         min_length=1,
         max_length=20,
-        description="Ids in Kafka of the groups. A group without a committed offset in a partition needs all its records.",
+        description="Ids in Kafka of the groups. If a group has no committed offset in a partition, all records of that partition count as unconsumed.",
         json_schema_extra={"x-kubernetes-list-type": "set"},
     )
     at_most: Duration = Field(
-        description="Age at which Kafka may delete a record that is still unconsumed: `14d`. It has to be above `keep` "
-        "of the class, and below its `atMost`. Sets `retention.ms`."
+        description="Longest time that an unconsumed record is kept beyond `keep` of the class, such as `14d`. The sum of `keep` and this time becomes `retention.ms`, and has to be below `atMost` of the class."
     )
     while_disk_below: str | None = Field(
         default=None,
@@ -121,8 +118,12 @@ class UntilConsumedBy(Model):
         pattern=r"^[1-9][0-9]?%$",
         json_schema_extra=worded("whileDiskBelow has to be a whole percentage from 1% to 99%, such as 80%"),
         description="When a disk with a replica of a partition is this full (`80%`), Sluice deletes the partition's "
-        "records that are older than `keep`, consumed or not. If this isn't set, disks don't count.",
+        "records that are older than `keep`, consumed or not. If this isn't set, disk usage has no effect.",
     )
+
+    def cap_ms(self, keep: str) -> int:
+        """Age at which Kafka may delete an unconsumed record, in a class with this ``keep``."""
+        return milliseconds(keep) + milliseconds(self.at_most)
 
     @property
     def disk_percent(self) -> int | None:
@@ -141,7 +142,8 @@ class TopicRetention(Model):
         "what the class sets.",
     )
     until_consumed_by: UntilConsumedBy | None = Field(
-        default=None, description="Consumer groups for which records stay longer than `keep` of the class."
+        default=None,
+        description="Keeps records beyond `keep` of the class, until the listed consumer groups have committed them.",
     )
 
 
@@ -149,15 +151,21 @@ class AppliedRetention(Model):
     """The retention class that a topic has in Kafka."""
 
     class_: str = Field(alias="class", description="Name of the class.")
-    keep: str = Field(description="Its `keep` when it was last applied.")
-    at_least: str | None = Field(default=None, description="Its `atLeast` at that time.")
-    at_most: str | None = Field(default=None, description="Its `atMost` at that time.")
-    late_records: LateRecords | None = Field(default=None, description="Its `lateRecords` at that time.")
+    keep: str = Field(description="`keep` of the class when Sluice last applied the class to the topic.")
+    at_least: str | None = Field(default=None, description="`atLeast` of the class when it was last applied.")
+    at_most: str | None = Field(default=None, description="`atMost` of the class when it was last applied.")
+    late_records: LateRecords | None = Field(
+        default=None, description="`lateRecords` of the class when it was last applied."
+    )
     until_consumed_by: UntilConsumedBy | None = Field(
-        default=None, description="`spec.retention.untilConsumedBy` at that time."
+        default=None, description="`spec.retention.untilConsumedBy` when the class was last applied."
     )
     earlier_consents: dict[str, str] | None = Field(
         default=None,
-        description="Consents of the Topic and of the class that were set at that time. They don't count for later "
-        "changes, until they are removed and set again.",
+        description="Consents to a shorter retention, in the Topic and in the class, that were set when the class was last applied. They don't apply to later changes, unless you remove them and set them again.",
     )
+
+    @property
+    def longest_ms(self) -> int:
+        """Age at which Kafka may delete a record, consumed or not."""
+        return self.until_consumed_by.cap_ms(self.keep) if self.until_consumed_by else milliseconds(self.keep)

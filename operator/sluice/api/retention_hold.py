@@ -18,9 +18,12 @@ _UNTIL: Final = r"^\d{4}-(0[1-9]|1[0-2])-(0[1-9]|[12]\d|3[01])(T([01]\d|2[0-3]):
 def end_of(until: str) -> datetime.datetime:
     """The moment at which a hold ends: a date counts to its last second, in UTC.
 
+    Midnight counts as its date, because Kustomize turns a date without quotes into that time.
+
     Raises:
         ValueError: there is no such day.
     """
+    until = until.removesuffix("T00:00:00Z")
     if "T" in until:
         return datetime.datetime.fromisoformat(until)
     day = datetime.datetime.fromisoformat(until).replace(tzinfo=datetime.UTC)
@@ -65,7 +68,7 @@ class RetentionHoldSpec(Model):
     model_config = rules(
         cel(
             "self == oldSelf",
-            "a hold can't be changed: create another RetentionHold, and release this one once the other is ready",
+            "a hold can't be changed: create another RetentionHold, and release this one once the new one is ready",
         ),
     )
 
@@ -73,14 +76,14 @@ class RetentionHoldSpec(Model):
     topics: list[TopicName] = Field(
         min_length=1,
         max_length=100,
-        description="Names in Kafka of the topics that lose no record.",
+        description="Names in Kafka of the topics whose records are all kept.",
         json_schema_extra={"x-kubernetes-list-type": "set"},
     )
-    reason: str = Field(min_length=1, max_length=1000, description="Why, such as the number of a case.")
+    reason: str = Field(min_length=1, max_length=1000, description="Reason for the hold, such as a case number.")
     until: Until | None = Field(
         default=None,
-        description="The last day of the hold, in UTC, such as `2027-12-31`, or a time such as `2027-12-31T18:00:00Z`. If it"
-        " isn't set, the hold lasts until it is released.",
+        description="The last day of the hold, in UTC, such as `2027-12-31`, or a time such as `2027-12-31T18:00:00Z`."
+        " `T00:00:00Z`, which Kustomize adds to a date without quotes, means the whole day too. If it isn't set, the hold lasts until it is released.",
     )
 
 
@@ -89,13 +92,15 @@ class HeldTopic(Model):
 
     name: str = Field(description="Name of the topic in Kafka.")
     topic_id: str | None = Field(default=None, description="Kafka's id of the topic.")
-    cleanup_policy: str = Field(description="Its `cleanup.policy` before the hold, which it gets back.")
+    cleanup_policy: str = Field(
+        description="The topic's `cleanup.policy` before the hold. Sluice restores it when the hold ends."
+    )
     overridden: bool = Field(
-        description="Whether `cleanupPolicy` was set on the topic itself. Otherwise it gets the cluster's default back."
+        description="True if `cleanup.policy` was set on the topic itself. If false, the topic gets the cluster's default back when the hold ends."
     )
     denied: list[str] = Field(
         default_factory=list,
-        description="Operations on the topic that Sluice denies to all users for as long as it is held.",
+        description="Operations on the topic that Sluice denies to all users for as long as the topic is held.",
     )
 
 
@@ -111,9 +116,8 @@ class RetentionHoldStatus(Status):
         default_factory=list,
         description="Operations on the cluster that Sluice denies to all users for as long as any topic is held.",
     )
-    held_since: Timestamp | None = Field(default=None, description="When all of the hold was in place.")
+    held_since: Timestamp | None = Field(default=None, description="When the hold had taken full effect.")
     first_offsets: dict[str, int] = Field(
         default_factory=dict,
-        description="For each topic, the sum of its partitions' first offsets at that time. It rises only if records are"
-        " deleted, which the reason `HoldBroken` reports.",
+        description="For each topic, the sum of its partitions' first offsets at the time in `heldSince`. If the sum in Kafka rises above it, records were deleted, and Sluice reports the reason `HoldBroken`.",
     )

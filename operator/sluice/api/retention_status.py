@@ -12,36 +12,46 @@ class Shortening(Model):
 
     changes: list[str] = Field(description="The changes that wait for consent.")
     records: int | None = Field(
-        default=None, description="Records that would go now, at most. Missing if Sluice can't count them."
+        default=None,
+        description="Highest number of records that the changes would delete now. Missing if Sluice can't count them.",
     )
     bytes: int | None = Field(
-        default=None, description="Estimate of their size in one replica. Missing if brokers don't tell sizes."
+        default=None,
+        description="Estimated size of these records in one replica. Missing if brokers don't report sizes.",
     )
     groups: list[str] = Field(
         default_factory=list, description="Consumer groups whose committed offsets are before some of these records."
     )
-    replays: list[str] = Field(default_factory=list, description="ReplayJobs that have yet to copy some of them.")
+    replays: list[str] = Field(
+        default_factory=list, description="ReplayJobs that have yet to copy some of these records."
+    )
 
 
 class Finding(Model):
     """Records that didn't get the retention that they were promised. The condition has this for a day."""
 
     at: Timestamp = Field(description="When Sluice last found such records.")
-    records: int = Field(description="How many it has found, at most, since the last day without any.")
-    message: str = Field(description="What happened to them.")
+    records: int = Field(
+        description="Highest number of records affected. The count starts again after a day in which Sluice found none."
+    )
+    message: str = Field(description="What happened to the records.")
 
 
 class RetentionWatch(Model):
     """An earlier look at the topic, with which Sluice compares, also after a restart."""
 
     topic_id: str = Field(description="Kafka's id of the topic.")
-    seen_at: Timestamp = Field(description="When Sluice looked.")
-    ends: list[int] = Field(description="End offset of each partition.")
+    seen_at: Timestamp = Field(description="When Sluice made this check.")
+    ends: list[int] = Field(description="End offset of each partition at that check.")
     needed: list[int] | None = Field(
         default=None, description="With `untilConsumedBy`: first offset of each partition that a group still needed."
     )
     due_at: Timestamp | None = Field(
-        default=None, description="When the oldest record that is kept for a group reaches `untilConsumedBy.atMost`."
+        default=None,
+        description="When the oldest record that is kept for a group reaches the limit `untilConsumedBy.atMost`.",
     )
     lost: Finding | None = Field(default=None, description="Records that were deleted before they were consumed.")
-    late: Finding | None = Field(default=None, description="Records whose old timestamps break `atLeast`.")
+    late: Finding | None = Field(
+        default=None,
+        description="Records whose timestamps are so old that Kafka may delete them before `atLeast` has passed.",
+    )

@@ -24,18 +24,16 @@ class TopicSchema(Model):
     )
 
     format: SchemaFormat = Field(
-        description="`JSONSchema`: values are JSON in UTF-8, and `definition` is a schema of a draft from 4 to "
-        "2020-12 (`$schema` says which; 2020-12 unless set). `format` is checked where the draft defines "
-        "it. Expressions in `pattern` take time in proportion to the text, and have no look-around and "
-        "back-references; `$ref` goes nowhere but into the schema itself. `Avro`: values are single data "
-        "in Avro's binary encoding, and `definition` is the schema that they are written with, as JSON."
+        description="Format of the schema and of the values. `JSONSchema`: each value is JSON in UTF-8, and `definition` is a JSON Schema. Drafts 4 to 2020-12 are supported; `$schema` selects the draft, and the default is 2020-12. The keyword `format` is checked if the draft defines it. Regular expressions in the keyword `pattern` are matched in linear time, so they can't use look-around or back-references. `$ref` can refer only to parts of the same schema. `Avro`: each value is one datum in Avro's binary encoding, and `definition` is the writer's schema, as JSON."
     )
     definition: str = Field(
-        min_length=1, max_length=MAX_SCHEMA, description="The schema itself, as text, so that it stays as it is."
+        min_length=1,
+        max_length=MAX_SCHEMA,
+        description="The schema, as a string, so that Kubernetes stores it unchanged.",
     )
     framing: Framing = Field(
         default=Framing.NONE,
-        description="`Confluent`: before each value stand a zero byte and a schema's id in four bytes, as serializers for Confluent's, Karapace's and Apicurio's registries write them. Sluice asks no registry: it validates with `definition`, and shows the id of invalid values.",
+        description="`Confluent`: each value begins with a zero byte and a schema id of four bytes, as serializers for Confluent's, Karapace's and Apicurio's registries write them. Sluice doesn't contact a registry: it validates with `definition`, and shows the schema id of invalid values.",
     )
     schema_id: int | None = Field(
         default=None,

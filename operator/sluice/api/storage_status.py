@@ -24,8 +24,13 @@ class BrokerStorage(Model):
 
     broker: int = Field(description="Kafka's node id.")
     room: Room = Field(
-        description="`Enough`; `Filling`: full within three days by the present growth; `Low`: less than a tenth is free, or full within six hours."
+        description="State of the disk's free space. `Low`: less than a tenth is free, or the disk will be full within six hours at its present growth. `Filling`: it will be full within three days. `Enough`: neither applies."
     )
     size: str = Field(description="Size of the volume.")
-    used: str = Field(description="How much of the disk was used at that time; metrics have the present number.")
-    full_at: str | None = Field(default=None, description="When the disk will be full, by its growth at that time.")
+    used: str = Field(
+        description="How much of the disk was used when Sluice last updated this entry; metrics have the present number."
+    )
+    full_at: str | None = Field(
+        default=None,
+        description="When the disk will be full, estimated from its growth when Sluice last updated this entry.",
+    )

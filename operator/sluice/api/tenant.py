@@ -14,8 +14,7 @@ Prefix = Annotated[
         max_length=60,
         pattern=r"^[a-zA-Z0-9][a-zA-Z0-9._-]*$",
         json_schema_extra=worded(
-            'a prefix starts with a letter or digit, has only letters, digits and "." "_" "-", and no wildcard: for'
-            " shop.* write shop."
+            'a prefix has to start with a letter or digit, and may have only letters, digits, dots, underscores and hyphens. It takes no wildcard: write "shop." instead of "shop.*"'
         ),
     ),
 ]
@@ -33,6 +32,6 @@ class Tenant(Model):
     prefixes: list[Prefix] = Field(
         min_length=1,
         max_length=20,
-        description="Beginnings of the names of its topics, groups, transactional ids and users, such as `shop.`. They can't overlap with those of another tenant.",
+        description="Prefixes, such as `shop.`, for the names of the tenant's topics, groups, transactional ids and users. They can't overlap with those of another tenant.",
         json_schema_extra={"x-kubernetes-list-type": "set"},
     )

@@ -114,7 +114,7 @@ class TopicSpec(Model):
     cluster_ref: ClusterReference = Field(description="The cluster that holds the topic.")
     topic_name: str | None = Field(
         default=None,
-        description="Name in Kafka. Default: the object's name. Letters, digits, `.`, `_` and `-`, at most 249.",
+        description="Name in Kafka. Default: the object's name. Letters, digits, `.`, `_` and `-`, at most 249 characters.",
         pattern=TOPIC_NAME,
         json_schema_extra=worded(f"topicName {NOT_A_TOPIC_NAME}"),
         min_length=1,
@@ -135,7 +135,7 @@ class TopicSpec(Model):
     )
     allow_partition_increase: bool = Field(
         default=False,
-        description="Consent to every increase of `partitions`, also to one by mistake. Prefer `allowPartitions`.",
+        description="Consent to every increase of `partitions`, including an accidental one. Prefer `allowPartitions`.",
     )
     replicas: int | None = Field(
         default=None,
@@ -147,7 +147,7 @@ class TopicSpec(Model):
     config: dict[str, ConfigValue] = Field(
         default_factory=dict,
         max_length=MAX_CONFIGS,
-        description="Topic configuration, as in Kafka's documentation. Truth values and decimals need quotes.",
+        description="Topic configuration, as in Kafka's documentation. Booleans and decimal numbers need quotes.",
         json_schema_extra={
             # Here and not at the spec: then an object that has it from before can be changed in everything else.
             "x-kubernetes-validations": [
@@ -166,13 +166,12 @@ class TopicSpec(Model):
     allow_shorter_retention: dict[str, ConfigValue] = Field(
         default_factory=dict,
         max_length=len(RETENTION_KEYS | TRIMMING_KEYS),
-        description="Consent to values of `retention.ms`, `retention.bytes` and `cleanup.policy` that make Kafka delete records at once and permanently. Needed only if the topic was ever written to. The consent is for exactly these values, and for no later ones. With `retention.untilConsumedBy` also for `keep`, `groups` and `whileDiskBelow`, as the condition names them. With a retention class, a consent counts once.",
+        description="Consent to values of `retention.ms`, `retention.bytes` and `cleanup.policy` that make Kafka delete records at once and permanently. Repeat the key and its new value here. Needed only if the topic was ever written to. The consent applies to exactly these values, and to no later ones. With `retention.untilConsumedBy`, the keys `keep`, `groups` and `whileDiskBelow` may need consent too; the Topic's condition says what to set. If the topic has a retention class, a consent applies to one change only: to use it again, remove it and set it again.",
         json_schema_extra={
             "x-kubernetes-validations": [
                 cel(
                     f"self.all(k, k in {sorted(RETENTION_KEYS | TRIMMING_KEYS)})",
-                    "allowShorterRetention is for retention.ms, retention.bytes and cleanup.policy, and for keep, groups"
-                    " and whileDiskBelow of spec.retention: other configuration needs no consent",
+                    'allowShorterRetention accepts only the keys "retention.ms", "retention.bytes", "cleanup.policy", "keep", "groups" and "whileDiskBelow" (the last three are for spec.retention): other configuration needs no consent',
                 )
             ]
         },
@@ -183,15 +182,14 @@ class TopicSpec(Model):
     )
     deletion_window: Duration | None = Field(
         default=None,
-        description="With `deletionPolicy: Delete`: time for which the topic stays, and can be restored, after this object"
-        " was deleted, such as `7d`. If its retention class has a window too, the longer one counts.",
+        description="With `deletionPolicy: Delete`: time for which the topic is kept, and can be restored, after this object"
+        " was deleted, such as `7d`. If its retention class has a window too, the longer window applies.",
     )
     allow_removal_of: str | None = Field(
         default=None,
         min_length=1,
         max_length=30,
-        description="Consent for a topic that wasn't created for this object (`status.origin`): the one with this id"
-        " (`status.topicId`) may get fewer replicas, and is deleted with the object if `deletionPolicy` is `Delete`.",
+        description="Consent to removing data of a topic that Sluice didn't create for this object (see `status.origin`). Set it to the topic's id (`status.topicId`). The topic may then get fewer replicas, and is deleted with the object if `deletionPolicy` is `Delete`.",
     )
     schema_: TopicSchema | None = Field(
         alias="schema",
@@ -210,7 +208,7 @@ class TopicSpec(Model):
     )
     replay_policy: ReplayPolicy | None = Field(
         default=None,
-        description="What replays need if they write to this topic or copy its records elsewhere. The cluster's policy applies as well: the stricter one counts.",
+        description="Approvals that replays need if they write to this topic or copy its records elsewhere. The cluster's policy applies as well: the stricter policy wins.",
     )
 
 
@@ -221,11 +219,10 @@ class TopicStatus(Status):
     topic_id: str | None = Field(default=None, description="Kafka's id of the topic; a recreated topic has another.")
     origin: TopicOrigin | None = Field(
         default=None,
-        description="Whether Sluice created the topic for this object (`Created`) or found it in Kafka (`Adopted`). Not"
-        " set if an earlier release applied the object and didn't record this.",
+        description="Whether Sluice created the topic for this object (`Created`) or found it in Kafka (`Adopted`). Missing if an earlier release of Sluice applied the object and didn't record this.",
     )
     partitions: int | None = Field(default=None, description="Number of partitions in Kafka.")
-    replicas: int | None = Field(default=None, description="Replicas of a partition in Kafka.")
+    replicas: int | None = Field(default=None, description="Number of replicas of each partition in Kafka.")
     retention: AppliedRetention | None = Field(
         default=None, description="The retention class that the topic has in Kafka."
     )
@@ -233,16 +230,16 @@ class TopicStatus(Status):
         default=None, description="What a shorter retention would delete, while it waits for consent."
     )
     retention_watch: RetentionWatch | None = Field(
-        default=None, description="With `untilConsumedBy`, or `lateRecords: Accept` in the class: an earlier look."
+        default=None,
+        description="Result of Sluice's last recorded check of the topic's records. Sluice compares later checks with it, to find records that are deleted too early. Present only with `spec.retention.untilConsumedBy`, or if the class has `lateRecords: Accept`.",
     )
     deletion_window: str | None = Field(
-        default=None, description="Time for which the topic stays, and can be restored, if this object is deleted."
+        default=None, description="Time for which the topic is kept, and can be restored, if this object is deleted."
     )
     floors: list[Floor] = Field(
         default_factory=list,
         max_length=MAX_FLOORS,
-        description="Promises of the topic's class, and of its former ones. Until they are kept, Sluice neither deletes"
-        " the topic nor shortens its retention.",
+        description="Minimum retention times (`atLeast`) that the topic's present and former retention classes have promised. Until these times have passed, Sluice neither deletes the topic nor shortens its retention.",
     )
     config_keys: list[str] = Field(
         default_factory=list,
@@ -250,6 +247,6 @@ class TopicStatus(Status):
     )
     ignored_config: list[str] = Field(
         default_factory=list,
-        description="Keys of `spec.config` that Kafka accepted and didn't change. They are tried again when the spec"
+        description="Keys of `spec.config` whose new values Kafka accepted but didn't apply. Sluice tries them again when the spec"
         " changes.",
     )

@@ -41,7 +41,7 @@ class Canary(Model):
         default=60,
         ge=0,
         le=604_800,
-        description=f"{_SOAK}: the first node, and the first broker if that is another. 0: no pause and no analysis.",
+        description=f"{_SOAK}. This applies to the first node, and also to the first broker if the first node is no broker. 0: no pause and no analysis.",
     )
     steps: list[Step] = Field(
         default_factory=list,
@@ -62,18 +62,23 @@ class Upgrade(Model):
 
     canary: Canary = Field(default=Canary(), description="The first nodes, and the steps after them.")
     soak_seconds: int = Field(
-        default=60, ge=0, le=604_800, description=f"{_SOAK}: all of them, at the end. 0: no pause and no analysis."
+        default=60,
+        ge=0,
+        le=604_800,
+        description=f"{_SOAK}. This is the last soak, after all nodes are upgraded. 0: no pause and no analysis.",
     )
     progress_deadline_seconds: int = Field(
         default=600,
         ge=10,
         le=604_800,
-        description="Seconds within which an upgraded node must be ready, with all of its replicas in sync, and for which it may be away later. Otherwise the upgrade is rolled back. Log recovery after a crash counts too, so large disks need more.",
+        description="Seconds within which an upgraded node must be ready, with all of its replicas in sync. The same limit applies if the node becomes unavailable later in the upgrade. If a node takes longer, the upgrade is rolled back. Log recovery after a crash counts too, so large disks need more.",
     )
-    analysis: Analysis = Field(default=Analysis(), description="When an upgrade has failed.")
+    analysis: Analysis = Field(
+        default=Analysis(), description="Criteria by which Sluice decides that an upgrade has failed."
+    )
     finalize: Finalize = Field(
         default=Finalize.MANUAL,
-        description=f"When feature levels are raised after an upgrade to another version. `Manual`: when you ask for it, with `kubectl sluice upgrade finalize` or a new value of the annotation `{FINALIZE_ANNOTATION}`. `AfterSoak`: after the last soak. After that, you can't go back to the older version.",
+        description=f"When feature levels are raised after an upgrade to another version. `Manual`: when you ask for it, with `kubectl sluice upgrade finalize` or a new value of the annotation `{FINALIZE_ANNOTATION}`. `AfterSoak`: after the last soak. Once the levels are raised, you can't go back to the older version.",
     )
 
 
@@ -98,20 +103,22 @@ class UpgradedNode(Model):
     """A node that runs what is upgraded to."""
 
     id: int = Field(description="Kafka's node id.")
-    since: str = Field(description="When its upgrade began.")
+    since: str = Field(description="When the node's upgrade began.")
     ready: bool = Field(default=False, description="Whether the node was ready at the latest check.")
     interruptions: int = Field(
-        default=0, description="How often it has ceased to be ready since it was upgraded, or since the last soak."
+        default=0,
+        description="How often the node has ceased to be ready since it was upgraded, or since the last soak.",
     )
     hopeless_since: str | None = Field(
-        default=None, description="Since when it has been crashing, or without its image; missing otherwise."
+        default=None,
+        description="Since when the node has been crashing, or unable to pull its image. Missing otherwise.",
     )
     behind_since: str | None = Field(
         default=None,
-        description="Since when it has been ready without having caught up with the other nodes; missing if it has caught up once.",
+        description="Since when the node has been ready without having caught up with the other nodes. Missing once it has caught up.",
     )
     caught_up: bool | None = Field(
-        default=None, description="Whether it has caught up with the others since it was upgraded."
+        default=None, description="Whether the node has caught up with the other nodes since it was upgraded."
     )
 
 
@@ -119,8 +126,8 @@ class FeatureChange(Model):
     """A feature level that can be raised, now that every node runs the new version."""
 
     name: str = Field(description="Name of the feature.")
-    level: int = Field(description="Level that is finalised.")
-    to: int = Field(description="Level to which it can be raised.")
+    level: int = Field(description="Level that is finalized now.")
+    to: int = Field(description="Level to which the feature can be raised.")
     irreversible: bool = Field(
         description="True if the level can't be lowered again, so that no older version can run the cluster any more."
     )
@@ -130,7 +137,7 @@ class UpgradeStatus(Model):
     """The latest upgrade: of version, image, static configuration or pod template."""
 
     phase: UpgradePhase = Field(
-        description="`Progressing`, `RollingBack`, `RolledBack` (it isn't tried again until the spec changes), `Reverted` (the spec no longer asks for it), or `Complete`."
+        description="`Progressing`, `RollingBack`, `RolledBack` (the upgrade isn't tried again until the spec changes), `Reverted` (the spec no longer asks for it), or `Complete`."
     )
     target: str = Field(
         description="Goal of the upgrade, as two hashes: of the spec, and of the release of Sluice that creates the pods."
@@ -138,20 +145,22 @@ class UpgradeStatus(Model):
     what: str = Field(description="What the upgrade changes.")
     cause: UpgradeCause = Field(
         default=UpgradeCause.SPEC,
-        description="`Spec`: the spec has changed. `Release`: another release of Sluice creates other pods from the same spec; nodes are restarted in maintenance windows only, unless `atOnce`.",
+        description="`Spec`: the spec has changed. `Release`: another release of Sluice creates other pods from the same spec; nodes are restarted in maintenance windows only, unless `atOnce` is true.",
     )
     at_once: bool = Field(default=False, description="Whether somebody asked not to wait for a maintenance window.")
-    from_version: str | None = Field(default=None, description="Kafka version of the nodes when it began.")
+    from_version: str | None = Field(default=None, description="Kafka version of the nodes when the upgrade began.")
     to_version: str | None = Field(default=None, description="Kafka version after the upgrade.")
-    started_at: str = Field(description="When it began.")
-    ended_at: str | None = Field(default=None, description="When it was complete, or rolled back.")
+    started_at: str = Field(description="When the upgrade began.")
+    ended_at: str | None = Field(default=None, description="When the upgrade was completed or rolled back.")
     nodes: list[UpgradedNode] = Field(
         default_factory=list,
         description="Upgraded nodes that haven't been rolled back, in the order of their upgrade.",
     )
-    soaked: int = Field(default=0, description="Number of upgraded nodes when the latest soak had passed.")
+    soaked: int = Field(
+        default=0, description="Number of nodes that were upgraded when the latest soak ended successfully."
+    )
     evidence: list[str] = Field(default_factory=list, description="Why the upgrade was rolled back.")
     retry: str | None = Field(
         default=None,
-        description=f"Token of the annotation `{RETRY_ANNOTATION}` when the upgrade began. Another value retries the upgrade.",
+        description=f"Value of the annotation `{RETRY_ANNOTATION}` when the upgrade began. Another value retries the upgrade.",
     )

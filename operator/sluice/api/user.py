@@ -7,8 +7,11 @@ from typing import Final
 
 from pydantic import Field
 
+from sluice.api.backpressure import BackpressureConsent, Slowed
 from sluice.api.base import ClusterReference, Model, Status, Timestamp, cel, rules, worded
 from sluice.api.keys import REVOKE_ANNOTATION, ROTATE_ANNOTATION, FormerLogin, Login, NextLogin, UserKeys
+from sluice.api.restarts import MOST_WORKLOADS, Restart, RestartWindow, WorkloadName
+from sluice.api.tokens import LONGEST_SUBJECT, UserTokens
 
 USER_NAME: Final = "^[a-zA-Z0-9._-]{1,64}$"
 """Names of principals that Sluice makes credentials for."""
@@ -20,6 +23,13 @@ class AuthenticationType(StrEnum):
     TLS = "TLS"
     SCRAM_SHA_512 = "SCRAM-SHA-512"
     EXTERNAL = "External"
+    SERVICE_ACCOUNT = "ServiceAccount"
+    OIDC = "OIDC"
+
+    @property
+    def by_token(self) -> bool:
+        """Whether clients show a token that somebody else issues."""
+        return self in (AuthenticationType.SERVICE_ACCOUNT, AuthenticationType.OIDC)
 
 
 class UserOrigin(StrEnum):
@@ -88,7 +98,7 @@ class Acl(Model):
         default=None,
         min_length=1,
         max_length=1000,
-        description="Name or prefix of the resource; `*` alone, with pattern Literal, means every one.",
+        description="Name or prefix of the resource; `*` alone, with pattern Literal, means all resources of this kind.",
     )
     pattern: PatternType = Field(default=PatternType.LITERAL, description="How the name is compared.")
     operations: list[Operation] = Field(
@@ -130,12 +140,31 @@ class UserSpec(Model):
         # Every User from before authentication External has such a name: the rule holds nothing up.
         cel(
             f"!has(self.userName) || self.authentication == 'External' || self.userName.matches('{USER_NAME}')",
-            "userName has a character that isn't allowed, or more than 64: use only letters, digits and the characters "
-            '"." "_" "-" (with authentication: External it can be any principal\'s)',
+            'userName has a character that isn\'t allowed, or more than 64: use only letters, digits and the characters "." "_" "-" (with authentication: External, it can be the name of any principal)',
         ),
         cel(
             "!has(self.keys) || self.authentication != 'External'",
-            "with authentication: External, Sluice has no credentials to rotate: leave out keys",
+            "with authentication: External, Sluice has no credentials to rotate: leave out spec.keys",
+        ),
+        cel(
+            "has(self.serviceAccountName) == (self.authentication == 'ServiceAccount')",
+            "authentication: ServiceAccount and serviceAccountName need each other: set both, or leave both out",
+        ),
+        cel(
+            "has(self.subject) == (self.authentication == 'OIDC')",
+            "authentication: OIDC and spec.subject need each other: set both, or leave both out",
+        ),
+        cel(
+            "!(self.authentication in ['ServiceAccount', 'OIDC']) || !has(self.keys) || !(has(self.keys.passwordLifetime) || has(self.keys.certificateLifetime))",
+            "the issuer decides how long tokens live: leave out keys.passwordLifetime and keys.certificateLifetime",
+        ),
+        cel(
+            "!(has(self.restartOnRotation) || has(self.secretMountPath)) || self.authentication != 'External'",
+            "with authentication: External, Sluice creates no Secret: leave out restartOnRotation and secretMountPath",
+        ),
+        cel(
+            "!has(self.restartWindows) || has(self.restartOnRotation)",
+            "restartWindows has no effect without restartOnRotation: list the workloads there, or leave it out",
         ),
     )
 
@@ -143,21 +172,39 @@ class UserSpec(Model):
     user_name: str | None = Field(
         default=None,
         pattern=r"^[^*\x00-\x1f][^\x00-\x1f]*$",
-        json_schema_extra=worded("userName begins with *, which is everybody, or has a line break: name one principal"),
+        json_schema_extra=worded(
+            "userName begins with * (which means all users), or has a line break: name one principal"
+        ),
         min_length=1,
         max_length=500,
         description="Name of the principal (`User:<name>`). Default: the object's name. Allowed: letters, digits, `.`, `_` and"
-        " `-`, at most 64. With `authentication: External` it can be any, such as `CN=shop,O=Example`.",
+        " `-`, at most 64 characters. With `authentication: External`, any name is allowed, such as `CN=shop,O=Example`.",
     )
     authentication: AuthenticationType = Field(
         default=AuthenticationType.TLS,
-        description="How the user authenticates: a client certificate or a password (SCRAM). `External`: with credentials that it already has. Sluice then manages ACLs and quotas only, creates no Secret, and leaves passwords as they are.",
+        description="How the user authenticates: a client certificate, a password (SCRAM), or a token of Kubernetes (`ServiceAccount`) or of another issuer (`OIDC`). `External`: with credentials that it already has. Sluice then manages ACLs and quotas only, creates no Secret, and leaves passwords as they are.",
+    )
+    service_account_name: str | None = Field(
+        default=None,
+        max_length=253,
+        pattern=r"^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$",
+        json_schema_extra=worded(
+            "serviceAccountName has to be the name of a ServiceAccount in the User's own namespace, without that namespace"
+        ),
+        description="With `authentication: ServiceAccount`: the ServiceAccount in this namespace whose tokens log in as this user.",
+    )
+    subject: str | None = Field(
+        default=None,
+        max_length=LONGEST_SUBJECT,
+        pattern=r"^[^\x00-\x20]([^\x00-\x1f]*[^\x00-\x20])?$",
+        json_schema_extra=worded("subject has to be one line, without spaces at its ends"),
+        description="With `authentication: OIDC`: tokens with exactly this value in the listener's `subjectClaim` log in as this user.",
     )
     listener: str | None = Field(
         default=None,
         min_length=1,
         max_length=11,
-        description="Listener of the cluster (`spec.listeners`) whose addresses the Secret has. Default: the listener that the Secret already has; for a new Secret one within Kubernetes (`ClusterIP`), if one fits the authentication.",
+        description="Listener of the cluster (`spec.listeners`) whose addresses are written to the User's Secret. Default: the listener that the Secret already uses. A new Secret gets a `ClusterIP` listener, if one has the User's type of authentication.",
     )
     acls: list[Acl] = Field(
         default_factory=list,
@@ -169,6 +216,9 @@ class UserSpec(Model):
         description="Consent to taking over a principal that has passwords (SCRAM), ACLs or quotas in Kafka that Sluice didn't create. Its password is replaced (not with `authentication: External`), so clients with the former password can't connect any more. Its ACLs and quotas are replaced with those of this object. Without this consent, such a User is refused (`Conflict`). Sluice's own principal can't be taken over.",
     )
     quotas: Quotas | None = Field(default=None, description="Limits for this user.")
+    backpressure: BackpressureConsent | None = Field(
+        default=None, description="Terms on which ConsumerGroups may slow this user."
+    )
     keys: UserKeys | None = Field(
         default=None,
         description="When the credentials are rotated. Each field replaces that of the cluster's `spec.keys.users`. The cluster needs `spec.keys`.",
@@ -180,6 +230,27 @@ class UserSpec(Model):
         description="Name of the Secret that receives credentials and client configurations; `<name>-kafka` unless "
         "set.",
     )
+    secret_mount_path: str | None = Field(
+        default=None,
+        max_length=200,
+        pattern=r"^(/[A-Za-z0-9._-]+)+/?$",
+        json_schema_extra=worded(
+            "secretMountPath has to be an absolute path of letters, digits and the characters . _ - such as /etc/kafka-user"
+        ),
+        description="Folder at which pods mount the Secret, such as `/etc/kafka-user`. If it is set, the Secret also has client configurations that refer to the mounted files by path.",
+    )
+    restart_on_rotation: list[WorkloadName] | None = Field(
+        default=None,
+        max_length=MOST_WORKLOADS,
+        json_schema_extra={"x-kubernetes-list-type": "set"},
+        description="Workloads of this namespace, such as `Deployment/billing`, `StatefulSet/NAME` or `DaemonSet/NAME`. Sluice restarts them one at a time when the credentials or trusted CAs in the Secret change. You need the right to patch them.",
+    )
+    restart_windows: list[RestartWindow] | None = Field(
+        default=None,
+        min_length=1,
+        max_length=20,
+        description="Times in which the restarts of `restartOnRotation` may begin. Clients whose credentials end before the next window don't wait. Default: any time.",
+    )
 
 
 class UserStatus(Status):
@@ -189,23 +260,37 @@ class UserStatus(Status):
     cluster_id: str | None = Field(default=None, description="Cluster id of the Kafka that has the principal.")
     origin: UserOrigin | None = Field(
         default=None,
-        description="Whether Sluice created the principal for this object (`Created`) or found it in Kafka (`Adopted`)."
-        " With `authentication: External`, an adopted one keeps its ACLs and quotas when the object is deleted. Not set"
-        " if an earlier release applied the object.",
+        description="Whether Sluice created the principal for this object (`Created`) or found it in Kafka (`Adopted`). With `authentication: External`, an adopted principal keeps its ACLs and quotas when the object is deleted. Missing if an earlier release of Sluice applied the object.",
     )
     secret_name: str | None = Field(default=None, description="Secret with credentials and client configurations.")
     certificate_not_after: Timestamp | None = Field(
         default=None, description="When the client certificate expires. It is renewed before that."
     )
+    slowed: Slowed | None = Field(
+        default=None,
+        description="The quota that limits this user's writes. Present only while ConsumerGroups slow the user.",
+    )
     login: Login | None = Field(default=None, description="The login in the Secret, if the cluster has `spec.keys`.")
-    next_login: NextLogin | None = Field(default=None, description="The login that is about to replace it.")
+    next_login: NextLogin | None = Field(
+        default=None, description="The login that is about to replace the one in the Secret."
+    )
     former_logins: list[FormerLogin] = Field(
         default_factory=list, description="Logins that were replaced, and are still valid."
     )
+    tokens: UserTokens | None = Field(default=None, description="The tokens that log in as this user.")
+    tokens_revoke: str | None = Field(
+        default=None,
+        description=f"Value of `{REVOKE_ANNOTATION}` for which tokens are being revoked. Present only until every broker has confirmed the revocation.",
+    )
+    principals: list[str] = Field(
+        default_factory=list,
+        description="On an external cluster with `spec.keys`: the principals that have this User's ACLs and quotas.",
+    )
+    restarts: list[Restart] = Field(default_factory=list, description="Workloads in `spec.restartOnRotation`.")
     rotate: str | None = Field(
         default=None, description=f"Last value of the annotation `{ROTATE_ANNOTATION}` that Sluice has carried out."
     )
     revoke: str | None = Field(
         default=None,
-        description=f"Last value of the annotation `{REVOKE_ANNOTATION}` that Sluice has carried out on every broker that serves.",
+        description=f"Last value of the annotation `{REVOKE_ANNOTATION}` that Sluice has carried out on every broker that is available.",
     )

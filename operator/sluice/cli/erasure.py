@@ -43,9 +43,12 @@ def erase(
         Path | None, typer.Option(help="File with the key, or - for stdin. A line break at its end is ignored.")
     ] = None,
     encoding: Annotated[Encoding, typer.Option(help="How the key is written; text is UTF-8.")] = Encoding.TEXT,
-    name: Annotated[str | None, typer.Option(help="Name of the Erasure, such as a ticket's. Not the key.")] = None,
+    name: Annotated[
+        str | None, typer.Option(help="Name of the Erasure, such as a ticket number. Don't use the key as the name.")
+    ] = None,
     allow_early_compaction: Annotated[
-        bool, typer.Option("--allow-early-compaction", help="Lift the topic's min.compaction.lag.ms meanwhile.")
+        bool,
+        typer.Option("--allow-early-compaction", help="Lift the topic's min.compaction.lag.ms during the erasure."),
     ] = False,
     timeout: Timeout = 600,
     namespace: Namespace = None,
@@ -53,7 +56,7 @@ def erase(
 ) -> None:
     """Erase all records of a key from a topic. Without --key and --key-file, it asks for the key.
 
-    Exit code 0: the key's values are gone. 3: not yet. 1: they stay, or the key wasn't found.
+    Exit code 0 if the key's values are gone, 3 if they aren't gone yet, and 1 if they remain or the key wasn't found.
     """
     from sluice.cli.erasure_run import Request, given_key, run_erase
 
@@ -72,7 +75,7 @@ def approve(
     erasure: Name,
     plan: Annotated[str | None, typer.Option(help="Hash of the plan that you have read.")] = None,
     break_glass: Annotated[
-        str | None, typer.Option(metavar="REASON", help="Let it begin without approvals, for this reason.")
+        str | None, typer.Option(metavar="REASON", help="Let the erasure begin without approvals, for this reason.")
     ] = None,
     namespace: Namespace = None,
     context: Context = None,

@@ -21,11 +21,13 @@ def register(app: typer.Typer) -> None:
 def release(
     hold: Annotated[str, typer.Argument(metavar="HOLD", help="Name of the RetentionHold.")],
     reason: Annotated[str, typer.Option(help="Why, for the audit log.")],
-    yes: Annotated[bool, typer.Option("--yes", help="Release it, instead of only showing what that does.")] = False,
+    yes: Annotated[
+        bool, typer.Option("--yes", help="Release the hold, instead of only showing what a release would do.")
+    ] = False,
     namespace: Namespace = None,
     context: Context = None,
 ) -> None:
-    """Show what Kafka deletes after a hold, and release it with --yes."""
+    """Show what Kafka would delete if a hold were released. With --yes, release the hold."""
     from sluice.cli.hold_release import run_release
 
     raise typer.Exit(run_release(hold, reason, yes, namespace, context))

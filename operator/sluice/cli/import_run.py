@@ -36,7 +36,12 @@ def run_strimzi(cluster: str, file: str, folder: Path | None, namespace: str | N
     except (OSError, UnicodeDecodeError, yaml.YAMLError) as error:
         typer.echo(f"{file} can't be read: {error}", err=True)
         return 1
-    return _write(convert(resources, cluster, namespace), folder)
+    made = convert(resources, cluster, namespace)
+    if not (made.manifests or made.left_out or made.skipped):
+        source = "the input" if file == "-" else file
+        typer.echo(f"found nothing to convert: {source} has no KafkaTopic or KafkaUser", err=True)
+        return 1
+    return _write(made, folder)
 
 
 async def _import(name: str, namespace: str, context: str | None) -> Conversion:

@@ -13,7 +13,7 @@ from typing import Any, Final
 
 import typer
 
-from sluice.api.base import API_VERSION
+from sluice.api.base import API_VERSION, PAUSED_ANNOTATION
 from sluice.api.objects import Cluster
 from sluice.cli.kubernetes import annotate
 from sluice.kube.client import Kube
@@ -31,6 +31,11 @@ async def inventory_of(kube: Kube, cluster: Cluster, what: str = "") -> Inventor
     Raises:
         typer.Exit: there is none, or the operator can't read that Kafka.
     """
+    if cluster.paused:
+        typer.echo(
+            f"{cluster.name} can't be read while it is paused: remove its annotation {PAUSED_ANNOTATION}", err=True
+        )
+        raise typer.Exit(1)
     request_token = what + token(datetime.now(UTC), secrets.token_hex(4))
     await annotate(kube, cluster, {IMPORT_ANNOTATION: request_token})
     try:

@@ -13,12 +13,17 @@ import typer
 from sluice.api.base import API_VERSION, PAUSED_ANNOTATION, ConditionType
 from sluice.api.keys import REVOKE_ANNOTATION, ROTATE_ANNOTATION
 from sluice.api.objects import Cluster, User, cluster_key, parse
+from sluice.api.restarts import RestartState
 from sluice.cli.kubernetes import annotate, current_namespace, kubernetes, one
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError
+from sluice.plan.read_only import is_read_only
 from sluice.plan.replay.control import token
-from sluice.plan.text import named
-from sluice.plan.user.rotation import unsupported
+from sluice.plan.text import named, some
+from sluice.plan.times import stamp
+from sluice.plan.user.former_logins import in_full, recent_clients
+from sluice.plan.user.principals import in_the_way
+from sluice.plan.user.rotation import nothing_to_rotate, policy_of, unsupported
 
 _PAUSE: Final = 0.2
 
@@ -40,7 +45,7 @@ def run_request(
 async def request(kube: Kube, user: User, reason: str, seconds: float, *, revoke: bool) -> int:
     """As `run_request`, for a User that was read."""
     cluster = await _cluster(kube, user)
-    if (why := refusal(user, cluster)) is not None:
+    if (why := (None if revoke else nothing_to_rotate(user)) or refusal(user, cluster, revoke=revoke)) is not None:
         typer.echo(f"{user.name}: nothing was changed: {why}", err=True)
         return 1
     value = " ".join([token(datetime.now(UTC), secrets.token_hex(4)), *reason.split()])
@@ -66,11 +71,19 @@ async def _cluster(kube: Kube, user: User) -> Cluster | None:
     return None if body is None else parse(body, to_act=False)
 
 
-def refusal(user: User, cluster: Cluster | None) -> str | None:
+def refusal(user: User, cluster: Cluster | None, *, revoke: bool) -> str | None:
     """The reason that the operator would refuse the request, or None if none is known."""
     if user.paused:
         return f"the User is paused: remove its annotation {PAUSED_ANNOTATION} first"
-    return None if cluster is None else unsupported(user, cluster)
+    if cluster is None:
+        return None
+    if is_read_only(cluster):
+        return (
+            f"MessagingCluster {cluster.name} has spec.external.readOnly: true, so Sluice changes no credentials there"
+        )
+    if user.status.principals and not revoke:
+        return in_the_way(user.status.former_logins, policy_of(user, cluster), datetime.now(UTC))
+    return unsupported(user, cluster)
 
 
 def unconfirmed(user: User, seconds: float, *, revoke: bool) -> str:
@@ -84,18 +97,46 @@ def unconfirmed(user: User, seconds: float, *, revoke: bool) -> str:
 def outcome(user: User, cluster: Cluster | None, *, revoke: bool) -> str:
     """The message for a confirmed request: its result, and the remaining steps."""
     status = user.status
-    new = f"Secret {status.secret_name} has the new login {status.login.name if status.login else ''}"
+    noun = "principal" if status.principals else "login"
+    new = f"Secret {status.secret_name} has the new {noun} {status.login.name if status.login else ''}"
     if not revoke:
-        former = named("login", [login.name for login in status.former_logins], "stay")
+        former = named(noun, [login.name for login in status.former_logins], "stay")
+        until = "until the next rotation, or keys.maxOverlap" if status.principals else "while in use"
         stay = (
-            f" The former {former} valid while in use: restart clients with the new Secret."
-            if status.former_logins
-            else ""
+            f" The former {former} valid {until}: restart clients with the new Secret." if status.former_logins else ""
         )
-        return f"{user.name}: {new}.{stay}"
-    message = f"{user.name}: every broker that serves refuses its former logins. {new}: restart clients with it."
+        return f"{user.name}: {new}.{stay}{_clients(user, datetime.now(UTC))}{_restarts(user)}"
+    message = f"{user.name}: every running broker refuses its former {noun}s. {new}: restart clients with it."
+    if status.principals:
+        message += (
+            "\nWarning: Kafka doesn't close open connections. They keep the rights that it gives without an ACL of"
+            " their own: by User:*, by super.users, or for lack of an authorizer."
+        )
+    if status.tokens is not None and status.tokens.not_before is not None:
+        message = (
+            f"{user.name}: every running broker refuses its tokens from before {stamp(status.tokens.not_before)}. Newer"
+            " tokens work: replace its pods, or make its clients fetch new tokens."
+        )
     if away := [node.name for node in (cluster.status.nodes if cluster else ()) if not node.ready]:
         message += (
             f"\nWarning: {named('node', away, 'are')} not ready. Such a node learns of this from the controllers."
         )
-    return message
+    return message + _restarts(user)
+
+
+def _clients(user: User, now: datetime) -> str:
+    """Further lines about the clients that haven't switched."""
+    return "".join(
+        f"\nThe former login {login.name} is in use by {in_full(login, addresses)}."
+        for login in user.status.former_logins
+        if (addresses := recent_clients(login, now))
+    )
+
+
+def _restarts(user: User) -> str:
+    """Further lines about the workloads in ``restartOnRotation``."""
+    restarts = user.status.restarts
+    coming = [one.workload for one in restarts if one.state in (RestartState.WAITING, RestartState.ROLLING_OUT)]
+    trouble = [one for one in restarts if one.message and one.workload not in coming]
+    lines = [f"Sluice restarts {some(coming)}: see the User's condition ClientsRestarted."] if coming else []
+    return "".join(f"\n{line}" for line in [*lines, *(f"Warning: {one.workload}: {one.message}" for one in trouble)])

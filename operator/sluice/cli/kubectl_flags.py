@@ -83,7 +83,8 @@ class Group(Quick, TyperGroup):
             return super().resolve_command(ctx, args)
         except typer.TyperException as error:
             if args and args[0] in _KUBECTL_COMMANDS:
-                error.message = f"{error.message.rstrip('.')}. Use kubectl {args[0]} without sluice."
+                verb = "get" if args[0] in ("list", "ls") else args[0]
+                error.message = f"{error.message.rstrip('.')}. Use kubectl {verb} without sluice."
             raise
 
 

@@ -16,12 +16,14 @@ from sluice.cli.kubectl_flags import Group
 MODULES: Final = (
     "sluice.cli.container_commands",
     "sluice.cli.user_commands",
+    "sluice.cli.replay.commands",
     "sluice.cli.import_command",
     "sluice.cli.retention",
     "sluice.cli.hold",
     "sluice.cli.keys",
     "sluice.cli.erasure",
     "sluice.cli.topic",
+    "sluice.cli.group",
 )
 """Modules that have commands, in the order of the help."""
 

@@ -10,15 +10,19 @@ from sluice.kube.errors import AlreadyExistsError, KubeError, NotFoundError
 _ADDED: Final = re.compile(r'admission webhook "[^"]*" denied the request: |Invalid value: "object": ')
 """Prefixes that the API server adds to Sluice's messages."""
 
+_NAMESPACE: Final = re.compile(r"/namespaces/([^/]+)/replayjobs")
+"""The namespace in the path of the refused request, with which an error's text begins."""
+
 
 def in_words(error: KubeError) -> str:
     """The error as a message for the user, with the remedy if one is known."""
     details = error.body.get("details") or {}
     kind, name = details.get("kind"), details.get("name")
     if isinstance(error, AlreadyExistsError) and kind == "replayjobs":
+        there = f" -n {found[1]}" if (found := _NAMESPACE.search(str(error))) else ""
         return (
             f"ReplayJob {name} exists already: choose another name, or delete it first (kubectl delete replayjob"
-            f" {name}). To run a replay again that was completed or cancelled, add another --run-id, too"
+            f" {name}{there}). To run a replay again that was completed or cancelled, add another --run-id, too"
         )
     if isinstance(error, NotFoundError) and kind == "namespaces":
         return f"namespace {name} doesn't exist: name another one with -n"

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 import typer
 
 from sluice.cli.kubernetes import kubernetes
-from sluice.kube.remove_finalizers import let_go
+from sluice.kube.remove_finalizers import remove_finalizers
 
 
 def run_let_go(namespaces: Sequence[str], context: str | None) -> int:
@@ -19,6 +19,6 @@ def run_let_go(namespaces: Sequence[str], context: str | None) -> int:
 async def _run(namespaces: Sequence[str], context: str | None) -> int:
     async with kubernetes(context) as kube:
         for namespace in namespaces:
-            count = await let_go(kube, (namespace,))
+            count = await remove_finalizers(kube, (namespace,))
             typer.echo(f"{namespace}: finalizers removed from {count} object{'' if count == 1 else 's'}")
     return 0

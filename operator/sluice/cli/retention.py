@@ -18,7 +18,9 @@ class Output(StrEnum):
     CSV = "csv"
 
 
-Format = Annotated[Output | None, typer.Option("--output", "-o", help="Print the report for programs or spreadsheets.")]
+Format = Annotated[
+    Output | None, typer.Option("--output", "-o", help="Print the report in a format for programs or spreadsheets.")
+]
 
 
 def register(app: typer.Typer) -> None:
@@ -30,14 +32,14 @@ def register(app: typer.Typer) -> None:
 
 
 def report(cluster: ClusterName, output: Format = None, namespace: Namespace = None, context: Context = None) -> None:
-    """Show each topic's class, oldest record and holds, and how long a record stays that is written now."""
+    """Show each topic's class, oldest record and holds, and how long a record written now will be kept."""
     from sluice.cli.retention_report import run_report
 
     raise typer.Exit(run_report(cluster, output.value if output else None, namespace, context))
 
 
 def changes(cluster: ClusterName, output: Format = None, namespace: Namespace = None, context: Context = None) -> None:
-    """Show shorter retentions that wait for consent: the records and bytes that would go, and who needs them."""
+    """Show shorter retentions that wait for consent: the records and bytes to be deleted, and who needs them."""
     from sluice.cli.retention_report import run_changes
 
     raise typer.Exit(run_changes(cluster, output.value if output else None, namespace, context))

@@ -42,7 +42,7 @@ async def _rows(name: str, namespace: str, context: str | None) -> list[Row]:
                 "the operator is of an earlier release, which has no such report: upgrade the operator", err=True
             )
             raise typer.Exit(1)
-        missing = f"classes of topics are missing where a namespace other than {namespace} has the Topic"
+        missing = f"the retention class isn't shown for topics whose Topic is in a namespace other than {namespace}"
         topics = await list_visible(kube, ["Topic"], namespace, missing)
     return rows(facts, (namespace, name), topics, datetime.now(UTC))
 

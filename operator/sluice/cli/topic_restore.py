@@ -94,7 +94,7 @@ async def _await(kube: Kube, window: DeletedTopic, end: float) -> int:
         body = await kube.get(API_VERSION, KIND, window.namespace, window.name)
         topic = await kube.get(API_VERSION, "Topic", former.namespace, former.name)
         if body is None:
-            _fail(f"topic {window.spec.topic_name} wasn't restored, because its window has just ended")
+            _fail(f"topic {window.spec.topic_name} wasn't restored, because its deletion window has just ended")
         if topic is None:
             _fail(f"Topic {former.namespace}/{former.name} was deleted again. If Git manages it, put it back there")
         restored, condition = parse(body, to_act=False).status.restored, ready(topic)

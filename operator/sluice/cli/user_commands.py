@@ -1,5 +1,5 @@
-"""The commands for people: ``kubectl sluice status``, ``doctor``, ``rebalance``, ``replay …``, ``upgrade …``,
-``audit`` and ``let-go``.
+"""The commands ``kubectl sluice status``, ``doctor``, ``rebalance``, ``upgrade …`` and ``let-go``, and the options that
+all commands for people share.
 
 Everything here can be had with kubectl alone; these show it better. What a command needs is imported when it runs.
 """
@@ -13,7 +13,6 @@ from typing import Annotated
 
 import typer
 
-from sluice.cli.durations import seconds
 from sluice.cli.kubectl_flags import Command, Group, with_kubeconfig
 
 Namespace = Annotated[
@@ -21,40 +20,7 @@ Namespace = Annotated[
 ]
 Context = Annotated[str | None, typer.Option("--context", help="Context of the kubeconfig.")]
 Everywhere = Annotated[bool, typer.Option("--all-namespaces", "-A", help="All namespaces.")]
-Job = Annotated[str, typer.Argument(metavar="JOB", help="Name of the ReplayJob.")]
 ClusterName = Annotated[str, typer.Argument(metavar="CLUSTER", help="Name of the MessagingCluster.")]
-Start = Annotated[
-    str | None,
-    typer.Option(
-        "--from",
-        help="Start of the range, inclusive: Earliest, an offset, a time (RFC 3339, or 2026-11-01 for 00:00 "
-        "UTC), 6h or 7d (ago), or snapshot:NAME.",
-        show_default="Earliest",
-    ),
-]
-End = Annotated[
-    str | None,
-    typer.Option(
-        "--to",
-        help="End of the range, exclusive: Latest, or as for --from. With --rewind the new position of the "
-        "group: also Earliest, or +N or -N offsets from where it is.",
-        show_default="Latest",
-    ),
-]
-AuditUser = Annotated[
-    str | None,
-    typer.Option(
-        "--user",
-        metavar="[NAMESPACE/]NAME",
-        help="User whose credentials read the audit log; it needs an ACL for Read.",
-    ),
-]
-AuditConfig = Annotated[
-    Path | None,
-    typer.Option(
-        "--config", help="Instead of --user: file with librdkafka's configuration as JSON, as in Users' Secrets."
-    ),
-]
 
 
 class Output(StrEnum):
@@ -66,23 +32,22 @@ class Output(StrEnum):
 
 def register(app: typer.Typer) -> None:
     """Add the commands to ``app``."""
-    _add(app, status, doctor, rebalance, audit, let_go)
-    replay = typer.Typer(cls=Group, no_args_is_help=True, help="Create, watch and control replays.")
-    _add(replay, create, plan, approve, watch, suspend, resume, cancel, revoke, undo, report)
-    app.add_typer(replay, name="replay")
+    add(app, status, doctor, rebalance, let_go)
     upgrade = typer.Typer(cls=Group, no_args_is_help=True, help="Control a cluster's upgrade.")
-    _add(upgrade, finalize, retry, roll)
+    add(upgrade, finalize, retry, roll)
     app.add_typer(upgrade, name="upgrade")
 
 
-def _add(app: typer.Typer, *commands: Callable[..., None]) -> None:
+def add(app: typer.Typer, *commands: Callable[..., None]) -> None:
+    """Add commands that take kubectl's flags."""
     for command in commands:
         app.command(cls=Command)(with_kubeconfig(command))
 
 
 def status(
     output: Annotated[
-        Output | None, typer.Option("--output", "-o", help="Print the objects for programs, as kubectl get does.")
+        Output | None,
+        typer.Option("--output", "-o", help="Print the objects in a machine-readable format, as kubectl get does."),
     ] = None,
     namespace: Namespace = None,
     everywhere: Everywhere = False,
@@ -97,7 +62,7 @@ def status(
 def doctor(
     cluster: ClusterName,
     output: Annotated[
-        Output | None, typer.Option("--output", "-o", help="Print the findings for programs instead of people.")
+        Output | None, typer.Option("--output", "-o", help="Print the findings in a machine-readable format.")
     ] = None,
     bundle: Annotated[
         Path | None,
@@ -106,8 +71,10 @@ def doctor(
     namespace: Namespace = None,
     context: Context = None,
 ) -> None:
-    """Say what is wrong with a cluster, since when, what it blocks, and what to do next; exit code 1 if anything is"
-    " wrong."""
+    """Say what is wrong with a cluster, since when, what it blocks, and what to do next.
+
+    Exit code 1 if anything is wrong.
+    """
     from sluice.cli.doctor.report import run_doctor
 
     raise typer.Exit(run_doctor(cluster, output.value if output else None, bundle, namespace, context))
@@ -130,266 +97,6 @@ def let_go(
     raise typer.Exit(run_let_go(namespaces, context))
 
 
-def audit(
-    job: Annotated[
-        str | None, typer.Argument(metavar="JOB", help="Show only this job: NAME, or NAMESPACE/NAME.")
-    ] = None,
-    user: AuditUser = None,
-    config: AuditConfig = None,
-    as_json: Annotated[bool, typer.Option("--json", help="Print each entry as a line of JSON.")] = False,
-    namespace: Namespace = None,
-    context: Context = None,
-) -> None:
-    """Show who did what with replays, from the cluster's audit log. This command has to reach the brokers."""
-    from sluice.cli.replay.audit import Reader, run_audit
-
-    raise typer.Exit(run_audit(job, Reader(user, config), as_json, namespace, context))
-
-
-def report(
-    job: Job,
-    user: AuditUser = None,
-    config: AuditConfig = None,
-    namespace: Namespace = None,
-    context: Context = None,
-) -> None:
-    """Print what happened to a replay, in order: from the audit log or, without it, from its status and Events."""
-    from sluice.cli.replay.audit import Reader, run_report
-
-    raise typer.Exit(run_report(job, Reader(user, config), namespace, context))
-
-
-def plan(
-    job: Job,
-    output: Annotated[
-        Output | None,
-        typer.Option("--output", "-o", help="Print the plan for programs, as it is in the object's status."),
-    ] = None,
-    namespace: Namespace = None,
-    context: Context = None,
-) -> None:
-    """Show the plan of a replay: the range of each partition or, for a Rewind, the old and the new position."""
-    from sluice.cli.replay.show import run_plan
-
-    raise typer.Exit(run_plan(job, namespace, context, output.value if output else None))
-
-
-def watch(job: Job, namespace: Namespace = None, context: Context = None) -> None:
-    """Follow a replay to its end; exit code 0 if it completed, 1 if it failed, was refused or cancelled."""
-    from sluice.cli.replay.watch import run_watch
-
-    raise typer.Exit(run_watch(job, namespace, context))
-
-
-def create(
-    job: Job,
-    cluster: Annotated[str, typer.Option(help="The MessagingCluster: NAME, or NAMESPACE/NAME.")],
-    source: Annotated[str | None, typer.Option(help="Topic to read from.")] = None,
-    target: Annotated[str | None, typer.Option(help="Topic to write to.")] = None,
-    target_cluster: Annotated[
-        str | None,
-        typer.Option(help="The MessagingCluster of the target, if it is another one: NAME, or NAMESPACE/NAME."),
-    ] = None,
-    start: Start = None,
-    end: End = None,
-    rewind: Annotated[
-        str | None, typer.Option(metavar="GROUP", help="Copy nothing: move the positions of this consumer group.")
-    ] = None,
-    redrive: Annotated[
-        str | None,
-        typer.Option(
-            metavar="FORMAT",
-            help="Send dead letters back to their topics, which these headers name: Connect, Spring, Sluice, "
-            "ShareGroup or SmallRye.",
-        ),
-    ] = None,
-    topic: Annotated[
-        list[str] | None,
-        typer.Option(
-            help="Can be repeated. SOURCE=TARGET copies several topics, instead of --source and --target. With "
-            "--rewind, TOPIC: move positions only in this topic. With --redrive, ORIGIN: send back dead letters that "
-            "came from this topic; ORIGIN=TARGET sends them to TARGET instead."
-        ),
-    ] = None,
-    only_back: Annotated[
-        bool, typer.Option("--only-back", help="With --rewind: move positions back only, so that no record is skipped.")
-    ] = False,
-    yes: Annotated[
-        bool, typer.Option("--yes", "-y", help="With --rewind: skip unread records without asking.")
-    ] = False,
-    read_to_end: Annotated[
-        bool, typer.Option("--read-to-end", help="With an end by time: read each partition to its end.")
-    ] = False,
-    wait: Annotated[
-        int | None,
-        typer.Option(
-            parser=seconds,
-            metavar="DURATION",
-            help="With --rewind: how long to wait until the group has no members: 10m, or seconds.",
-        ),
-    ] = None,
-    dry_run: Annotated[bool, typer.Option("--dry-run", help="Only make a plan: nothing is copied or moved.")] = False,
-    accept_reordering: Annotated[
-        bool,
-        typer.Option("--accept-reordering", help="Accept that old values may come after newer ones in the target."),
-    ] = False,
-    run_id: Annotated[
-        str | None, typer.Option(help="A new id of your choice, to repeat a replay that was completed or cancelled.")
-    ] = None,
-    parallelism: Annotated[int | None, typer.Option(min=1, max=100, help="Workers.")] = None,
-    records_per_second: Annotated[
-        int | None, typer.Option(min=1, help="Most records per second, of all workers together.")
-    ] = None,
-    bytes_per_second: Annotated[
-        int | None, typer.Option(min=1024, help="Most bytes of record batches per second.")
-    ] = None,
-    key: Annotated[list[str] | None, typer.Option(help="Only records with this key; can be repeated.")] = None,
-    key_prefix: Annotated[list[str] | None, typer.Option(help="Only keys with this prefix; can be repeated.")] = None,
-    key_regex: Annotated[
-        str | None, typer.Option(help="Only keys in which this regular expression (RE2) matches.")
-    ] = None,
-    key_share: Annotated[str | None, typer.Option(help="Only this percentage of all keys: 10, or 10-20.")] = None,
-    header: Annotated[
-        list[str] | None,
-        typer.Option(help="Only records with this header: NAME, or NAME=VALUE. If repeated, records need all of them."),
-    ] = None,
-    exclude_replayed: Annotated[
-        bool, typer.Option("--exclude-replayed", help="Leave out records that a replay has written, by their headers.")
-    ] = False,
-    provenance: Annotated[
-        bool, typer.Option("--provenance", help="Add headers that say where each record comes from.")
-    ] = False,
-    latest_per_key: Annotated[
-        bool, typer.Option("--latest-per-key", help="Only the last record of each key in the range.")
-    ] = False,
-    skip_superseded: Annotated[
-        bool, typer.Option("--skip-superseded", help="Leave out records whose key has a newer one in the target.")
-    ] = False,
-    skip_present: Annotated[
-        str | None,
-        typer.Option(
-            help="Leave out records that the target has already, recognised by: provenance (the header that "
-            "--provenance adds), header:NAME, or field:value.ID."
-        ),
-    ] = None,
-    where: Annotated[
-        str | None,
-        typer.Option(metavar="CEL", help="Only records for which this expression (CEL) is true: value.a > 1."),
-    ] = None,
-    on_invalid: Annotated[
-        str | None,
-        typer.Option(
-            metavar="WHAT",
-            help="Validate values with the target's schema, and handle invalid ones by: Fail, Skip, or "
-            "DeadLetter=TOPIC.",
-        ),
-    ] = None,
-    output: Annotated[
-        Output | None, typer.Option("--output", "-o", help="Print the manifest, and create nothing.")
-    ] = None,
-    namespace: Namespace = None,
-    context: Context = None,
-) -> None:
-    """Create a replay, or print its manifest for Git with -o yaml.
-
-    Exit code 1 if it isn't created, and 2 if a number may be an offset or a time and nobody is there to ask.
-    """
-    from sluice.cli.replay.create import Request, Selected, run_create
-
-    chosen = Selected(
-        key or (),
-        key_prefix or (),
-        key_regex,
-        key_share,
-        header or (),
-        exclude_replayed,
-        provenance,
-        latest_per_key,
-        skip_present,
-        on_invalid,
-        where,
-    )
-    request = Request(
-        job,
-        cluster,
-        source,
-        target,
-        start,
-        end,
-        dry_run,
-        run_id,
-        parallelism,
-        accept_reordering,
-        skip_superseded,
-        rewind,
-        redrive,
-        tuple(topic or ()),
-        wait,
-        chosen,
-        records_per_second,
-        bytes_per_second,
-        target_cluster,
-        only_back,
-        read_to_end,
-    )
-    raise typer.Exit(run_create(request, output.value if output else None, namespace, context, yes=yes))
-
-
-def approve(
-    job: Job,
-    plan: Annotated[str | None, typer.Option(help="Approve only if the plan has this hash.")] = None,
-    break_glass: Annotated[
-        str | None,
-        typer.Option(
-            metavar="REASON",
-            help="Start without the approvals that the replay needs; an Event and the audit log record it.",
-        ),
-    ] = None,
-    namespace: Namespace = None,
-    context: Context = None,
-) -> None:
-    """Approve the plan of a replay that somebody else requested."""
-    from sluice.cli.replay.control import run_approve
-
-    raise typer.Exit(run_approve(job, break_glass, plan, namespace, context))
-
-
-def suspend(job: Job, namespace: Namespace = None, context: Context = None) -> None:
-    """Stop a replay's workers. The replay keeps its positions, and continues when it is resumed."""
-    _act("suspend", job, namespace, context)
-
-
-def resume(job: Job, namespace: Namespace = None, context: Context = None) -> None:
-    """Continue a suspended replay from its positions, with the same plan."""
-    _act("resume", job, namespace, context)
-
-
-def cancel(job: Job, namespace: Namespace = None, context: Context = None) -> None:
-    """Cancel a replay. Applied again with the same spec, it doesn't begin again. Copied records stay in the target."""
-    _act("cancel", job, namespace, context)
-
-
-def revoke(
-    job: Job,
-    reason: Annotated[str, typer.Option(help="Reason; it is shown, and kept in the audit log.")],
-    namespace: Namespace = None,
-    context: Context = None,
-) -> None:
-    """Revoke a replay's credentials at once, whatever its workers do, and cancel the replay."""
-    from sluice.cli.replay.control import run_act
-    from sluice.plan.replay.control import Act
-
-    raise typer.Exit(run_act(Act.REVOKE, job, namespace, context, reason))
-
-
-def undo(job: Job, namespace: Namespace = None, context: Context = None) -> None:
-    """Put a group back to where it was before a completed Rewind.
-
-    This is possible only one time, and only while the group has no members.
-    """
-    _act("undo", job, namespace, context)
-
-
 def finalize(cluster: ClusterName, namespace: Namespace = None, context: Context = None) -> None:
     """Raise the feature levels that upgrades didn't raise. After that, there is no way back to the older version."""
     _upgrade_act("finalize", cluster, namespace, context)
@@ -401,7 +108,7 @@ def retry(cluster: ClusterName, namespace: Namespace = None, context: Context = 
 
 
 def roll(cluster: ClusterName, namespace: Namespace = None, context: Context = None) -> None:
-    """Restart nodes now that wait for a maintenance window to get the pods of a new release."""
+    """Restart nodes with the pods of a new Sluice release now, instead of in the next maintenance window."""
     _upgrade_act("roll", cluster, namespace, context)
 
 
@@ -409,10 +116,3 @@ def _upgrade_act(act: str, cluster: str, namespace: str | None, context: str | N
     from sluice.cli.upgrade import UpgradeAct, run_upgrade_act
 
     raise typer.Exit(run_upgrade_act(UpgradeAct(act), cluster, namespace, context))
-
-
-def _act(act: str, job: str, namespace: str | None, context: str | None) -> None:
-    from sluice.cli.replay.control import run_act
-    from sluice.plan.replay.control import Act
-
-    raise typer.Exit(run_act(Act(act), job, namespace, context))

@@ -37,7 +37,7 @@ from sluice.plan.replay.control_record import STEERED_BY
 from sluice.plan.replay.control_record import record as record_steered
 
 INVALID: Final = 422
-_FORBIDDEN: Final = 403
+FORBIDDEN: Final = 403
 _UNKNOWN: Final = 503
 _REVIEW_SECONDS: Final = 5.0
 """For the API server to say what somebody may do: less than it waits for us (the chart: ten)."""
@@ -127,7 +127,7 @@ async def approver(
         if (why := refusal(verb, text, user, made_by, planned, of)) is not None:
             raise kopf.AdmissionError(why, code=INVALID)
         if (why := service_account_refusal(verb, user, service_accounts)) is not None:
-            raise kopf.AdmissionError(why, code=_FORBIDDEN)
+            raise kopf.AdmissionError(why, code=FORBIDDEN)
         await insist_on_verb(kube, userinfo, verb.value, of.plural, body["metadata"])
         name, value = record(verb, text, user, _now(), planned, before)
         known[name] = value
@@ -144,22 +144,30 @@ async def insist_on_verb(
         kopf.AdmissionError: with the sentence that the user sees.
     """
     attributes = Attributes(verb, GROUP, plural, metadata["namespace"], metadata.get("name", ""))
-    try:
-        async with asyncio.timeout(_REVIEW_SECONDS):
-            allowed = await may(kube, userinfo, attributes)
-    except (KubeError, TimeoutError) as error:
-        why = str(error) or f"no answer within {_REVIEW_SECONDS:g} s"
-        raise kopf.AdmissionError(
-            f"Sluice couldn't check whether {userinfo.get('username')} may {verb}, so nothing was changed. Try"
-            f" again: {why}",
-            code=_UNKNOWN,
-        ) from error
-    if not allowed:
+    if not await is_allowed(kube, userinfo, attributes):
         raise kopf.AdmissionError(
             f"{userinfo.get('username')} may not {verb} {plural} in namespace {metadata['namespace']}: that needs"
             f" a role there with the verb {verb} on {plural} of {GROUP}",
-            code=_FORBIDDEN,
+            code=FORBIDDEN,
         )
+
+
+async def is_allowed(kube: Kube, userinfo: Mapping[str, Any], attributes: Attributes) -> bool:
+    """Whether RBAC allows the user of a request something.
+
+    Raises:
+        kopf.AdmissionError: the API server doesn't tell.
+    """
+    try:
+        async with asyncio.timeout(_REVIEW_SECONDS):
+            return await may(kube, userinfo, attributes)
+    except (KubeError, TimeoutError) as error:
+        why = str(error) or f"no answer within {_REVIEW_SECONDS:g} s"
+        raise kopf.AdmissionError(
+            f"Sluice couldn't check whether {userinfo.get('username')} may {attributes.verb}, so nothing was"
+            f" changed. Try again: {why}",
+            code=_UNKNOWN,
+        ) from error
 
 
 def _now() -> str:

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import asyncio
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Any, Final
 
 from sluice.api.base import ConditionType
 from sluice.api.objects import KINDS, Cluster, InvalidSpecError, Key, key_of, parse
+from sluice.engine.runtime.bulk import in_pieces
 from sluice.engine.runtime.index import Change, Index
 from sluice.engine.runtime.kafka_clients import Clusters
 from sluice.engine.runtime.loop import Workers
@@ -26,8 +26,6 @@ _OWNERS: Final = {
 }
 _SETTLE: Final = 0.2
 """Seconds for which events of owned objects are gathered: one change of a pod is often several events."""
-_AT_ONCE: Final = 2_000
-"""Objects that are asked for in one step of the event loop."""
 
 
 class Edge:
@@ -130,14 +128,8 @@ class Edge:
             self._workers.enqueue(key)
 
     def _wake_dependents(self, cluster: Key) -> None:
-        self._wake([key_of(body) for kind in KINDS for body in self._index.of_cluster(cluster, kind)])
-
-    def _wake(self, keys: Sequence[Key]) -> None:
-        """Have a look at objects soon; thousands are asked for in pieces, between which others have their turn."""
-        for key in keys[:_AT_ONCE]:
-            self._workers.enqueue(key, _SETTLE)
-        if rest := keys[_AT_ONCE:]:
-            asyncio.get_running_loop().call_soon(self._wake, rest)
+        keys = [key_of(body) for kind in KINDS for body in self._index.of_cluster(cluster, kind)]
+        in_pieces(keys, lambda key: self._workers.enqueue(key, _SETTLE))
 
 
 def _reachability(body: Mapping[str, Any] | None) -> object:
@@ -153,4 +145,5 @@ def _reachability(body: Mapping[str, Any] | None) -> object:
     ]
     spec = body.get("spec") or {}
     logins = spec.get("keys"), status.get("logins") and [spec.get("maintenanceWindows")]
-    return ready, nodes, settings, logins, "deletionTimestamp" in body["metadata"]
+    issuers = [listener["oidc"] for listener in spec.get("listeners") or () if "oidc" in listener]
+    return ready, nodes, settings, logins, issuers, "deletionTimestamp" in body["metadata"]

@@ -7,15 +7,12 @@ twenty arguments for each event. Sluice's handlers take the event and ``memo``, 
 from __future__ import annotations
 
 import logging
-from typing import Any, Final
+from typing import Any
 
 import kopf
 from kopf._core.reactor import processing
 
 _LOG = logging.getLogger(__name__)
-
-BY_KOPF: Final = processing.process_resource_event
-"""The function that kopf calls for each event of an object."""
 
 
 def install() -> None:

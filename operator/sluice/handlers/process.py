@@ -10,7 +10,7 @@ import sys
 import kopf
 import uvloop
 
-from sluice.engine.runtime.garbage_collection import ShortCollections, settle
+from sluice.engine.runtime.garbage_collection import THRESHOLDS, ShortCollections, settle
 from sluice.engine.runtime.namespaces import NoNamespaceError, without_absent
 from sluice.engine.runtime.settings import Settings
 from sluice.handlers import events
@@ -35,6 +35,7 @@ def run(operator_type: type[Operator] = Operator) -> int:
 async def _run(settings: Settings, operator_type: type[Operator]) -> int:
     # What was imported stays: the collector needn't look at it again and again.
     settle()
+    gc.set_threshold(*THRESHOLDS)
     gc.callbacks.append(ShortCollections())
     events.install()
     ending = asyncio.Event()

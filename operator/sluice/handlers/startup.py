@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import logging
-import os
 from collections.abc import Coroutine
 from datetime import UTC, datetime
 from functools import partial
@@ -209,14 +208,6 @@ class Operator:
         _LOG.critical("%s has ended: %s", task.get_name(), error, exc_info=error)
         self.failed = True
         self.ending.set()
-
-
-@kopf.on.login()
-def login(**kwargs: Any) -> kopf.ConnectionInfo | None:
-    """Credentials for kopf's watches, found as those of the operator's own client are."""
-    if "KUBERNETES_SERVICE_HOST" in os.environ and "KUBECONFIG" not in os.environ:
-        return kopf.login_with_service_account(**kwargs)
-    return kopf.login_with_kubeconfig(**kwargs)
 
 
 class _Changes(kopf.DiffBaseStorage):

@@ -1,28 +1,91 @@
-"""The kopf handler that records who asks for a rotation or a revocation of a User's credentials."""
+"""The kopf handlers that record who rotates or revokes keys, and check the right to restart a User's clients."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, MutableMapping
+import asyncio
+from collections.abc import Mapping, MutableMapping, Sequence
 from typing import Any
 
 import kopf
 
 from sluice.api.base import GROUP, VERSION
+from sluice.api.certificates import Subject
 from sluice.api.keys import ASKED_BY
-from sluice.handlers.admission import annotations_of, keep_annotation
+from sluice.api.restarts import MOST_WORKLOADS, NOT_RESTARTED_ANNOTATION, RESOURCES
+from sluice.handlers.admission import FORBIDDEN, annotations_of, is_allowed, keep_annotation
+from sluice.kube.access import Attributes
+from sluice.kube.client import Kube
+from sluice.plan.text import some
+from sluice.plan.user.restart_rights import listed, needing_rights, revokes
 
 
 @kopf.on.mutate(GROUP, VERSION, "users", id="guard-users", operations=["CREATE", "UPDATE"])
-async def guard(body: kopf.Body, patch: kopf.Patch, **kwargs: Any) -> None:
+async def guard(body: kopf.Body, patch: kopf.Patch, memo: Any, **kwargs: Any) -> None:
     """Record who asks. The API server insists on an answer."""
+    kwargs["warnings"] += await check_restarts(memo.operator.own, body, kwargs["old"], kwargs["userinfo"], patch)
     record_askers(body, kwargs["old"], kwargs["userinfo"].get("username", ""), patch)
 
 
+@kopf.on.mutate(GROUP, VERSION, "messagingclusters", id="guard-messagingclusters", operations=["CREATE", "UPDATE"])
+async def guard_cluster(body: kopf.Body, patch: kopf.Patch, **kwargs: Any) -> None:
+    """Likewise for a cluster's certificates and CAs."""
+    records = {subject.annotation: subject.asked_by for subject in Subject}
+    record_askers(body, kwargs["old"], kwargs["userinfo"].get("username", ""), patch, records)
+
+
 def record_askers(
-    body: Mapping[str, Any], old: Mapping[str, Any] | None, who: str, patch: MutableMapping[str, Any]
+    body: Mapping[str, Any],
+    old: Mapping[str, Any] | None,
+    who: str,
+    patch: MutableMapping[str, Any],
+    records: Mapping[str, str] = ASKED_BY,
 ) -> None:
     """Make the annotations say who has set each request, whatever the object itself says."""
     now, before = annotations_of(body), annotations_of(old)
-    for request, record in ASKED_BY.items():
+    for request, record in records.items():
         asks = now.get(request) and now.get(request) != before.get(request)
         keep_annotation(body, patch, record, who if asks else before.get(record))
+
+
+async def check_restarts(
+    kube: Kube,
+    body: Mapping[str, Any],
+    old: Mapping[str, Any] | None,
+    userinfo: Mapping[str, Any],
+    patch: MutableMapping[str, Any],
+) -> list[str]:
+    """Let nobody restart a workload through a User who may not patch it. Returns warnings.
+
+    A revocation must not wait for that right: it passes, and the annotation names the workloads that stay as they are.
+
+    Raises:
+        kopf.AdmissionError: with the sentence that the user sees.
+    """
+    who, namespace = userinfo.get("username", ""), body["metadata"]["namespace"]
+    if denied := await _denied(kube, userinfo, namespace, needing_rights(body, old)):
+        raise kopf.AdmissionError(
+            f"{who} may not patch {some(denied)} in namespace {namespace}, and this change of the User can cause a"
+            " restart there (spec.restartOnRotation): ask for that right, or remove the entry from the list",
+            code=FORBIDDEN,
+        )
+    if not revokes(body, old):
+        keep_annotation(body, patch, NOT_RESTARTED_ANNOTATION, annotations_of(old).get(NOT_RESTARTED_ANNOTATION))
+        return []
+    why = f"{who} may not"
+    try:
+        denied = await _denied(kube, userinfo, namespace, listed(body))
+    except kopf.AdmissionError:
+        denied, why = listed(body), f"it couldn't check whether {who} may"
+    keep_annotation(body, patch, NOT_RESTARTED_ANNOTATION, ",".join(denied) or None)
+    return [f"Sluice won't restart {some(denied)} for this revocation, as {why}"] if denied else []
+
+
+async def _denied(kube: Kube, userinfo: Mapping[str, Any], namespace: str, workloads: Sequence[str]) -> list[str]:
+    """The workloads that the user may not patch. Validation refuses other kinds and longer lists afterwards."""
+    asked = {}
+    for workload in workloads[:MOST_WORKLOADS]:
+        kind, _, name = workload.partition("/")
+        if kind in RESOURCES:
+            asked[workload] = Attributes("patch", "apps", RESOURCES[kind], namespace, name)
+    answers = await asyncio.gather(*(is_allowed(kube, userinfo, attributes) for attributes in asked.values()))
+    return [workload for workload, allowed in zip(asked, answers, strict=True) if not allowed]

@@ -46,6 +46,8 @@ class Fact(StrEnum):
     """A User got a new login (`job` is the User)."""
     LOGINS_REVOKED = "LoginsRevoked"
     LOGIN_ENDED = "LoginEnded"
+    KEYS_ROTATED = "KeysRotated"
+    """A CA or the brokers' certificates are replaced (`job` is the MessagingCluster)."""
     WINDOW_OPENED = "WindowOpened"
     """A topic stays for its deletion window (`job` is the Topic that was deleted)."""
     WINDOW_CANCELLED = "WindowCancelled"

@@ -31,6 +31,7 @@ _LOOKS: Final = 20
 _LOOK_SECONDS: Final = 0.1
 """Until the broker that is asked has heard of a topic that another one has just made."""
 _FETCH_BYTES: Final = 4 * 1024 * 1024
+_BATCH_BYTES: Final = 512 * 1024
 _MAX_RECORD: Final = 8 * 1024 * 1024
 _CONFIG: Final = (
     ("max.message.bytes", str(_MAX_RECORD)),
@@ -109,7 +110,7 @@ class InternalTopic:
             if (existing_topic := await self._look()) is not None:
                 return existing_topic
             await asyncio.sleep(_LOOK_SECONDS)
-        raise KafkaUnreachableError(f"topic {self.name} was made, and brokers don't know it yet")
+        raise KafkaUnreachableError(f"topic {self.name} was created, but brokers don't know it yet")
 
     async def _keep_safe(self, kept: Kept) -> None:
         """More copies, where there are more brokers than when the topic was made: what it has can't be had again.
@@ -152,7 +153,23 @@ class InternalTopic:
             KafkaUnreachableError: whether they were written isn't known.
         """
         now = int(time.time() * 1000)
-        batches = [write_batch([Record(0, now, content_of(key, value))]) for key, value in records]
+        return await self._send(topic_id, [write_batch([Record(0, now, content_of(*one))]) for one in records])
+
+    async def append_many(self, topic_id: str, records: Sequence[tuple[bytes, bytes | None]]) -> None:
+        """As `append`, with many records in each request. A record without a value removes its key."""
+        now = int(time.time() * 1000)
+        batches: list[list[Record]] = []
+        room = 0
+        for key, value in records:
+            content = content_of(key, value)
+            if len(content) > room:
+                batches.append([])
+                room = _BATCH_BYTES
+            batches[-1].append(Record(0, now, content))
+            room -= len(content)
+        await self._send(topic_id, [write_batch(batch) for batch in batches])
+
+    async def _send(self, topic_id: str, batches: Sequence[memoryview]) -> int:
         try:
             async with opened(self._admin, self.name, topic_id) as cluster:
                 offsets = [await produce(cluster, self._place, topic_id, batch, self._fence) for batch in batches]

@@ -180,7 +180,7 @@ async def end_transactions(
 async def _end_everywhere(
     admin: KafkaAdmin, transactions: Transactions, run: str, topics: Collection[str], *, led: bool = False
 ) -> None:
-    """As a worker does when it begins (`unended`); ``led``: in partitions that have leaders."""
+    """As a worker does when it begins (`hanging_transactions`); ``led``: in partitions that have leaders."""
     cluster = transactions.cluster
     for topic in topics:
         with suppress(DeniedError):  # it is gone

@@ -7,7 +7,8 @@ from __future__ import annotations
 
 import json
 from collections import defaultdict
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import datetime
 from enum import StrEnum
@@ -15,8 +16,9 @@ from typing import Any, Final
 
 from sluice.journal.internal_topic import as_json
 from sluice.journal.ledger import Ledger
+from sluice.journal.snapshot_format import snapshot_from, snapshot_key, snapshot_to
 from sluice.kafka.errors import KafkaUnreachableError
-from sluice.plan.group.snapshot import Snapshot
+from sluice.plan.group.snapshot import Rewound, Snapshot
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.rewind.model import Move, RewindPlan
 
@@ -78,8 +80,6 @@ class Entries:
 
     last: RewindEntry | None
     done: RewindEntry | None
-    snapshot: Snapshot | None
-    """The snapshot that was asked for by name."""
 
 
 _DONE: Final = {RewindState.PLANNED: RewindState.COMPLETED, RewindState.UNDOING: RewindState.UNDONE}
@@ -92,8 +92,8 @@ class RewindLedger:
     def __init__(self, ledger: Ledger) -> None:
         self._ledger = ledger
 
-    async def read(self, key: str, snapshot: str | None = None) -> Entries:
-        """The entries of a Rewind, and a snapshot by its name in the ledger (`snapshot_key`).
+    async def read(self, key: str) -> Entries:
+        """The entries of a Rewind.
 
         Raises:
             KafkaUnreachableError: the ledger can't be read now.
@@ -106,15 +106,27 @@ class RewindLedger:
             if (value := values.get(_entry_key(state, key)))
         ]
         done = next((entry for entry in entries if entry.state is RewindState.COMPLETED), None)
-        text = values.get(f"{_SNAPSHOT}:{snapshot}") if snapshot else None
-        name = snapshot.rsplit("/", 1)[-1] if snapshot else ""
-        return Entries(entries[0] if entries else None, done, _snapshot_from(name, text) if text else None)
+        return Entries(entries[0] if entries else None, done)
 
-    async def snapshots(self, namespace: str, names: Collection[str]) -> dict[str, Snapshot]:
-        """Those of a namespace's snapshots that are there, by name. Raises as `read`."""
-        values = await self._ledger.values()
-        keys = {name: f"{_SNAPSHOT}:{snapshot_key(namespace, name)}" for name in names}
-        return {name: _snapshot_from(name, values[key]) for name, key in keys.items() if key in values}
+    async def snapshots(self, namespace: str) -> dict[str, Snapshot]:
+        """A namespace's snapshots, by name. Raises as `read`."""
+        return {one.name: one for one in snapshots_from(await self._ledger.values(), namespace, "")}
+
+    async def rewound(self) -> list[Rewound]:
+        """The moves of all Rewinds that were completed or undone.
+
+        Raises:
+            KafkaError: the ledger can't be read now.
+        """
+        values, found = await self._ledger.values(), []
+        for state in _DONE.values():
+            for key in (key for key in values if key.startswith(_entry_key(state, ""))):
+                with suppress(ValueError, TypeError):  # a copy's entry
+                    entry = RewindEntry.from_json(key, values[key])
+                    if (plan := entry.plan) is not None:
+                        after = {move.place: move.after for move in plan.moved}
+                        found.append(Rewound(plan.group, datetime.fromisoformat(entry.at), plan.topic_ids, after))
+        return found
 
     async def write(self, entry: RewindEntry) -> None:
         """Write an entry; it is there when this returns. Raises as `Ledger.put`."""
@@ -143,26 +155,21 @@ class RewindLedger:
             KafkaUnreachableError: it isn't known to be there.
             KafkaRefusedError: the topic is one in which it may get lost.
         """
-        key, text = f"{_SNAPSHOT}:{name}", _snapshot_to(snapshot)
+        key, text = f"{_SNAPSHOT}:{name}", snapshot_to(snapshot)
         await self._ledger.put(key, text)
         if (await self._ledger.values()).get(key) != text:
             raise KafkaUnreachableError(f"snapshot {name} was written, but can't be found: nothing is moved")
 
 
-def snapshot_key(namespace: str, name: str) -> str:
-    """Name of a snapshot in the ledger: those of one namespace are none of another's business."""
-    return f"{namespace}/{name}"
-
-
 def snapshot_record(namespace: str, snapshot: Snapshot) -> tuple[str, str]:
     """Key and value of a snapshot in the ledger."""
-    return f"{_SNAPSHOT}:{snapshot_key(namespace, snapshot.name)}", _snapshot_to(snapshot)
+    return f"{_SNAPSHOT}:{snapshot_key(namespace, snapshot.name)}", snapshot_to(snapshot)
 
 
 def snapshots_from(values: Mapping[str, str], namespace: str, prefix: str) -> list[Snapshot]:
     """Those of a namespace's snapshots among the ledger's values whose names begin with ``prefix``."""
     start = f"{_SNAPSHOT}:{snapshot_key(namespace, prefix)}"
-    return [_snapshot_from(key.rsplit("/", 1)[-1], text) for key, text in values.items() if key.startswith(start)]
+    return [snapshot_from(key.rsplit("/", 1)[-1], text) for key, text in values.items() if key.startswith(start)]
 
 
 def _entry_key(state: RewindState, key: str) -> str:
@@ -198,27 +205,3 @@ def _plan_from(value: Mapping[str, Any]) -> RewindPlan:
         warnings=tuple(value["warnings"]),
         skipped=value.get("skipped"),  # entries of earlier releases lack it
     )
-
-
-def _snapshot_to(snapshot: Snapshot) -> str:
-    positions: dict[str, dict[str, int]] = defaultdict(dict)
-    for place, offset in snapshot.positions.items():
-        positions[place.topic][str(place.partition)] = offset
-    return as_json(
-        {
-            "group": snapshot.group,
-            "takenAt": snapshot.taken_at,
-            "topics": dict(snapshot.topic_ids),
-            "positions": positions,
-        }
-    )
-
-
-def _snapshot_from(name: str, text: str) -> Snapshot:
-    value: dict[str, Any] = json.loads(text)
-    positions = {
-        TopicPartition(topic, int(partition)): offset
-        for topic, offsets in value["positions"].items()
-        for partition, offset in offsets.items()
-    }
-    return Snapshot(name, value["group"], value["takenAt"], value["topics"], positions)

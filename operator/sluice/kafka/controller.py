@@ -29,7 +29,7 @@ class Fencing(Enum):
 
     FENCED = "fenced"
     NOT_ACTIVE = "another controller decides, or none yet"
-    LATE = "the broker has another registration by now, or none"
+    LATE = "the broker has registered again since then, or is no longer registered"
 
 
 _MEANINGS: Final = {

@@ -76,10 +76,10 @@ class Answers(Generic[K, V]):
 
 ADVICE: Final[dict[str, str]] = {
     "INVALID_TOPIC": "Kafka doesn't accept this topic name; choose another",
-    "TOPIC_AUTHORIZATION_FAILED": "Sluice's own user lacks rights on this topic; allow it there",
-    "GROUP_AUTHORIZATION_FAILED": "Sluice's own user lacks rights on this group; allow it there",
-    "CLUSTER_AUTHORIZATION_FAILED": "Sluice's own user lacks rights on the cluster; allow it there",
-    "TRANSACTIONAL_ID_AUTHORIZATION_FAILED": "Sluice's own user lacks rights on this transactional id; allow it",
+    "TOPIC_AUTHORIZATION_FAILED": "Sluice's own user lacks rights on this topic; grant them with an ACL",
+    "GROUP_AUTHORIZATION_FAILED": "Sluice's own user lacks rights on this group; grant them with an ACL",
+    "CLUSTER_AUTHORIZATION_FAILED": "Sluice's own user lacks rights on the cluster; grant them with an ACL",
+    "TRANSACTIONAL_ID_AUTHORIZATION_FAILED": "Sluice's own user lacks rights on this transactional id; grant them",
     "INVALID_PARTITIONS": "this number of partitions isn't possible",
     "INVALID_REPLICATION_FACTOR": "this number of replicas isn't possible; lower it or add brokers",
     "INVALID_REPLICATION_ASSIGNMENT": "replicas can't be placed this way",

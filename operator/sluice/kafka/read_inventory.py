@@ -13,7 +13,7 @@ from sluice.kafka.admin.requests import chunks
 from sluice.kafka.errors import KafkaRefusedError, check
 from sluice.kafka.own_names import own_names
 from sluice.plan.importing.inventory import GroupFacts, Inventory, QuotaFacts, TopicFacts
-from sluice.plan.kafka_types import SHARE, ConfigValue, TopicDescription
+from sluice.plan.kafka_types import SHARE, ConfigValue, Reassignment, TopicDescription, TopicPartition
 
 T = TypeVar("T")
 
@@ -39,9 +39,10 @@ async def take_inventory(admin: KafkaAdmin) -> Inventory:
             return otherwise
 
     cluster = await admin.describe_cluster()
+    moving: dict[TopicPartition, Reassignment] = await allowed("reassignments", admin.list_reassignments(), {})
     return Inventory(
         cluster_id=cluster.cluster_id,
-        topics=await allowed("topics", _topics(admin), {}),
+        topics=await allowed("topics", _topics(admin, moving), {}),
         acls=tuple(sorted(await allowed("ACLs", admin.describe_acls(), set()))),
         passwords=await allowed("passwords", admin.all_passwords(), {}),
         quotas=await allowed("quotas", _quotas(admin), ()),
@@ -51,20 +52,28 @@ async def take_inventory(admin: KafkaAdmin) -> Inventory:
     )
 
 
-async def _topics(admin: KafkaAdmin) -> dict[str, TopicFacts]:
+async def _topics(admin: KafkaAdmin, moving: Mapping[TopicPartition, Reassignment]) -> dict[str, TopicFacts]:
     described = await admin.describe_topics()
     configs: dict[str, dict[str, ConfigValue]] = {}
     for names in chunks(sorted(described), _TOPICS_AT_ONCE):
         configs |= await admin.describe_topic_configs(dict.fromkeys(names))
-    return {name: _facts(described[name], config) for name, config in configs.items()}
+    return {name: topic_facts(described[name], config, moving) for name, config in configs.items()}
 
 
-def _facts(topic: TopicDescription, config: Mapping[str, ConfigValue]) -> TopicFacts:
+def topic_facts(
+    topic: TopicDescription, config: Mapping[str, ConfigValue], moving: Mapping[TopicPartition, Reassignment]
+) -> TopicFacts:
+    """A topic as it will be when its partitions have moved: until then, Kafka lists both old and new replicas."""
+    counts = set()
+    for partition in topic.partitions:
+        move = moving.get(TopicPartition(topic.name, partition.id))
+        counts.add(len(partition.replicas) if move is None else len(move.replicas) - len(move.removing))
     return TopicFacts(
         partitions=len(topic.partitions),
-        replicas=tuple(sorted({len(partition.replicas) for partition in topic.partitions})),
+        replicas=tuple(sorted(counts)),
         config={key: entry.value for key, entry in sorted(config.items()) if entry.overridden},
         internal=topic.internal,
+        id=topic.id,
     )
 
 

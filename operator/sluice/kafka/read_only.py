@@ -39,6 +39,8 @@ READS: Final[dict[int, str]] = {
     66: "ListTransactions",
     69: "ConsumerGroupDescribe",
     75: "DescribeTopicPartitions",
+    77: "ShareGroupDescribe",
+    90: "DescribeShareGroupOffsets",
 }
 """Requests that change nothing, by their keys in Kafka's protocol."""
 CODE: Final = "READ_ONLY"

@@ -38,6 +38,8 @@ class ConnectionSettings:
     username: str | None = None
     password: str | None = field(default=None, repr=False)
     read_only: bool = False
+    for_controllers: ConnectionSettings | None = None
+    """Trust and credentials at the controllers' listener, if that has a CA of its own."""
 
     @property
     def security_protocol(self) -> str:
@@ -45,14 +47,18 @@ class ConnectionSettings:
         transport = "SSL" if self.tls else "PLAINTEXT"
         return f"SASL_{transport}" if self.sasl_mechanism else transport
 
-    def ssl_context(self) -> ssl.SSLContext:
-        """TLS as these settings ask for; at least 1.2, host names checked.
+    def ssl_context(self, *, verify: bool = True) -> ssl.SSLContext:
+        """TLS as these settings ask for; at least 1.2, host names checked. Without ``verify``, any server is accepted.
 
         Raises:
             KafkaUnreachableError: certificate or key can't be used.
         """
         try:
-            context = ssl.create_default_context(cadata=self.ca_pem)
+            if verify:
+                context = ssl.create_default_context(cadata=self.ca_pem)
+            else:
+                context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+                context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
             context.minimum_version = ssl.TLSVersion.TLSv1_2
             if self.cert_pem and self.key_pem:
                 _load_key(context, self.cert_pem, self.key_pem)
@@ -81,23 +87,6 @@ class ConnectionSettings:
                 "sasl_plain_password": self.password,
             }
         return config
-
-    def librdkafka_config(self) -> dict[str, str]:
-        """Options of librdkafka's clients; PEM inline, so no file is written."""
-        config = {
-            "bootstrap.servers": ",".join(self.bootstrap_servers),
-            "client.id": CLIENT_ID,
-            "security.protocol": self.security_protocol,
-        }
-        optional = {
-            "ssl.ca.pem": self.ca_pem,
-            "ssl.certificate.pem": self.cert_pem,
-            "ssl.key.pem": self.key_pem,
-            "sasl.mechanisms": self.sasl_mechanism,
-            "sasl.username": self.username,
-            "sasl.password": self.password,
-        }
-        return config | {key: value for key, value in optional.items() if value}
 
 
 def with_port(server: str) -> str:

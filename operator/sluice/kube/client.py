@@ -24,63 +24,14 @@ from sluice.kube.compare import differs
 from sluice.kube.connections import Connections
 from sluice.kube.errors import AlreadyExistsError, NotFoundError, UnavailableError, error_from
 from sluice.kube.impersonation import headers_of
+from sluice.kube.paths import path_of
 
 Body = dict[str, Any]
 Query = Mapping[str, str] | Sequence[tuple[str, str]]
 
 _TIMEOUT: Final = aiohttp.ClientTimeout(total=30)
-PAGE: Final = 500
+PAGE: Final = 250
 """Objects that a LIST gives out at once."""
-
-PLURALS: Final[dict[str, tuple[str, bool]]] = {
-    # kind: (plural, namespaced)
-    "MessagingCluster": ("messagingclusters", True),
-    "Topic": ("topics", True),
-    "DeletedTopic": ("deletedtopics", True),
-    "ConsumerGroup": ("consumergroups", True),
-    "ReplayJob": ("replayjobs", True),
-    "User": ("users", True),
-    "RetentionHold": ("retentionholds", True),
-    "Erasure": ("erasures", True),
-    "ConfigMap": ("configmaps", True),
-    "EndpointSlice": ("endpointslices", True),
-    "Event": ("events", True),
-    "Gateway": ("gateways", True),
-    "Job": ("jobs", True),
-    "Lease": ("leases", True),
-    "NetworkPolicy": ("networkpolicies", True),
-    "PersistentVolumeClaim": ("persistentvolumeclaims", True),
-    "Pod": ("pods", True),
-    "PodDisruptionBudget": ("poddisruptionbudgets", True),
-    "Role": ("roles", True),
-    "RoleBinding": ("rolebindings", True),
-    "Secret": ("secrets", True),
-    "Service": ("services", True),
-    "ServiceAccount": ("serviceaccounts", True),
-    "Deployment": ("deployments", True),
-    "StatefulSet": ("statefulsets", True),
-    "TLSRoute": ("tlsroutes", True),
-    "CustomResourceDefinition": ("customresourcedefinitions", False),
-    "MutatingWebhookConfiguration": ("mutatingwebhookconfigurations", False),
-    "Namespace": ("namespaces", False),
-    "Node": ("nodes", False),
-    "PersistentVolume": ("persistentvolumes", False),
-    "SelfSubjectAccessReview": ("selfsubjectaccessreviews", False),
-    "StorageClass": ("storageclasses", False),
-    "SubjectAccessReview": ("subjectaccessreviews", False),
-    "TokenReview": ("tokenreviews", False),
-    "ValidatingAdmissionPolicy": ("validatingadmissionpolicies", False),
-    "ValidatingWebhookConfiguration": ("validatingwebhookconfigurations", False),
-}
-"""Plural and scope of every kind that Sluice touches: a table costs no discovery."""
-
-
-def path_of(api_version: str, kind: str, namespace: str | None, name: str | None = None) -> str:
-    """Path of an object, or of a collection where ``name`` is left out."""
-    plural, namespaced = PLURALS[kind]
-    root = f"/apis/{api_version}" if "/" in api_version else f"/api/{api_version}"
-    scope = f"/namespaces/{quote(namespace)}" if namespaced and namespace else ""
-    return f"{root}{scope}/{plural}" + (f"/{quote(name)}" if name else "")
 
 
 class Listing(NamedTuple):
@@ -319,6 +270,10 @@ class Kube:
     async def version(self) -> Body:
         """The version information of the API server."""
         return await self._request("GET", "Version", "/version")
+
+    async def page(self, path: str) -> str:
+        """A page of the API server that is no object."""
+        return await self._text("Page", path)
 
     async def logs(self, namespace: str, pod: str, container: str, *, lines: int, previous: bool = False) -> str:
         """The last lines of a container's log, or of its former run's."""

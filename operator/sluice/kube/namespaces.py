@@ -38,7 +38,7 @@ async def absence(kube: Kube, namespace: str) -> Absence | None:
     except ForbiddenError as error:
         if space is not None and "deletionTimestamp" in space["metadata"]:
             return Absence("it is being deleted, and the operator's Role in it is gone already")
-        return Absence(f"the operator has no rights in it; `helm upgrade` makes its Role ({error})")
+        return Absence(f"the operator has no rights in it; `helm upgrade` creates the operator's Role there ({error})")
     except NotFoundError:
         pass  # of the CRDs, for which the operator waits
     return None

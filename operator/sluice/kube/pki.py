@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import ipaddress
 from collections.abc import Iterable
+from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
+from functools import lru_cache
 from typing import Final
 
 from cryptography import x509
 from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
 from cryptography.hazmat.primitives import hashes, serialization
-from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.hazmat.primitives.asymmetric.types import PrivateKeyTypes
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
@@ -19,6 +21,10 @@ from sluice.plan.certificates import AUTHORITY_LIFETIME, LIFETIME, CertificateFa
 
 _BACKDATED: Final = timedelta(minutes=10)
 """Clocks of nodes may be behind ours."""
+_LONGEST_CURVE_KEY: Final = 500
+"""Characters of PEM. Only longer keys are cached: thousands of Users' keys would push them out."""
+
+_Signer = ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey
 
 
 class AuthorityError(Exception):
@@ -33,8 +39,8 @@ class KeyPair:
     key_pem: str = field(repr=False)
 
 
-def make_authority(common_name: str, now: datetime) -> KeyPair:
-    """A certificate authority of ten years that signs leaves only."""
+def make_authority(common_name: str, now: datetime, lifetime: timedelta = AUTHORITY_LIFETIME) -> KeyPair:
+    """A certificate authority that signs leaves only."""
     key = ec.generate_private_key(ec.SECP256R1())
     name = _name(common_name)
     certificate = (
@@ -44,13 +50,13 @@ def make_authority(common_name: str, now: datetime) -> KeyPair:
         .public_key(key.public_key())
         .serial_number(x509.random_serial_number())
         .not_valid_before(now - _BACKDATED)
-        .not_valid_after(now + AUTHORITY_LIFETIME)
+        .not_valid_after(now + lifetime)
         .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
         .add_extension(_usage(authority=True), critical=True)
         .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
         .sign(key, hashes.SHA256())
     )
-    return KeyPair(_pem(certificate), _key_pem(key))
+    return KeyPair(_pem(certificate), key_pem_of(key))
 
 
 def issue(
@@ -63,11 +69,11 @@ def issue(
     """
     try:
         issuer = x509.load_pem_x509_certificate(authority.cert_pem.encode())
-        signer = serialization.load_pem_private_key(authority.key_pem.encode(), password=None)
+        signer = _private_key(authority.key_pem)
     except (ValueError, TypeError, UnsupportedAlgorithm) as error:
         raise AuthorityError(f"the CA's certificate or key can't be read: {error}") from error
-    if not isinstance(signer, ec.EllipticCurvePrivateKey) or signer.public_key() != issuer.public_key():
-        raise AuthorityError("the CA's key isn't the elliptic-curve key of its certificate")
+    if not isinstance(signer, _Signer) or signer.public_key() != issuer.public_key():
+        raise AuthorityError(_why_mismatched(signer, authority.cert_pem))
     if issuer.not_valid_after_utc <= now:
         raise AuthorityError(f"the CA expired on {issuer.not_valid_after_utc:%Y-%m-%d}")
     key = ec.generate_private_key(ec.SECP256R1())
@@ -84,19 +90,31 @@ def issue(
         .add_extension(
             x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]), critical=False
         )
-        .add_extension(x509.AuthorityKeyIdentifier.from_issuer_public_key(signer.public_key()), critical=False)
+        .add_extension(_identifier(issuer, signer), critical=False)
     )
     alternatives = [_general_name(name) for name in sorted(names)]
     if alternatives:
         builder = builder.add_extension(x509.SubjectAlternativeName(alternatives), critical=False)
-    return KeyPair(_pem(builder.sign(signer, hashes.SHA256())), _key_pem(key))
+    return KeyPair(_pem(builder.sign(signer, hashes.SHA256())), key_pem_of(key))
+
+
+def _why_mismatched(key: PrivateKeyTypes, pem: str) -> str:
+    with suppress(ValueError, UnsupportedAlgorithm):
+        first, *others = x509.load_pem_x509_certificates(pem.encode())
+        for other in others:
+            if other.public_key() == key.public_key() != first.public_key():
+                return (
+                    f"the CA's key belongs to {other.subject.rfc4514_string()}, but the CA that signs is the first"
+                    f" certificate of the chain, {first.subject.rfc4514_string()}"
+                )
+    return "the CA's key isn't the RSA or elliptic-curve key of its certificate"
 
 
 def inspect(pair: KeyPair, authority_pem: str) -> CertificateFacts | None:
     """Facts about a certificate, or None if it can't be read."""
     try:
         certificate = x509.load_pem_x509_certificate(pair.cert_pem.encode())
-        key = serialization.load_pem_private_key(pair.key_pem.encode(), password=None)
+        key = _private_key(pair.key_pem)
         authority = x509.load_pem_x509_certificate(authority_pem.encode())
     except (ValueError, TypeError, UnsupportedAlgorithm):
         return None
@@ -108,7 +126,7 @@ def inspect(pair: KeyPair, authority_pem: str) -> CertificateFacts | None:
     common = certificate.subject.get_attributes_for_oid(NameOID.COMMON_NAME)
     return CertificateFacts(
         common_name=str(common[0].value) if common else "",
-        names=_names_of(certificate),
+        names=names_of(certificate),
         not_before=certificate.not_valid_before_utc,
         not_after=certificate.not_valid_after_utc,
         trusted=trusted,
@@ -131,12 +149,32 @@ def pair_in(keystore_pem: str) -> KeyPair | None:
     except (ValueError, TypeError, UnsupportedAlgorithm):
         return None
     certificates = certificates_in(keystore_pem)
-    return KeyPair(certificates[0], _key_pem(key)) if certificates else None
+    return KeyPair(certificates[0], key_pem_of(key)) if certificates else None
 
 
-def in_use(pair: KeyPair, trusted_pem: str) -> KeysInUse | None:
-    """The keys in use on a node that runs with these files; None if its certificate can't be read."""
-    trusted = certificates_in(trusted_pem)
+def why_no_keystore(pair: KeyPair, now: datetime) -> str | None:
+    """The reason that a listener couldn't serve with this key and chain. Kafka would load them all the same."""
+    try:
+        certificate = x509.load_pem_x509_certificates(pair.cert_pem.encode())[0]
+        key = _private_key(pair.key_pem)
+    except (ValueError, TypeError, UnsupportedAlgorithm):
+        return "can't be read"
+    if "BEGIN PRIVATE KEY" not in pair.key_pem:
+        return "has a key that isn't in the format PKCS#8"
+    if certificate.public_key() != key.public_key():
+        return "doesn't match its key"
+    if not certificate.not_valid_before_utc <= now < certificate.not_valid_after_utc:
+        return "isn't valid at this time"
+    return None
+
+
+def in_use(pair: KeyPair, trusted_pem: str, wanted_pem: str = "") -> KeysInUse | None:
+    """The keys in use on a node that runs with these files; None if its certificate can't be read.
+
+    A CA that was renewed with its key fits twice: then the one in ``wanted_pem`` counts as the issuer.
+    """
+    wanted = certificates_in(wanted_pem)[:1]
+    trusted = sorted(certificates_in(trusted_pem), key=lambda authority: authority not in wanted)
     end = end_of(pair.cert_pem)
     facts = ((authority, inspect(pair, authority)) for authority in trusted)
     issuer = next((authority for authority, leaf_facts in facts if leaf_facts is not None and leaf_facts.trusted), None)
@@ -159,13 +197,33 @@ def start_of(pem: str) -> datetime | None:
         return None
 
 
-def _names_of(certificate: x509.Certificate) -> frozenset[str]:
+def names_of(certificate: x509.Certificate) -> frozenset[str]:
+    """DNS names and IP addresses that a certificate is valid for."""
     try:
         alt_names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     except x509.ExtensionNotFound:
         return frozenset()
     addresses = (str(address) for address in alt_names.get_values_for_type(x509.IPAddress))
     return frozenset((*alt_names.get_values_for_type(x509.DNSName), *addresses))
+
+
+def _private_key(pem: str) -> PrivateKeyTypes:
+    # Checking an RSA key takes a tenth of a second, and a cluster's reconciliation reads its keys many times.
+    return _checked_key(pem) if len(pem) > _LONGEST_CURVE_KEY else _checked_key.__wrapped__(pem)
+
+
+@lru_cache(maxsize=256)
+def _checked_key(pem: str) -> PrivateKeyTypes:
+    return serialization.load_pem_private_key(pem.encode(), password=None)
+
+
+def _identifier(issuer: x509.Certificate, signer: _Signer) -> x509.AuthorityKeyIdentifier:
+    """The CA's own key identifier, which OpenSSL looks for. Each PKI calculates it in its own way."""
+    try:
+        own = issuer.extensions.get_extension_for_class(x509.SubjectKeyIdentifier).value
+    except x509.ExtensionNotFound:
+        return x509.AuthorityKeyIdentifier.from_issuer_public_key(signer.public_key())
+    return x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(own)
 
 
 def _general_name(name: str) -> x509.GeneralName:
@@ -197,7 +255,8 @@ def _pem(certificate: x509.Certificate) -> str:
     return certificate.public_bytes(serialization.Encoding.PEM).decode()
 
 
-def _key_pem(key: PrivateKeyTypes) -> str:
+def key_pem_of(key: PrivateKeyTypes) -> str:
+    """A key as PKCS#8."""
     return key.private_bytes(
         serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
     ).decode()

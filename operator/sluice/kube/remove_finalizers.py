@@ -21,7 +21,7 @@ _LOG: Final = logging.getLogger(__name__)
 _PREFIX: Final = f"{GROUP}/"
 
 
-async def let_go(kube: Kube, namespaces: tuple[str, ...] = ()) -> int:
+async def remove_finalizers(kube: Kube, namespaces: tuple[str, ...] = ()) -> int:
     """Remove the finalizers from the objects of some namespaces, or of all; returns how many objects had one."""
     count = 0
     for kind in KINDS:
@@ -63,7 +63,7 @@ async def main() -> None:
     watched = os.environ.get("SLUICE_WATCH_NAMESPACES", "")
     kube = await Kube.connect()
     try:
-        count = await let_go(kube, tuple(name for name in watched.split(",") if name))
+        count = await remove_finalizers(kube, tuple(name for name in watched.split(",") if name))
     finally:
         await kube.close()
     _LOG.info("finalizers removed from %d objects", count)

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 from sluice.api.base import GROUP
-from sluice.manifests import labels
+from sluice.manifests import labels, tokens
 
 USER_LABEL: Final = f"{GROUP}/user"
 USER_ANNOTATION: Final = f"{GROUP}/user"
@@ -61,12 +61,13 @@ class ClientAccess:
     key_pem: str | None = field(default=None, repr=False)
     password: str | None = field(default=None, repr=False)
     listener: str | None = None
+    token_file: str | None = None
 
     @property
     def security_protocol(self) -> str:
         """Kafka's name of the protocol."""
         transport = "SSL" if self.tls else "PLAINTEXT"
-        return f"SASL_{transport}" if self.password else transport
+        return f"SASL_{transport}" if self.password or self.token_file else transport
 
 
 def java_properties(access: ClientAccess, *, producer: bool = False) -> str:
@@ -81,14 +82,20 @@ def java_properties(access: ClientAccess, *, producer: bool = False) -> str:
             "ssl.keystore.key": access.key_pem,
         }
     if access.password:
-        module = "org.apache.kafka.common.security.scram.ScramLoginModule"
         properties |= {
             "sasl.mechanism": "SCRAM-SHA-512",
-            "sasl.jaas.config": f"{module} required"
-            f" username={_jaas(access.user_name)} password={_jaas(access.password)};",
+            "sasl.jaas.config": scram_jaas(access.user_name, access.password),
         }
+    if access.token_file:
+        properties |= tokens.java_login(access.token_file)
     properties |= _JAVA | (_JAVA_PRODUCER if producer else {})
     return "".join(f"{key}={_escape(value)}\n" for key, value in properties.items())
+
+
+def scram_jaas(user_name: str, password: str) -> str:
+    """Value of Java's ``sasl.jaas.config``."""
+    module = "org.apache.kafka.common.security.scram.ScramLoginModule"
+    return f"{module} required username={_jaas(user_name)} password={_jaas(password)};"
 
 
 def librdkafka_json(access: ClientAccess, *, producer: bool = False) -> str:
@@ -106,6 +113,8 @@ def librdkafka_json(access: ClientAccess, *, producer: bool = False) -> str:
             "sasl.username": access.user_name,
             "sasl.password": access.password,
         }
+    if access.token_file:
+        config["sasl.mechanism"] = tokens.MECHANISM
     config |= _LIBRDKAFKA | (_LIBRDKAFKA_PRODUCER if producer else {})
     return json.dumps(config, indent=2) + "\n"
 

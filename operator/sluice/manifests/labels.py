@@ -19,8 +19,8 @@ CONTROLLER: Final = f"{GROUP}/controller"
 LISTENER: Final = f"{GROUP}/listener"
 REPLAY_JOB: Final = f"{GROUP}/replayjob"
 PART: Final = f"{GROUP}/part"
-"""Label for the content of a node's ConfigMap or Secret: ``config`` or ``tls`` (deleted when nothing refers to them),
-or ``placements``.
+"""Label for the content of a node's ConfigMap or Secret: ``config``, ``tls`` or ``listeners`` (deleted when nothing
+refers to them), or ``placements``.
 """
 
 REVISION_ANNOTATION: Final = f"{GROUP}/revision"
@@ -37,6 +37,12 @@ RETIRED_ANNOTATION: Final = f"{GROUP}/retired"
 """On volumes: since when nothing on them counts any more, as their broker was taken away."""
 FORMAT_VERSION_ANNOTATION: Final = f"{GROUP}/format-version"
 """On volumes: the Kafka version that their cluster was formatted with."""
+ROTATIONS_ANNOTATION: Final = f"{GROUP}/rotations"
+"""On the Secret of a CA: its latest replacements. On a broker's: the number of the last requested renewal."""
+UNLOADED_ANNOTATION: Final = f"{GROUP}/unloaded-since"
+"""On a broker's Secret: since when it has had files that the broker hasn't shown in a handshake."""
+FILES_CHANGED_ANNOTATION: Final = f"{GROUP}/files-changed"
+"""On a broker's pod: a new value makes the kubelet update its mounted Secrets at once."""
 ROUTED_ANNOTATION: Final = f"{GROUP}/tls-route"
 """On Services: there is, or was, a TLSRoute of the same name. It has to go before this does."""
 

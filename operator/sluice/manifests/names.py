@@ -13,6 +13,8 @@ NODE_PRINCIPAL: Final = "sluice-node"
 """Common name of the certificate of every Kafka node; a super user."""
 OPERATOR_PRINCIPAL: Final = "sluice-operator"
 """Common name of the operator's own certificate; a super user."""
+HANDSHAKE_PRINCIPAL: Final = "sluice-handshake"
+"""Common name of the certificates with which the operator finds out which CAs a broker trusts."""
 
 CONTROLLER_LISTENER: Final = "CONTROLLER"
 CONTROLLER_PORT: Final = 9090
@@ -48,6 +50,16 @@ def config_map(node_name: str, content: str) -> str:
 def tls_secret(node_name: str, content: str) -> str:
     """Immutable Secret with a node's key and the authorities that it trusts, named by its content hash."""
     return f"{node_name}-tls-{content}"
+
+
+def token_keys(cluster: str) -> str:
+    """ConfigMap with the public keys of tokens' issuers."""
+    return f"{cluster}-token-keys"
+
+
+def listeners_secret(node_name: str) -> str:
+    """Secret with the files that a broker reloads while it runs: its listeners' keystores and truststores."""
+    return f"{node_name}-listeners"
 
 
 def nodes_service(cluster: str) -> str:
@@ -96,6 +108,16 @@ def cluster_ca_secret(cluster: str) -> str:
     return f"{cluster}-cluster-ca"
 
 
+def cluster_issuer_secret(cluster: str) -> str:
+    """Secret with the authority that signs brokers now, with ``spec.keys``: a copy of the other, but for a handover."""
+    return f"{cluster}-cluster-issuer"
+
+
+def quorum_ca_secret(cluster: str) -> str:
+    """Secret with the authority of connections to controllers, its successor and its predecessor."""
+    return f"{cluster}-quorum-ca"
+
+
 def clients_ca_secret(cluster: str) -> str:
     """Secret with the authority that is to sign users: ``ca.crt``, ``ca.key``."""
     return f"{cluster}-clients-ca"
@@ -122,6 +144,16 @@ def operator_secret(cluster: str) -> str:
 def node_tls_secret(cluster: str) -> str:
     """Secret with the current certificates of all nodes: ``<node id>.crt``, ``<node id>.key``."""
     return f"{cluster}-node-certificates"
+
+
+def listener_certificates_secret(cluster: str) -> str:
+    """Secret with checked copies of listeners' own certificates: ``<listener>.crt``, ``<listener>.key``."""
+    return f"{cluster}-listener-certificates"
+
+
+def issued_certificate(cluster: str, purpose: str) -> str:
+    """Certificate of cert-manager, and its Secret. ``purpose``: a listener, ``listeners-ca`` or ``clients-ca``."""
+    return f"{cluster}-{purpose}-issued"
 
 
 def placements(cluster: str, broker: int) -> str:

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from sluice.api.containers import OWN_VOLUMES
+from sluice.api.containers import OWN_PREFIX, OWN_VOLUMES
 from sluice.manifests.pods import pod_spec
 
 
@@ -29,7 +29,7 @@ def needs_of(body: Mapping[str, Any]) -> frozenset[Need]:
     if name := spec.get("serviceAccountName"):
         needs.add(Need("ServiceAccount", name))
     for volume in spec.get("volumes") or ():
-        if volume["name"] not in OWN_VOLUMES:
+        if volume["name"] not in OWN_VOLUMES and not volume["name"].startswith(OWN_PREFIX):
             needs.update(_of_volume(volume))
     for container in (*(spec.get("initContainers") or ()), *(spec.get("containers") or ())):
         needs.update(_of_container(container))

@@ -1,9 +1,9 @@
-"""Immutable objects that a node's files come from, named by their content: a crashed node comes back as it was."""
+"""Objects that a node's files come from. Those it starts with are immutable: a crashed node comes back as it was."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, Final
+from typing import Any, Final, Protocol
 
 from sluice.manifests import labels, names
 from sluice.manifests.metadata import Body, metadata, secret
@@ -11,6 +11,20 @@ from sluice.manifests.node import Node
 
 CONFIG_PART: Final = "config"
 TLS_PART: Final = "tls"
+LISTENERS_PART: Final = "listeners"
+_QUORUM_CA: Final = "quorum-ca.pem"
+
+
+class Pair(Protocol):
+    """A certificate, perhaps with its chain, and its key."""
+
+    @property
+    def cert_pem(self) -> str:
+        """The certificates."""
+
+    @property
+    def key_pem(self) -> str:
+        """The key."""
 
 
 def config_map(node: Node, properties: str, owner: Mapping[str, Any]) -> Body:
@@ -27,14 +41,59 @@ def config_map(node: Node, properties: str, owner: Mapping[str, Any]) -> Body:
 
 
 def tls_secret(
-    node: Node, *, cert_pem: str, key_pem: str, cluster_ca_pem: str, clients_ca_pem: str, owner: Mapping[str, Any]
+    node: Node,
+    *,
+    cert_pem: str,
+    key_pem: str,
+    cluster_ca_pem: str,
+    clients_ca_pem: str,
+    owner: Mapping[str, Any],
+    quorum_ca_pem: str = "",
 ) -> Body:
-    """Secret with the node's key and certificate, and the authorities of its peers and of clients."""
-    data = {
-        "keystore.pem": f"{key_pem.strip()}\n{cert_pem.strip()}\n",
-        "cluster-ca.pem": cluster_ca_pem,
-        "clients-ca.pem": clients_ca_pem,
-    }
+    """Secret with the node's key and certificate, and the authorities of its peers and of clients.
+
+    ``quorum_ca_pem``: authorities that it trusts beforehand, since they are about to take over the quorum.
+    """
+    data = {"keystore.pem": _keystore(key_pem, cert_pem), **truststores(cluster_ca_pem, clients_ca_pem)}
+    if quorum_ca_pem:
+        data |= {"cluster-ca.pem": f"{cluster_ca_pem}\n{quorum_ca_pem}", _QUORUM_CA: quorum_ca_pem}
+    return _immutable(node, data, owner)
+
+
+def without_quorum_ca(files: Mapping[str, str]) -> dict[str, str]:
+    """The files of `tls_secret` as they would be without ``quorum_ca_pem``."""
+    if _QUORUM_CA not in files:
+        return dict(files)
+    rest = {name: text for name, text in files.items() if name != _QUORUM_CA}
+    return rest | {"cluster-ca.pem": files["cluster-ca.pem"].removesuffix(f"\n{files[_QUORUM_CA]}")}
+
+
+def quorum_secret(node: Node, pair: Pair, trusted_pem: str, owner: Mapping[str, Any]) -> Body:
+    """In the place of `tls_secret`, for a node that has its listeners' files elsewhere."""
+    return _immutable(node, {"keystore.pem": keystore(pair), "cluster-ca.pem": trusted_pem}, owner)
+
+
+def listeners_secret(node: Node, files: Mapping[str, str], notes: Mapping[str, str], owner: Mapping[str, Any]) -> Body:
+    """Secret with the files that a broker reloads while it runs."""
+    name, marks = names.listeners_secret(node.name), _labels(node, LISTENERS_PART)
+    return secret(metadata(name, node.namespace, marks, owner=owner, annotations=notes), files)
+
+
+def keystore(pair: Pair) -> str:
+    """A keystore as Kafka reads it."""
+    return _keystore(pair.key_pem, pair.cert_pem)
+
+
+def truststores(cluster_ca_pem: str, clients_ca_pem: str) -> dict[str, str]:
+    """The authorities of a node's peers and of clients, by file name."""
+    return {"cluster-ca.pem": cluster_ca_pem, "clients-ca.pem": clients_ca_pem}
+
+
+def _keystore(key_pem: str, cert_pem: str) -> str:
+    return f"{key_pem.strip()}\n{cert_pem.strip()}\n"
+
+
+def _immutable(node: Node, data: Mapping[str, str], owner: Mapping[str, Any]) -> Body:
     name = names.tls_secret(node.name, names.content_hash(data))
     return secret(metadata(name, node.namespace, _labels(node, TLS_PART), owner=owner), data, immutable=True)
 

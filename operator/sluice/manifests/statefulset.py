@@ -7,12 +7,13 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
-from sluice.api.containers import OWN_CONTAINER, OWN_VOLUMES
+from sluice.api.containers import OWN_CONTAINER, OWN_PREFIX, OWN_VOLUMES
 from sluice.api.pods import PodTemplate
 from sluice.manifests import labels, names
 from sluice.manifests.metadata import Body, metadata
 from sluice.manifests.node import Node
 from sluice.manifests.pods import asked_of_pods, container_of, extend, pod_spec, secure, variables
+from sluice.manifests.tokens import mount_keys
 
 USER_ID: Final = 1001
 """User and group of the broker image."""
@@ -30,6 +31,7 @@ period, and reads its logs again when it is back. A combined node's controller o
 STARTUP_SECONDS: Final = 7200
 """After a crash a broker reads its logs again before it opens its listeners; large disks take long."""
 PROBE_SECONDS: Final = 2
+_LISTENERS_VOLUME: Final = f"{OWN_PREFIX}listeners"
 _DEFAULT_HEAP: Final = 512 * 2**20
 _LARGEST_HEAP: Final = 6 * 2**30
 
@@ -41,6 +43,9 @@ class Files:
     config_map: str
     tls_secret: str
     identity_secret: str
+    token_keys: str | None = None
+    listeners_secret: str | None = None
+    """Only of brokers that reload their keys."""
 
 
 def node_stateful_set(
@@ -110,13 +115,18 @@ def files_of(body: Mapping[str, Any]) -> set[str]:
     """Names of ConfigMaps and Secrets that Kafka has its files from, in a StatefulSet or a pod."""
     files: set[str] = set()
     for volume in pod_spec(body).get("volumes") or ():
-        if volume["name"] not in OWN_VOLUMES:
+        if volume["name"] not in (*OWN_VOLUMES, _LISTENERS_VOLUME):
             continue
         if name := (volume.get("configMap") or {}).get("name"):
             files.add(name)
         if name := (volume.get("secret") or {}).get("secretName"):
             files.add(name)
     return files
+
+
+def reloads(body: Mapping[str, Any]) -> bool:
+    """Whether a StatefulSet or a pod has files that Kafka reloads while it runs."""
+    return any(volume["name"] == _LISTENERS_VOLUME for volume in pod_spec(body).get("volumes") or ())
 
 
 def heap(node: Node, memory_limit: int | None) -> str:
@@ -211,6 +221,14 @@ def _pod(
             {"name": "tmp", "emptyDir": {"sizeLimit": "256Mi"}},
         ],
     }
+    if files.token_keys is not None:
+        mount_keys(spec, container, files.token_keys)
+    if files.listeners_secret is not None:
+        source = {"secretName": files.listeners_secret, "defaultMode": 0o440}
+        spec["volumes"].append({"name": _LISTENERS_VOLUME, "secret": source})
+        container["volumeMounts"].append(
+            {"name": _LISTENERS_VOLUME, "mountPath": "/etc/kafka/listeners", "readOnly": True}
+        )
     spec |= asked_of_pods(template)
     secure(spec, container, template)
     extend(spec, container, template)

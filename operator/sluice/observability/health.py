@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 
 from aiohttp import web
 from prometheus_client.exposition import CONTENT_TYPE_LATEST, generate_latest
@@ -47,13 +48,22 @@ class HealthServer:
         if self._runner is not None:
             await self._runner.cleanup()
 
-    async def _serve_metrics(self, request: web.Request) -> web.Response:
+    async def _serve_metrics(self, request: web.Request) -> web.StreamResponse:
         """All metrics, or those that ``?name[]=`` names, as clients of Prometheus have it."""
         names = request.query.getall("name[]", [])
-        registry = self._metrics.registry.restricted_registry(names) if names else self._metrics.registry
-        # In a thread: the text for 10,000 topics and 1,000 groups takes a second, which nobody else should wait.
+        plain = self._metrics.registry.plain
+        registry = plain.restricted_registry(names) if names else plain
+        # In a thread: the library takes long for the text of many series, and nobody else should wait for that.
         body = await asyncio.to_thread(generate_latest, registry)
-        return web.Response(body=body, headers={"Content-Type": CONTENT_TYPE_LATEST})
+        response = web.StreamResponse(headers={"Content-Type": CONTENT_TYPE_LATEST})
+        await response.prepare(request)
+        with suppress(ConnectionError):  # the scraper has given up
+            await response.write(body)
+            for gauge in self._metrics.registry.bulk:
+                for piece in gauge.text(names):
+                    await response.write(piece)
+                    await asyncio.sleep(0)
+        return response
 
     async def _serve_checks(self, checks: Mapping[str, Check]) -> web.Response:
         results = {name: check() for name, check in checks.items()}

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from typing import Final
 
-from prometheus_client import CollectorRegistry, Counter, Gauge, Histogram, ProcessCollector, disable_created_metrics
+from prometheus_client import Counter, Gauge, Histogram, ProcessCollector, disable_created_metrics
 
 from sluice.api.objects import Key
+from sluice.observability.bulk_gauge import BulkGauge, Registry, Values
 
 _BUCKETS: Final = (0.005, 0.02, 0.1, 0.5, 1.0, 5.0, 20.0, 60.0, 300.0)
+_OF_GROUP: Final = ("namespace", "cluster", "cluster_namespace", "group")
 
 Labels = tuple[str, ...]
 
@@ -26,7 +28,7 @@ class Metrics:
     """
 
     def __init__(self) -> None:
-        registry = CollectorRegistry()
+        registry = Registry()
         self.registry = registry
         ProcessCollector(registry=registry)  # memory, CPU time and file descriptors of the operator itself
         self.queue_depth = Gauge("sluice_queue_depth", "Objects waiting to be reconciled.", ["kind"], registry=registry)
@@ -43,13 +45,13 @@ class Metrics:
             ["kind", "outcome"],
             registry=registry,
         )
-        self.last_success = Gauge(
+        self.last_success = BulkGauge(
             "sluice_last_successful_reconcile_timestamp_seconds",
             "When an object was last reconciled successfully.",
             ["kind", "namespace", "name"],
             registry=registry,
         )
-        self.object_ready = Gauge(
+        self.object_ready = BulkGauge(
             "sluice_object_ready",
             "1 for each object whose condition Ready is True, else 0; with the condition's reason.",
             ["kind", "namespace", "name", "reason"],
@@ -58,6 +60,12 @@ class Metrics:
         self.certificate_end = Gauge(
             "sluice_certificate_not_after_timestamp_seconds",
             "When the first of the certificates in a Secret of a cluster or a User expires.",
+            ["kind", "namespace", "name", "secret"],
+            registry=registry,
+        )
+        self.certificate_renewal = Gauge(
+            "sluice_certificate_renewal_timestamp_seconds",
+            "When Sluice renews the certificates in a Secret of a cluster with `spec.keys`.",
             ["kind", "namespace", "name", "secret"],
             registry=registry,
         )
@@ -85,22 +93,58 @@ class Metrics:
             ["namespace"],
             registry=registry,
         )
-        self.group_lag_records = Gauge(
+        self.group_lag_records = BulkGauge(
             "sluice_consumer_group_lag_records",
-            "Records between the committed offset and the end of the partition.",
-            ["namespace", "cluster", "group", "topic", "partition"],
+            "Offsets from the next record that the group can read to the end of the partition.",
+            [*_OF_GROUP, "topic", "partition"],
             registry=registry,
         )
-        self.group_lag_seconds = Gauge(
+        self.group_lag_seconds = BulkGauge(
             "sluice_consumer_group_lag_seconds",
             "Age of the oldest record that isn't consumed.",
-            ["namespace", "cluster", "group", "topic", "partition"],
+            [*_OF_GROUP, "topic", "partition"],
+            registry=registry,
+        )
+        self.group_burn_rate = BulkGauge(
+            "sluice_consumer_group_error_budget_burn_rate",
+            "How fast a group uses its error budget in a window (5m, 30m, 1h, 6h); at 1 it lasts exactly 30 days.",
+            [*_OF_GROUP, "window"],
+            registry=registry,
+        )
+        self.group_budget_left = BulkGauge(
+            "sluice_consumer_group_error_budget_left_ratio",
+            "Share of a group's error budget that the last 30 days have left; negative if it is overdrawn.",
+            _OF_GROUP,
+            registry=registry,
+        )
+        self.dead_letters = Gauge(
+            "sluice_consumer_group_dead_letters",
+            "Offsets in the group's dead-letter topic that no completed Redrive has read.",
+            [*_OF_GROUP, "topic"],
+            registry=registry,
+        )
+        self.dead_letter_seconds = Gauge(
+            "sluice_consumer_group_dead_letter_age_seconds",
+            "Age of the oldest waiting dead letter.",
+            [*_OF_GROUP, "topic"],
+            registry=registry,
+        )
+        self.dead_letters_last_hour = Gauge(
+            "sluice_consumer_group_dead_letters_last_hour",
+            "Waiting dead letters that arrived in the last hour.",
+            [*_OF_GROUP, "topic"],
             registry=registry,
         )
         self.follower_lag = Gauge(
             "sluice_replication_lag_records",
             "Records by which a broker's follower replicas of a topic are behind, in the partition where it is most.",
             ["namespace", "cluster", "broker", "topic"],
+            registry=registry,
+        )
+        self.user_slowed = Gauge(
+            "sluice_user_slowed_bytes_per_second",
+            "Limit on each broker of a User that is slowed by backpressure, for each ConsumerGroup that slows it.",
+            ["namespace", "cluster", "user", "group_namespace", "group"],
             registry=registry,
         )
         self.disk_size = Gauge(
@@ -180,10 +224,15 @@ class Metrics:
         if not leads:
             for owner in list(self._owned):
                 self.forget(owner)
+            for gauge in self.registry.bulk:
+                gauge.forget(None)
 
-    def replace(self, owner: Key, gauge: Gauge, values: Mapping[Labels, float]) -> None:
+    def replace(self, owner: Key, gauge: Gauge | BulkGauge, values: Mapping[Labels, float]) -> None:
         """Set the series of ``gauge`` that belong to ``owner``: label values → value. Its other series disappear."""
         if not self._speaks:  # what was under way when the lead was lost
+            return
+        if isinstance(gauge, BulkGauge):
+            gauge.set(owner, (), tuple(values), tuple(values.values()))
             return
         owned = self._owned.setdefault(owner, {})
         for labels, value in values.items():
@@ -195,13 +244,29 @@ class Metrics:
         else:
             owned.pop(gauge, None)
 
+    def set_bulk(
+        self, owner: Key, gauge: BulkGauge, common: Values, rest: Sequence[Values], numbers: Sequence[float | None]
+    ) -> None:
+        """As `replace`, with the arguments of `BulkGauge.set`."""
+        if self._speaks:
+            gauge.set(owner, common, rest, numbers)
+
     def lag_unknown(self, owner: Key) -> None:
         """Nobody can tell now how far a group is behind: an old number would say that it is as it was."""
-        for gauge in (self.group_lag_records, self.group_lag_seconds):
-            self.replace(owner, gauge, {})
+        for gauge in (self.group_lag_records, self.group_lag_seconds, self.group_burn_rate, self.group_budget_left):
+            gauge.forget(owner)
+        self.dead_letters_unknown(owner)
+
+    def dead_letters_unknown(self, owner: Key) -> None:
+        """Remove the series of a group's dead-letter topic."""
+        for gauge in (self.dead_letters, self.dead_letter_seconds, self.dead_letters_last_hour):
+            if gauge in self._owned.get(owner, ()):
+                self.replace(owner, gauge, {})
 
     def forget(self, owner: Key) -> None:
         """Remove all series of an object that is gone."""
+        for bulk in self.registry.bulk:
+            bulk.forget(owner)
         for gauge, series in self._owned.pop(owner, {}).items():
             for labels in series:
                 gauge.remove(*labels)

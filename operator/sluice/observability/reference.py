@@ -7,6 +7,7 @@ from typing import Final
 
 from prometheus_client.metrics import MetricWrapperBase
 
+from sluice.observability.bulk_gauge import BulkGauge
 from sluice.observability.metrics import Metrics
 from sluice.observability.probe_metrics import ProbeMetrics
 
@@ -23,7 +24,7 @@ PROCESS: Final = (
 _OF_OBJECTS: Final = "namespace"
 """Label of what is told of objects, by the leader only."""
 
-Metric = tuple[str, MetricWrapperBase]
+Metric = tuple[str, MetricWrapperBase | BulkGauge]
 """Name as it is scraped, and the metric."""
 
 
@@ -68,7 +69,10 @@ def metrics() -> list[Metric]:
     operator_metrics = Metrics()
     probe = ProbeMetrics(operator_metrics.registry)
     collectors = [
-        one for owner in (operator_metrics, probe) for one in vars(owner).values() if isinstance(one, MetricWrapperBase)
+        one
+        for owner in (operator_metrics, probe)
+        for one in vars(owner).values()
+        if isinstance(one, MetricWrapperBase | BulkGauge)
     ]
     # The library has no other way to a metric's name and labels while it has no series.
     return sorted((f"{one._name}_total" if one._type == "counter" else str(one._name), one) for one in collectors)

@@ -211,6 +211,7 @@ def _outside(spec: TopicSpec, cluster: Cluster) -> str:
 def _user_refused(body: Mapping[str, Any], spec: UserSpec, cluster: Cluster | None) -> Iterator[str]:
     if (why := name_refused(spec, spec.user_name or body["metadata"]["name"])) is not None:
         yield why
+    yield from refused(spec.restart_windows or (), "restartWindows")
     elsewhere = cluster is not None and body["metadata"]["namespace"] != cluster.namespace
     if elsewhere and (why := refused_from_elsewhere(spec)) is not None:
         yield why

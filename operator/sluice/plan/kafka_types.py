@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import uuid
 from dataclasses import dataclass, field
+from functools import lru_cache
 from typing import Final, NamedTuple
 
 
@@ -16,6 +17,12 @@ class TopicPartition(NamedTuple):
 
     def __str__(self) -> str:
         return f"{self.topic}-{self.partition}"
+
+
+@lru_cache(maxsize=16_384)
+def shared_partition(topic: str, partition: int) -> TopicPartition:
+    """One object for a partition that thousands of groups name in Kafka's answers."""
+    return TopicPartition(topic, partition)
 
 
 def kafka_id(value: uuid.UUID) -> str:

@@ -61,11 +61,11 @@ def permission(windows: Sequence[MaintenanceWindow], token: str | None, used: st
     )
 
 
-def refused(windows: Sequence[MaintenanceWindow]) -> Iterator[str]:
+def refused(windows: Sequence[MaintenanceWindow], field: str = "maintenanceWindows") -> Iterator[str]:
     """Validation errors of the windows, window by window."""
     for number, window in enumerate(windows):
         if (why := _refused(window)) is not None:
-            yield f"spec.maintenanceWindows[{number}].{why}"
+            yield f"spec.{field}[{number}].{why}"
 
 
 def _refused(window: MaintenanceWindow) -> str | None:

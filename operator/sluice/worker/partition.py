@@ -18,7 +18,7 @@ from sluice.worker.protocol.transaction import Identity, Position
 from sluice.worker.records.batch import AbortedTransaction, max_timestamp
 from sluice.worker.selection.fetched_batches import Selection
 from sluice.worker.selection.selected_batches import Piece
-from sluice.worker.target_partitions import Lane
+from sluice.worker.target_partitions import TargetPartition
 
 if TYPE_CHECKING:
     from sluice.worker.selection.deduplication import Deduplicator
@@ -34,7 +34,7 @@ class PartitionCopy:
 
     route: TopicRoute
     source: TopicPartition
-    lanes: Sequence[Lane]
+    destinations: Sequence[TargetPartition]
     committed_as: TopicPartition
     selection: Selection
     position: int
@@ -47,7 +47,7 @@ class PartitionCopy:
     """Of the last batch that came."""
     open: bool = False
     """Whether only some pieces were sent of records routed to several partitions: then nothing is committed."""
-    sieves: Deduplicator | None = None
+    deduplicator: Deduplicator | None = None
     """Deduplication state of the partition, if the rules need it."""
     refresh: Callable[[], Awaitable[None]] | None = None
     """Awaited before fetched batches are judged, where the target matters."""
@@ -144,25 +144,25 @@ class PartitionCopy:
         """Whether the time of its next records is yet to come."""
         return self.clock.due_at > time.monotonic()
 
-    def next_lane(self) -> Lane | None:
+    def next_destination(self) -> TargetPartition | None:
         """Target partition of the next piece; None if the piece has only dead letters. Requires a queued piece."""
-        return self.lanes[self.queue[0].lane] if self.queue[0].view else None
+        return self.destinations[self.queue[0].destination] if self.queue[0].view else None
 
-    def lanes_ahead(self) -> Iterable[Lane]:
+    def destinations_ahead(self) -> Iterable[TargetPartition]:
         """Target partitions of the queued pieces."""
-        if len(self.lanes) == 1:
-            return self.lanes if any(piece.view for piece in self.queue) else ()
-        return [self.lanes[number] for number in {piece.lane for piece in self.queue if piece.view}]
+        if len(self.destinations) == 1:
+            return self.destinations if any(piece.view for piece in self.queue) else ()
+        return [self.destinations[number] for number in {piece.destination for piece in self.queue if piece.view}]
 
     def as_position(self, committed_in: Identity) -> Position:
         """The position to commit, with the producer whose transaction commits it."""
-        own = self.sieves.own if self.sieves is not None and self.sieves.looks_at_target else ()
+        own = self.deduplicator.own if self.deduplicator is not None and self.deduplicator.looks_at_target else ()
         reached = self.clock.reached(time.monotonic())
         epoch = self.selection.epochs.before(self.position)
         return Position(self.position, self.counts, frozenset(own), self.hold, reached, self.owner, committed_in, epoch)
 
     def __str__(self) -> str:
-        return f"{self.source} → {', '.join(str(lane.place) for lane in self.lanes)}"
+        return f"{self.source} → {', '.join(str(destination.place) for destination in self.destinations)}"
 
 
 def next_due(partitions: Iterable[PartitionCopy]) -> float:

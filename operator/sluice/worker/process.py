@@ -88,11 +88,11 @@ class Worker:
         self._stopping = False
         self._retries = Retries(assignment.limits.stall_seconds)
         self._pipes = Pipes()
-        self._knowledge: Knowledge | None = None
+        self._seen_keys: Knowledge | None = None
         if assignment.rules.remembers:
             from sluice.worker.seen_keys import Knowledge  # with numpy, which a replay of whole batches does without
 
-            self._knowledge = Knowledge(assignment.limits)
+            self._seen_keys = Knowledge(assignment.limits)
 
     def stop(self) -> None:
         """Commit and return soon."""
@@ -125,7 +125,7 @@ class Worker:
                 self._rate,
                 self._retries.progress,
                 identity,
-                self._knowledge,
+                self._seen_keys,
                 self._pipes,
             )
             renewal = asyncio.create_task(self._renew(session))
@@ -136,7 +136,7 @@ class Worker:
                 self._retries.check(error)
                 if isinstance(error, DamagedError):
                     self._pipes.usable = False  # what is read into memory is looked at, and its damage told exactly
-                log.warning("going on from the committed position: %s", error)
+                log.warning("continuing from the committed position: %s", error)
             finally:
                 renewal.cancel()
                 await asyncio.gather(renewal, return_exceptions=True)
@@ -154,7 +154,7 @@ class Worker:
     async def _renew(self, session: Session) -> None:
         """Let the session end between two transactions when its credentials are renewed; the old ones go soon."""
         await renewed(lambda: (self._source_settings(), self._target_settings()))
-        log.info("the credentials were renewed: the next session shows them")
+        log.info("the credentials were renewed: the next session uses them")
         session.renew()
 
 

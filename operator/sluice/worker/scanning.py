@@ -116,7 +116,9 @@ async def _read_from(
                 watch.moved()
         if time.monotonic() - moved > limits.stall_seconds:
             waiting = ", ".join(f"{r.place} at offset {r.position} of {r.selection.end}" for r in open_[:5])
-            raise GaveUpError(f"nothing came for {limits.stall_seconds} s while it was looked through: {waiting}")
+            raise GaveUpError(
+                f"no records arrived for {limits.stall_seconds} s during the scan of these partitions: {waiting}"
+            )
         await asyncio.sleep(connection.throttled)
 
 

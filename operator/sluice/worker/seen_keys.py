@@ -21,19 +21,19 @@ _ANY_SIZE: Final = 2**31 - 1
 
 
 class Knowledge:
-    """The sieves of all partitions of a worker."""
+    """The deduplicators of all partitions of a worker."""
 
     def __init__(self, limits: Limits) -> None:
         self._limits = limits
         self._room = Room()
-        self._sieves: dict[TopicPartition, Deduplicator] = {}
+        self._deduplicators: dict[TopicPartition, Deduplicator] = {}
 
     def of(self, source: TopicPartition, rules: RecordRules) -> Deduplicator:
         """Deduplication state of a partition whose records follow ``rules``."""
-        if source not in self._sieves:
+        if source not in self._deduplicators:
             mark = f"{source.topic}/{source.partition}"
-            self._sieves[source] = Deduplicator(rules, mark, self._room.take)
-        return self._sieves[source]
+            self._deduplicators[source] = Deduplicator(rules, mark, self._room.take)
+        return self._deduplicators[source]
 
     async def learn(
         self,
@@ -55,32 +55,38 @@ class Knowledge:
 
     async def _learn_ranges(self, source: ReplayCluster, partitions: Sequence[PartitionCopy], watch: Watch) -> None:
         readings = [
-            Reading(p.route.source_id, p.source, p.position, p.selection, self._sieves[p.source].learn_range)
+            Reading(p.route.source_id, p.source, p.position, p.selection, self._deduplicators[p.source].learn_range)
             for p in partitions
-            if not self._sieves[p.source].indexed
+            if not self._deduplicators[p.source].indexed
         ]
         await read_through(source, readings, self._limits, watch)
         for reading in readings:
-            self._sieves[reading.place].indexed = reading.done
+            self._deduplicators[reading.place].indexed = reading.done
 
     async def _learn_target(self, target: ReplayCluster, partitions: Sequence[PartitionCopy], watch: Watch) -> None:
         readings: list[tuple[Deduplicator, Reading]] = []
         for p in partitions:
-            sieves = self._sieves[p.source]
-            if not sieves.looks_at_target:
+            deduplicator = self._deduplicators[p.source]
+            if not deduplicator.looks_at_target:
                 continue
             # First where it ends: what is found by time can't be behind that.
-            place = p.lanes[0].place  # only the partition of the same number is looked at, and others are refused
+            place = p.destinations[
+                0
+            ].place  # only the partition of the same number is looked at, and others are refused
             end = await offset_at(target, place, LATEST) or 0
-            start = sieves.scanned
+            start = deduplicator.scanned
             if start is None:
                 # Records before the first that is this late are all older than what is copied.
-                late = p.selection.from_ms if p.selection.from_ms is not None and not sieves.looks_back else EARLIEST
+                late = (
+                    p.selection.from_ms if p.selection.from_ms is not None and not deduplicator.looks_back else EARLIEST
+                )
                 start = await offset_at(target, place, late)
                 start = end if start is None else start
             selection = Selection(end, None, None, _ANY_SIZE, str(place))
-            own = frozenset(sieves.own)
-            readings.append((sieves, Reading(p.route.target_id, place, start, selection, sieves.learn_target, own)))
+            own = frozenset(deduplicator.own)
+            readings.append(
+                (deduplicator, Reading(p.route.target_id, place, start, selection, deduplicator.learn_target, own))
+            )
         await read_through(target, [reading for _, reading in readings], self._limits, watch)
-        for sieves, reading in readings:
-            sieves.scanned = max(reading.position, sieves.scanned or 0)
+        for deduplicator, reading in readings:
+            deduplicator.scanned = max(reading.position, deduplicator.scanned or 0)

@@ -89,7 +89,7 @@ class Session:
             self._limits.transaction_timeout_ms,
             previous,
         )
-        self._knowledge = knowledge
+        self._seen_keys = knowledge
         self._pipes = None if assignment.source.tls or assignment.target.tls else pipes
         self._error: Exception | None = None
         self._lost: RangeLostError | None = None
@@ -147,7 +147,7 @@ class Session:
             self._target_cluster.close()
 
     async def _open(self) -> None:
-        shard = Shard(self._assignment, self._shard, self._knowledge, self._rate.grain_ms)
+        shard = Shard(self._assignment, self._shard, self._seen_keys, self._rate.grain_ms)
         await run_concurrently(self._source_cluster.start(), self._target_cluster.start())
         # The order is what makes it exact: first nobody else can write or commit, then the position is read.
         await run_concurrently(
@@ -161,7 +161,7 @@ class Session:
         for partition in self.partitions:
             self._let_look(partition)
         written = [*self.partitions, *(p.dead for p in self.partitions if p.dead is not None)]
-        places = {lane.place for p in written for lane in p.lanes}
+        places = {destination.place for p in written for destination in p.destinations}
         committed_in = [position.committed_in for position in positions.values()]
         self._end_former = partial(end_everywhere, self._transactions, places, committed_in)
         pipes = self._pipes if all(p.selection.keeps_whole for p in self.partitions) else None
@@ -177,16 +177,16 @@ class Session:
         self._target = Target(
             self._target_cluster, written, self._transactions, self._limits, self._rate, self._answered
         )
-        if self._knowledge is not None:
+        if self._seen_keys is not None:
             await self._end_former()
             # What was committed before is in the target now, and its producers are known from the positions.
-            await self._knowledge.learn(self._source_cluster, self._target_cluster, self.partitions, self._watch())
+            await self._seen_keys.learn(self._source_cluster, self._target_cluster, self.partitions, self._watch())
             self._moved = time.monotonic()
 
     def _let_look(self, made: PartitionCopy) -> None:
         """Give a partition what it needs to look into the target, or at what dead letters point to."""
-        if self._knowledge is not None and made.sieves is not None and made.sieves.looks_at_target:
-            made.refresh = partial(self._knowledge.refresh, self._target_cluster, made, self._watch())
+        if self._seen_keys is not None and made.deduplicator is not None and made.deduplicator.looks_at_target:
+            made.refresh = partial(self._seen_keys.refresh, self._target_cluster, made, self._watch())
         if self._assignment.redrive is not None:
             from sluice.worker.dead_letter_pointers import follower
             from sluice.worker.scanning import Watch
@@ -277,8 +277,8 @@ class Session:
         if not moving:
             return
         for p in moving:
-            if p.sieves is not None:
-                p.sieves.own.add(self.identity.producer_id)
+            if p.deduplicator is not None:
+                p.deduplicator.own.add(self.identity.producer_id)
         positions = {p.committed_as: p.as_position(self.identity) for p in moving}
         await self._transactions.commit_positions(positions)
         await self._drain()

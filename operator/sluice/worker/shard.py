@@ -16,7 +16,7 @@ from sluice.worker.protocol.transaction import Position
 from sluice.worker.records.leader_epochs import UNKNOWN, LeaderEpochs
 from sluice.worker.selection.fetched_batches import Selection
 from sluice.worker.selection.routing import ByKey, Routing
-from sluice.worker.target_partitions import Lanes
+from sluice.worker.target_partitions import TargetPartitions
 
 if TYPE_CHECKING:
     from sluice.worker.seen_keys import Knowledge
@@ -31,9 +31,9 @@ class Shard:
         """``grain_ms``: how far apart the timestamps of records may be that go together; None: as far as they are."""
         self._assignment = assignment
         self._number = number
-        self._knowledge = knowledge
+        self._seen_keys = knowledge
         self._grain_ms = grain_ms
-        self._lanes = Lanes(assignment)
+        self._destinations = TargetPartitions(assignment)
         self._slices = [s for s in assignment.slices if s.shard == number]
         # Plans of earlier releases have no epochs.
         self._epochs = dict(zip(assignment.slices, assignment.leader_epochs, strict=False))
@@ -46,7 +46,7 @@ class Shard:
     @property
     def written(self) -> list[tuple[str, str]]:
         """Names and ids of the topics that it writes to."""
-        return [*self._lanes.topics(), *self._dead_letters()]
+        return [*self._destinations.topics(), *self._dead_letters()]
 
     def partitions(self, committed: Mapping[TopicPartition, Position]) -> list[PartitionCopy]:
         """Each from where it stands.
@@ -77,13 +77,13 @@ class Shard:
             position.require(owner, committed_as)
         source = TopicPartition(route.source, s.partition)
         rules = self._assignment.rules_of(s)
-        sieves = self._knowledge.of(source, rules) if self._knowledge is not None else None
-        if sieves is not None and sieves.looks_at_target:
-            sieves.own |= position.producers
+        deduplicator = self._seen_keys.of(source, rules) if self._seen_keys is not None else None
+        if deduplicator is not None and deduplicator.looks_at_target:
+            deduplicator.own |= position.producers
         return PartitionCopy(
             route=route,
             source=source,
-            lanes=self._lanes.of(s),
+            destinations=self._destinations.of(s),
             committed_as=committed_as,
             selection=Selection(
                 end=s.end,
@@ -93,7 +93,7 @@ class Shard:
                 where=str(source),
                 rules=rules,
                 source=f"{source.topic}/{source.partition}",
-                sieves=sieves,
+                deduplicator=deduplicator,
                 routing=routing(self._assignment, s),
                 grain_ms=self._grain_ms,
                 epochs=LeaderEpochs(position.offset, position.leader_epoch, self._epochs.get(s, UNKNOWN)),
@@ -104,7 +104,7 @@ class Shard:
             clock=EventClock(position.event),
             committed=position.offset,
             fetch_offset=position.offset,
-            sieves=sieves,
+            deduplicator=deduplicator,
             dead=self._place_for_letters(route, source),
             owner=owner,
         )
@@ -123,7 +123,7 @@ class Shard:
         return PartitionCopy(
             route=replace(route, target=topic, target_id=topic_id),
             source=source,
-            lanes=[self._lanes.at(place, topic_id)],
+            destinations=[self._destinations.at(place, topic_id)],
             committed_as=place,
             selection=Selection(end=0, from_ms=None, to_ms=None, max_batch_bytes=0, where=str(place)),
             position=-1,

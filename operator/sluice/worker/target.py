@@ -35,7 +35,7 @@ from sluice.worker.records.batch import next_sequence
 from sluice.worker.records.sealing import seal
 from sluice.worker.refused_batches import records_of, refusal
 from sluice.worker.selection.selected_batches import Piece
-from sluice.worker.target_partitions import Lane, Link
+from sluice.worker.target_partitions import Link, TargetPartition
 
 _BUSY: Final = frozenset({CONCURRENT_TRANSACTIONS, 19})
 """The former transaction isn't over yet. Brokers say NOT_ENOUGH_REPLICAS for it to clients without KIP-890 part 2, and
@@ -49,7 +49,7 @@ _CONNECTIONS: Final = 3
 """To each broker, which reads a connection's next request only when it has answered the last one. A partition keeps to
 one of them, and so its batches to their order."""
 
-_Chosen = tuple[PartitionCopy, Lane, Piece]
+_Chosen = tuple[PartitionCopy, TargetPartition, Piece]
 
 
 @dataclass(slots=True)
@@ -93,7 +93,7 @@ class Target:
         self._rate = rate
         self._on_answer = on_answer
         self._leaders: list[_Leader] = []
-        self._lanes: dict[tuple[str | uuid.UUID, int], Lane] = {}
+        self._destinations: dict[tuple[str | uuid.UUID, int], TargetPartition] = {}
         self.in_flight = 0
         self._records_in_flight = 0
         rate.gate.in_flight = lambda: self._records_in_flight
@@ -116,11 +116,13 @@ class Target:
         for partition in self._partitions:
             if partition.done:
                 continue
-            for lane in partition.lanes:
-                self._lanes[lane.place.topic, lane.place.partition] = lane
-                self._lanes[lane.topic_id, lane.place.partition] = lane
-                lane.link = Link(self._cluster.leader(lane.place), lane.place.partition % _CONNECTIONS)
-            for link in {lane.link for lane in partition.lanes}:
+            for destination in partition.destinations:
+                self._destinations[destination.place.topic, destination.place.partition] = destination
+                self._destinations[destination.topic_id, destination.place.partition] = destination
+                destination.link = Link(
+                    self._cluster.leader(destination.place), destination.place.partition % _CONNECTIONS
+                )
+            for link in {destination.link for destination in partition.destinations}:
                 by_link[link].append(partition)
         await run_concurrently(*(self._connect(link, partitions) for link, partitions in by_link.items()))
 
@@ -146,11 +148,11 @@ class Target:
             for p in self._partitions:
                 p.pass_letters()
         ahead = [p for p in self._partitions if (p.unfinished if finish else not self._early(p))]
-        joining = {lane for p in ahead for lane in p.lanes_ahead() if not lane.added}
+        joining = {destination for p in ahead for destination in p.destinations_ahead() if not destination.added}
         if joining:
-            await self._transactions.add(lane.place for lane in joining)
-            for lane in joining:
-                lane.added = True
+            await self._transactions.add(destination.place for destination in joining)
+            for destination in joining:
+                destination.added = True
         # What one broker gets may have been in the way of what another one can get.
         while any(self._send_to(leader, finish=finish) for leader in self._leaders):
             pass
@@ -173,10 +175,10 @@ class Target:
     def ended(self, *, fresh: bool) -> None:
         """The transaction is over; ``fresh``: we have another identity, whose sequences start at 0."""
         self.transaction_bytes = 0
-        for lane in self._lanes.values():  # each by name and by id
-            lane.joined = lane.added = False
+        for destination in self._destinations.values():  # each by name and by id
+            destination.joined = destination.added = False
             if fresh:
-                lane.sequence = 0
+                destination.sequence = 0
 
     def _choose(self, leader: _Leader, *, finish: bool) -> list[_Chosen]:
         """One batch for each target partition that may take one, up to the size of a request and the rate.
@@ -188,16 +190,21 @@ class Target:
         limited = self._rate.limits_bytes and not finish
         begun = limited and any(p.open for p in self._partitions)
         chosen: list[_Chosen] = []
-        taken: set[Lane] = set()
+        taken: set[TargetPartition] = set()
         size = 0
         count = len(leader.partitions)
         start = leader.turn % count
         for index in range(count):
             p = leader.partitions[(start + index) % count]
             while p.queue and (p.unfinished or not finish):
-                if (lane := p.next_lane()) is None:
+                if (destination := p.next_destination()) is None:
                     break
-                if lane.link != leader.link or lane in taken or not lane.added or (lane.in_flight and not lane.joined):
+                if (
+                    destination.link != leader.link
+                    or destination in taken
+                    or not destination.added
+                    or (destination.in_flight and not destination.joined)
+                ):
                     break
                 if (begun and not p.open) or (not finish and self._early(p)):
                     break
@@ -207,27 +214,27 @@ class Target:
                     return chosen
                 size += length
                 self._rate.take(p.queue[0].records, length)
-                taken.add(lane)
-                chosen.append((p, lane, p.take()))
+                taken.add(destination)
+                chosen.append((p, destination, p.take()))
                 begun = begun or (limited and p.open)
         return chosen
 
     def _seal(self, chosen: list[_Chosen]) -> None:
         identity = self._transactions.identity
-        for p, lane, piece in chosen:
-            if not lane.joined:
+        for p, destination, piece in chosen:
+            if not destination.joined:
                 piece.load()  # it may have to be sent again
-            p.counts += Counts(checksum=seal(piece.view, identity.producer_id, identity.epoch, lane.sequence))
-            lane.sequence = next_sequence(lane.sequence, piece.records)
-            lane.in_flight += 1
+            p.counts += Counts(checksum=seal(piece.view, identity.producer_id, identity.epoch, destination.sequence))
+            destination.sequence = next_sequence(destination.sequence, piece.records)
+            destination.in_flight += 1
             self._records_in_flight += piece.records
             self.transaction_bytes += len(piece.view)
 
     def _transmit(self, sent: _Sent) -> None:
         topics: dict[str | uuid.UUID, list[BatchToSend]] = defaultdict(list)
-        for _, lane, piece in sent.chosen:
-            topic = lane.topic_id if sent.version >= PRODUCE_BY_ID else lane.place.topic
-            topics[topic].append(BatchToSend(lane.place.partition, piece.view, piece.held))
+        for _, destination, piece in sent.chosen:
+            topic = destination.topic_id if sent.version >= PRODUCE_BY_ID else destination.place.topic
+            topics[topic].append(BatchToSend(destination.place.partition, piece.view, piece.held))
         parts = produce_request(
             sent.version, self._transactions.transactional_id, list(topics.items()), int(REQUEST_SECONDS * 1000)
         )
@@ -260,19 +267,19 @@ class Target:
         if throttle_ms:
             self._rate.throttled(throttle_ms)
             asyncio.get_running_loop().call_later(throttle_ms / 1000, self._on_answer, 0)
-        answers = {self._lanes[part.topic, part.partition]: part for part in answered}
+        answers = {self._destinations[part.topic, part.partition]: part for part in answered}
         acknowledged = 0
         again = []
-        for p, lane, piece in sent.chosen:
-            part = answers[lane]
-            if not lane.joined and part.error in _BUSY and sent.delays < _MOST_DELAYS:
-                again.append((p, lane, piece))
+        for p, destination, piece in sent.chosen:
+            part = answers[destination]
+            if not destination.joined and part.error in _BUSY and sent.delays < _MOST_DELAYS:
+                again.append((p, destination, piece))
                 continue
             if part.error:
-                _raise_for(part, lane.place, p, piece)
-            lane.in_flight -= 1
+                _raise_for(part, destination.place, p, piece)
+            destination.in_flight -= 1
             self._records_in_flight -= piece.records
-            lane.joined = True
+            destination.joined = True
             p.queued_bytes -= len(piece.view)
             acknowledged += len(piece.view)
         return acknowledged, again

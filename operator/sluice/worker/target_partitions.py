@@ -21,7 +21,7 @@ NOWHERE: Final = Link(-1, 0)
 
 
 @dataclass(slots=True, eq=False)
-class Lane:
+class TargetPartition:
     """A target partition in one session. There is one of each, however many sources go into it."""
 
     place: TopicPartition
@@ -36,14 +36,14 @@ class Lane:
     added: bool = False
 
 
-class Lanes:
+class TargetPartitions:
     """The target partitions of a session, by what an assignment says of where records go."""
 
     def __init__(self, assignment: Assignment) -> None:
         self._assignment = assignment
-        self._lanes: dict[TopicPartition, Lane] = {}
+        self._destinations: dict[TopicPartition, TargetPartition] = {}
 
-    def of(self, s: Slice) -> list[Lane]:
+    def of(self, s: Slice) -> list[TargetPartition]:
         """Target partitions of a slice's records. Of several, a record's routing chooses one by its index."""
         if (redrive := self._assignment.redrive) is not None:
             places = [(way, number) for way in redrive.ways for number in range(way.partitions)]
@@ -64,6 +64,6 @@ class Lanes:
             return [*pointed, *((way.target, way.target_id) for way in redrive.ways)]
         return [(route.target, route.target_id) for route in self._assignment.routes]
 
-    def at(self, place: TopicPartition, topic_id: str) -> Lane:
+    def at(self, place: TopicPartition, topic_id: str) -> TargetPartition:
         """The session's state of one target partition."""
-        return self._lanes.setdefault(place, Lane(place, kafka_uuid(topic_id)))
+        return self._destinations.setdefault(place, TargetPartition(place, kafka_uuid(topic_id)))

@@ -21,7 +21,7 @@ def test_a_cluster_without_any_of_it_is_stored_without_any_of_it(api: Api) -> No
 
 
 REFUSED: list[tuple[str, Any, str]] = [
-    ("env.0.name", "KAFKA_HEAP_OPTS", "The heap is set in jvm.heap"),
+    ("env.0.name", "KAFKA_HEAP_OPTS", "Set the heap in jvm.heap"),
     ("env.0.name", "NODE_ID", "leave them out of env"),
     ("env.1.name", "TZ", "Duplicate value"),
     (

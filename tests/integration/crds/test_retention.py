@@ -30,7 +30,7 @@ def test_classes_are_let_in(api: Api, of: dict[str, Any]) -> None:
     [
         ({"keep": "7 days"}, "a duration has to be numbers with units, such as 7d"),
         ({"keep": "7d", "atLeast": "a week"}, "a duration has to be numbers with units, such as 7d"),
-        ({"keep": "0d"}, "keep has to be longer than nothing"),
+        ({"keep": "0d"}, "keep has to be above zero"),
         ({"keep": "7d", "atLeast": "8d"}, "atLeast has to be below keep"),
         ({"keep": "7d", "atLeast": "168h"}, "atLeast has to be below keep"),
         ({"keep": "7d", "atMost": "7d"}, "atMost has to be above keep"),

@@ -90,6 +90,7 @@ async def admission(
                 "caBundle": front.ca,
             },
             "namespaceSelector": {"matchExpressions": [spaces]},
+            "timeoutSeconds": 30,  # the most that Kubernetes allows: a replica on a busy machine is slow
         }
         for webhook in body["webhooks"]
     ]

@@ -15,17 +15,22 @@ import pytest
 
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Key
+from sluice.engine.cluster.keys.listener_files import ShakeHands
 from sluice.engine.cluster.reconciler import ClusterReconciler
 from sluice.engine.runtime.index import Index
 from sluice.engine.runtime.kafka_clients import Clusters
 from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.engine.runtime.settings import Settings
 from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.handshake import Handshake
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kube.client import Kube
+from sluice.kube.pki import certificates_in
+from sluice.manifests import names
 from sluice.manifests.metadata import decode
 from sluice.observability.events import Events
 from sluice.observability.metrics import Metrics
+from sluice.plan.cluster.broker_config import keystore_file
 from tests.integration.support.played_kafka import PlayedKafka, PlayedProbing, calm_node
 from tests.integration.support.served_crds import serve_crds
 
@@ -68,6 +73,7 @@ class World:
         """Of the release that is installed."""
         self.connect = self._connect_played
         self.stop = self._stop_played
+        self.shake: ShakeHands = self._shake_hands
         self.restart_operator()
 
     def fence(self) -> None:
@@ -93,7 +99,14 @@ class World:
             enqueue=lambda key: None,
             fence=self.fence,
         )
-        self.reconciler = ClusterReconciler(self.context, self.probing, self.read)
+        self.reconciler = ClusterReconciler(self.context, self.probing, self.read, self.shake)
+
+    async def _shake_hands(self, host: str, port: int, _cert_pem: str, _key_pem: str) -> Handshake:
+        """A played broker has loaded the files of its Secret."""
+        name = names.listeners_secret(host.partition(".")[0].removesuffix("-0"))
+        files = decode(await self.outside.get("v1", "Secret", self.namespace, name))
+        listeners = {one["port"]: one["name"] for one in (await self.body())["spec"]["listeners"]}
+        return Handshake(certificates_in(files[keystore_file(listeners.get(port, "replication"))])[0])
 
     def _connect_played(self, settings: ConnectionSettings) -> KafkaAdmin:
         self.kafka.settings = settings

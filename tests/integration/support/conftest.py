@@ -17,7 +17,7 @@ def scratch(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 @pytest.fixture
-def last_words(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+def termination_message(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """What the kubelet reads when the container has ended."""
     file = tmp_path / "termination-log"
     file.touch()

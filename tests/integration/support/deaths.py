@@ -25,6 +25,7 @@ from sluice.kafka.settings import ConnectionSettings
 from sluice.observability.events import Events
 from sluice.observability.metrics import Metrics
 from tests.support.configured_kafka import POOL, RunningCluster, RunningNode
+from tests.support.librdkafka import librdkafka_config
 
 NAMESPACE, CLUSTER = "here", "demo"
 """Those of `lay_out`."""
@@ -101,7 +102,7 @@ class Writer:
 
     def __init__(self, settings: ConnectionSettings, topic: str, partitions: int) -> None:
         # With more in flight, librdkafka may write a record twice when leaders change (its issue 4953).
-        config = {**settings.librdkafka_config(), "acks": "all", "enable.idempotence": True, "max.in.flight": 1}
+        config = {**librdkafka_config(settings), "acks": "all", "enable.idempotence": True, "max.in.flight": 1}
         self._producer = Producer(config)
         self._topic = topic
         self._partitions = partitions
@@ -149,7 +150,7 @@ class Writer:
 def read_all(settings: ConnectionSettings, topic: str) -> dict[str, list[int]]:
     """Numbers by key, in the order in which they are."""
     found: dict[str, list[int]] = {}
-    for read in read_topic(settings.librdkafka_config(), topic):
+    for read in read_topic(librdkafka_config(settings), topic):
         assert read.key is not None
         assert read.value is not None
         found.setdefault(read.key.decode(), []).append(int(read.value))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from typing import Any
 
@@ -13,10 +13,11 @@ from confluent_kafka.admin import AdminClient
 
 from e2e.support.waiting import PATIENCE
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.errors import KafkaError
+from sluice.kafka.errors import KafkaError, KafkaUnreachableError
 from sluice.plan.kafka_types import NewTopic, TopicPartition
 from tests.integration.support.world import World, eventually
 from tests.support.kafka import KafkaCluster
+from tests.support.librdkafka import librdkafka_config
 
 
 async def topic(here: World, name: str, partitions: int = 2) -> None:
@@ -49,9 +50,22 @@ def produce(kafka: KafkaCluster, name: str, count: int, at_ms: int, partition: i
         producer.begin_transaction()
     for number in range(count):
         producer.produce(name, b"value", b"key", partition=partition, timestamp=at_ms + number)
-        producer.flush(20)  # one batch each, so that times are exact
+        assert producer.flush(PATIENCE) == 0  # one batch each, so that times are exact
     if "transactional.id" in config:
         producer.commit_transaction()
+
+
+async def commit(here: World, group: str, offsets: Mapping[TopicPartition, int]) -> None:
+    """Commit for a group, as soon as its coordinator has loaded."""
+
+    async def done() -> bool:
+        try:
+            await here.admin.alter_group_offsets(group, offsets)
+        except KafkaUnreachableError:
+            return False
+        return True
+
+    await eventually(done)
 
 
 async def committed(here: World, group: str) -> dict[TopicPartition, int]:
@@ -78,5 +92,5 @@ def member(kafka: KafkaCluster, group: str, name: str, **config: Any) -> Iterato
 
 async def delete_group(admin: KafkaAdmin, group: str) -> None:
     """Delete a group and its offsets."""
-    client = AdminClient(admin.settings.librdkafka_config())
+    client = AdminClient(librdkafka_config(admin.settings))
     await asyncio.to_thread(client.delete_consumer_groups([group])[group].result)

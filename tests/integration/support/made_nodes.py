@@ -17,6 +17,7 @@ from tests.support.kafka import image_folder
 from tests.support.processes import free_port
 
 POOL: Final = NodePool(name="nodes", roles=[Role.BROKER, Role.CONTROLLER], replicas=3, storage=Storage(size="1Gi"))
+_AMONG_NODES: Final = {"REPLICATION", "CONTROLLER"}
 
 
 async def made_cluster(world: World, folder: Path, super_user: str) -> RunningCluster:
@@ -47,6 +48,7 @@ async def made_cluster(world: World, folder: Path, super_user: str) -> RunningCl
     for node, body in made.items():
         home = folder / str(node)
         (home / "tls").mkdir(parents=True)
+        (home / "listeners").mkdir()
         (home / "volume").mkdir()
         properties: dict[str, str] = {}
         for name in files_of(body):
@@ -54,16 +56,14 @@ async def made_cluster(world: World, folder: Path, super_user: str) -> RunningCl
                 lines = moved(config["data"]["server.properties"]).splitlines()
                 properties = dict(line.split("=", 1) for line in lines)
             for key, value in (await secret(name)).items():
-                (home / "tls" / key).write_text(value)
+                (home / ("listeners" if name.endswith("-listeners") else "tls") / key).write_text(value)
         told = dict(entry.split("://") for entry in properties["advertised.listeners"].split(","))
         for listener in told:
             ports[node].setdefault(listener, free_port())
         own = {listener: f"127.0.0.1:{ports[node][listener]}" for listener in told}
         properties |= {
             "listeners": _joined(own),
-            "advertised.listeners": _joined(
-                {**told, "REPLICATION": own["REPLICATION"], "CONTROLLER": own["CONTROLLER"]}
-            ),
+            "advertised.listeners": _joined(told | {name: own[name] for name in own.keys() & _AMONG_NODES}),
             "super.users": f"{properties['super.users']};User:{super_user}",
             "log.dirs": str(home / "volume" / "data"),
             "prometheus.metrics.reporter.listener": f"http://127.0.0.1:{ports[node]['metrics']}",
@@ -71,7 +71,7 @@ async def made_cluster(world: World, folder: Path, super_user: str) -> RunningCl
             "ssl.endpoint.identification.algorithm": "",
         }
         text = "".join(f"{key}={value}\n" for key, value in properties.items())
-        (home / "server.properties").write_text(text.replace("/etc/kafka/tls", str(home / "tls")))
+        (home / "server.properties").write_text(text.replace("/etc/kafka", str(home)))
         of = Node("demo", world.namespace, POOL, node)
         cluster.nodes[node] = RunningNode(of, home, image_folder(DEFAULT_KAFKA_VERSION), ports[node])
     return cluster

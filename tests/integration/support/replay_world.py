@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from contextlib import asynccontextmanager, contextmanager
 from pathlib import Path
@@ -121,15 +122,16 @@ async def pod(here: World, key: Key, folder: Path, kafka: KafkaCluster) -> Repla
 
 async def until(here: World, key: Key, phase: str, *, restart: bool = False) -> dict[str, Any]:
     """Reconcile until a phase is reached; with ``restart``, by a new operator each time."""
-    for _ in range(40):
+    end = time.monotonic() + PATIENCE
+    while True:
         if restart:
             with_replays(here)
         await here.settle(key)
         status = await here.status(key)
         if status.get("phase") == phase:
             return status
+        assert time.monotonic() < end, f"no {phase}: {status}"
         await asyncio.sleep(0.1)
-    raise AssertionError(f"no {phase}: {status}")
 
 
 async def started(here: World, key: Key, *, restart: bool = False) -> dict[str, Any]:

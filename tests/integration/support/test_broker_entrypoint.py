@@ -241,15 +241,15 @@ def test_a_node_serves_metrics_and_hands_over_when_it_is_asked_to_stop(
         process.kill()
 
 
-def test_a_setting_that_kafka_refuses_is_named_in_the_pods_status(node: Node, last_words: Path) -> None:
+def test_a_setting_that_kafka_refuses_is_named_in_the_pods_status(node: Node, termination_message: Path) -> None:
     node.judge()
     with (node.folder / "config" / "server.properties").open("a") as properties:
         properties.write("queued.max.requests=0\n")
-    environment = {**node.environment(os.environ["PATH"]), "KAFKA_TERMINATION_LOG": str(last_words)}
+    environment = {**node.environment(os.environ["PATH"]), "KAFKA_TERMINATION_LOG": str(termination_message)}
     process = Process(["sh", str(BROKER_IMAGE / "entrypoint.sh")], node.folder / "node.log", environment)
     assert process.wait() == 1
     refused = "Invalid value 0 for configuration queued.max.requests: Value must be at least 1"
-    assert f"\nfatal: {refused}" in last_words.read_text(), process.tail()
+    assert f"\nfatal: {refused}" in termination_message.read_text(), process.tail()
 
 
 def test_a_controller_that_lost_its_disk_comes_back_as_a_voter(tmp_path: Path, cluster_id: str) -> None:

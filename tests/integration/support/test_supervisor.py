@@ -284,12 +284,12 @@ GONE_ON = "echo ready; while :; do sleep 0.05; done"
     ids=["broker", "controller", "both"],
 )
 def test_killed_with_its_broker_it_has_left_word_of_what_died(
-    properties: Path, last_words: Path, said: str, left: dict[str, int]
+    properties: Path, termination_message: Path, said: str, left: dict[str, int]
 ) -> None:
     process = run(properties, f"{said}; {GONE_ON}")
 
     def heard() -> bool:
-        text = last_words.read_text()
+        text = termination_message.read_text()
         return bool(text.strip()) and json.loads(text) == left
 
     wait_until(heard, "word of the broker")
@@ -299,26 +299,26 @@ def test_killed_with_its_broker_it_has_left_word_of_what_died(
 
 @pytest.mark.parametrize("end", ["exit 0", "exit 143", "kill -9 $$"])
 def test_a_supervisor_that_saw_the_end_leaves_nothing_to_be_done(
-    properties: Path, last_words: Path, controllers: list[Controller], end: str
+    properties: Path, termination_message: Path, controllers: list[Controller], end: str
 ) -> None:
     run(properties, f"{REGISTERED}; {end}").wait()
-    words = last_words.read_text()
+    words = termination_message.read_text()
     assert "brokerEpoch" not in words
     assert "ended" in words
     assert ("was fenced by controller" in words) == end.startswith("kill")
 
 
-def test_told_to_stop_and_killed_before_it_has_it_leaves_word(properties: Path, last_words: Path) -> None:
+def test_told_to_stop_and_killed_before_it_has_it_leaves_word(properties: Path, termination_message: Path) -> None:
     process = run(properties, f"trap 'echo stopping' TERM; {REGISTERED}; {GONE_ON}")
     ready(process)
     os.kill(process.pid, signal.SIGTERM)
     wait_until(lambda: "stopping" in process.tail(), "it is told")
     process.kill()
-    assert json.loads(last_words.read_text()) == {"brokerEpoch": 42}
+    assert json.loads(termination_message.read_text()) == {"brokerEpoch": 42}
 
 
 def test_a_will_that_reached_nobody_is_left_to_the_operator(
-    properties: Path, last_words: Path, controllers: list[Controller]
+    properties: Path, termination_message: Path, controllers: list[Controller]
 ) -> None:
     for controller in controllers:
         controller.codes = [None]
@@ -326,15 +326,15 @@ def test_a_will_that_reached_nobody_is_left_to_the_operator(
     wait_until(lambda: all(controller.wills for controller in controllers), "both are asked")
     process.stop()
     assert "could not be fenced" in process.tail()
-    assert json.loads(last_words.read_text()) == {"brokerEpoch": 42}
+    assert json.loads(termination_message.read_text()) == {"brokerEpoch": 42}
 
 
 def test_where_nobody_reads_last_words_none_are_written(
-    properties: Path, last_words: Path, controllers: list[Controller]
+    properties: Path, termination_message: Path, controllers: list[Controller]
 ) -> None:
-    last_words.unlink()
+    termination_message.unlink()
     assert run(properties, f"{REGISTERED}; kill -9 $$").wait() == 137
-    assert not last_words.exists()
+    assert not termination_message.exists()
 
 
 DISK_FAILED = "disk failed: Error while reading orders-0: Input/output error"
@@ -342,14 +342,14 @@ GIVES_UP = f'echo "{DISK_FAILED}" >$SLUICE_REGISTRATION; {REGISTERED}; exit 1'
 
 
 def test_a_disk_that_kafka_gives_up_is_tried_three_times_though_it_can_be_written(
-    properties: Path, scratch: Path, last_words: Path
+    properties: Path, scratch: Path, termination_message: Path
 ) -> None:
     volume = properties.parent / "volume"
     volume.mkdir()
     for failures in (1, 2, 3):
-        last_words.write_text("")  # each container has its own
+        termination_message.write_text("")  # each container has its own
         run(properties, GIVES_UP).wait()
-        sentence, disk = last_words.read_text().splitlines()
+        sentence, disk = termination_message.read_text().splitlines()
         assert "was fenced by controller" in sentence
         assert disk.strip() == DISK_FAILED
         if failures < 3:
@@ -360,7 +360,7 @@ def test_a_disk_that_kafka_gives_up_is_tried_three_times_though_it_can_be_writte
 
 
 def test_a_disk_that_has_worked_for_a_day_since_kafka_gave_it_up_is_not_called_a_failing_one(
-    properties: Path, scratch: Path, last_words: Path
+    properties: Path, scratch: Path, termination_message: Path
 ) -> None:
     volume, memory = properties.parent / "volume", scratch / "sluice-disk.json"
     volume.mkdir()
@@ -372,9 +372,11 @@ def test_a_disk_that_has_worked_for_a_day_since_kafka_gave_it_up_is_not_called_a
         memory.write_text(json.dumps({**known, "failures": ["2001-01-01T00:00:00Z"]}))
 
 
-def test_the_error_that_kafka_ended_with_is_left_for_the_pods_status(properties: Path, last_words: Path) -> None:
+def test_the_error_that_kafka_ended_with_is_left_for_the_pods_status(
+    properties: Path, termination_message: Path
+) -> None:
     fatal = 'echo "fatal: Invalid value 0 for configuration queued.max.requests" >$SLUICE_REGISTRATION'
     run(properties, f"{fatal}; exit 1").wait()
-    lines = [line.strip() for line in last_words.read_text().splitlines()]
+    lines = [line.strip() for line in termination_message.read_text().splitlines()]
     assert "ended by itself with exit code 1" in lines[0]
     assert lines[1:] == ["fatal: Invalid value 0 for configuration queued.max.requests"]

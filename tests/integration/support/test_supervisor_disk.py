@@ -31,29 +31,31 @@ def test_with_a_disk_that_can_be_written_kafka_is_started(tmp_path: Path, scratc
 
 
 def test_a_disk_that_cannot_be_written_is_told_once_and_then_waited_for(
-    tmp_path: Path, scratch: Path, last_words: Path
+    tmp_path: Path, scratch: Path, termination_message: Path
 ) -> None:
     volume = tmp_path / "volume"
     assert with_disk(volume).wait() == 1
-    assert last_words.read_text().startswith("disk unwritable: ")
+    assert termination_message.read_text().startswith("disk unwritable: ")
     waiting = with_disk(volume)
     waits(waiting, "disk unwritable", times=2)  # the one before it said so too
     volume.mkdir()
     assert waiting.wait() == 0
-    assert "disk is tried again" in last_words.read_text(), "what is true no longer isn't shown beside Kafka's start"
+    assert "disk is tried again" in termination_message.read_text(), (
+        "what is true no longer isn't shown beside Kafka's start"
+    )
     assert "Kafka starts" not in waiting.tail()
     assert with_disk(volume).wait() == 0
     assert "Kafka starts" in waiting.tail()
 
 
 def test_told_to_stop_while_it_waits_for_its_disk_it_ends_and_says_again_why(
-    tmp_path: Path, scratch: Path, last_words: Path
+    tmp_path: Path, scratch: Path, termination_message: Path
 ) -> None:
     volume = tmp_path / "volume"
     with_disk(volume).wait()
     waiting = with_disk(volume)
     waits(waiting, "disk unwritable", times=2)  # the one before it said so too
-    last_words.write_text("")
+    termination_message.write_text("")
     waiting.stop()
     assert waiting.exit_code == 143
-    assert last_words.read_text().startswith("disk unwritable: ")
+    assert termination_message.read_text().startswith("disk unwritable: ")

@@ -12,6 +12,7 @@ from typing import Any
 
 from confluent_kafka import Consumer, KafkaException, Producer
 
+from e2e.support.waiting import PATIENCE
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError
 from sluice.kafka.settings import ConnectionSettings
@@ -53,7 +54,7 @@ async def own_cluster(kubeconfig: Path, guarded: KafkaCluster) -> AsyncIterator[
         yield made
 
 
-async def eventually(holds: Callable[[], Awaitable[bool]], seconds: float = 20.0) -> None:
+async def eventually(holds: Callable[[], Awaitable[bool]], seconds: float = PATIENCE) -> None:
     """Wait until something holds."""
     end = time.monotonic() + seconds
     while not await holds():
@@ -73,7 +74,7 @@ def produce(config: dict[str, Any], topic: str) -> str | None:
     producer.produce(
         topic, b"value", b"key", on_delivery=lambda error, _: errors.append(error.name() if error else None)
     )
-    producer.flush(15)
+    producer.flush(PATIENCE)
     return errors[0] if errors else "timed out"
 
 

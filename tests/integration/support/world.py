@@ -13,6 +13,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, TypeVar
 
+from e2e.support.waiting import PATIENCE
 from sluice.api.base import API_VERSION, ClusterReference
 from sluice.api.objects import KINDS, Cluster, Key, key_of
 from sluice.engine.cluster.reconciler import ClusterReconciler
@@ -206,7 +207,7 @@ def failed(results: Mapping[Key, Outcome | Exception], keys: Sequence[Key]) -> l
     return [result for key in keys if isinstance(result := results[key], Exception)]
 
 
-async def eventually(holds: Callable[[], Awaitable[T]], seconds: float = 30.0) -> T:
+async def eventually(holds: Callable[[], Awaitable[T]], seconds: float = PATIENCE) -> T:
     """Wait until something holds, and return it: what is written through one broker, others see a moment later."""
     end = time.monotonic() + seconds
     while not (found := await holds()):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 from pathlib import Path
 
 import pytest
@@ -24,3 +25,12 @@ def test_a_folder_that_has_the_files_keeps_them_all(tmp_path: Path, capsys: pyte
     assert run_strimzi("demo", str(tmp_path / "strimzi.yaml"), folder, None) == 1
     assert (folder / "topics.yaml").read_text() == "edited"
     assert "topics.yaml exists already. Name another folder" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("text", ["", "---\n# nothing\n", "apiVersion: v1\nkind: List\nitems: []\n"])
+def test_input_without_objects_is_a_failure(
+    text: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setattr("sys.stdin", io.StringIO(text))
+    assert run_strimzi("demo", "-", None, None) == 1
+    assert capsys.readouterr() == ("", "found nothing to convert: the input has no KafkaTopic or KafkaUser\n")

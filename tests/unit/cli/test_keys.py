@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from datetime import UTC, datetime, timedelta
 from typing import Any
 
 import pytest
 
 from sluice.api.objects import parse
-from sluice.cli.keys_request import request
+from sluice.cli.keys_request import outcome, request
+from sluice.plan.times import stamp
 from tests.unit.engine.user.login_fakes import LoginsWorld
 
 
@@ -17,7 +19,7 @@ async def revoke(world: LoginsWorld) -> int:
 
 
 @pytest.mark.parametrize(
-    ("authentication", "told"), [("TLS", "has no spec.keys: set keys: {}"), ("External", "remove its acls")]
+    ("authentication", "told"), [("TLS", "has no spec.keys: set keys: {}"), ("External", "remove its spec.acls")]
 )
 async def test_what_cannot_be_revoked_is_not_asked_for(
     authentication: str, told: str, capsys: pytest.CaptureFixture[str]
@@ -27,6 +29,16 @@ async def test_what_cannot_be_revoked_is_not_asked_for(
     assert await revoke(world) == 1
     assert told in capsys.readouterr().err
     assert not world.kube.writes
+
+
+def test_a_rotation_names_the_clients_of_the_former_login() -> None:
+    world, now = LoginsWorld(), datetime.now(UTC)
+    world.define()
+    seen = {"10.0.0.8": now, "10.0.0.7": now, "10.0.0.6": now - timedelta(hours=1)}
+    clients = [{"address": address, "lastUsed": stamp(at)} for address, at in seen.items()]
+    status = {"formerLogins": [{"name": "billing", "replacedAt": stamp(now), "clients": clients}]}
+    told = outcome(parse({**world.kube.objects[world.key], "status": status}), None, revoke=False)
+    assert told.endswith("\nThe former login billing is in use by 10.0.0.7, 10.0.0.8.")
 
 
 async def test_a_revocation_that_no_operator_confirms_is_a_failure(capsys: pytest.CaptureFixture[str]) -> None:

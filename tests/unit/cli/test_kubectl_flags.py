@@ -78,6 +78,7 @@ def test_what_the_demo_says_to_try_is_understood(asked: Asked, line: str) -> Non
         ("replay create february --cluster demo --dry-run=client", "Use --dry-run alone"),
         ("replay create -f job.yaml", "kubectl apply -f"),
         ("replay get", "Use kubectl get without sluice"),
+        ("group list", "Use kubectl get without sluice"),
     ],
 )
 def test_words_of_kubectl_that_do_not_fit_are_refused_with_the_remedy(command: str, remedy: str) -> None:

@@ -18,7 +18,7 @@ RULES: Final[list[dict[str, Any]]] = [
     rule for group in yaml.safe_load(FILE.read_text(encoding="utf-8"))["groups"] for rule in group["rules"]
 ]
 ALERTS: Final = {rule["alert"]: rule for rule in RULES if "alert" in rule}
-TESTED: Final = (ROOT / "tests" / "integration" / "rules" / "alerts_test.yaml").read_text(encoding="utf-8")
+TESTED: Final = (ROOT / "tests" / "integration" / "chart" / "rules" / "alerts_test.yaml").read_text(encoding="utf-8")
 
 
 @pytest.mark.parametrize("name", ALERTS)

@@ -15,9 +15,11 @@ from sluice.api.objects import Cluster, Key
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.kafka_clients import Clusters
 from sluice.engine.runtime.reconciler import Context, Outcome, Reconciler
+from sluice.kafka.admin.glimpses import Glimpse
 from sluice.kafka.errors import Answers, KafkaError, KafkaRefusedError, KafkaUnreachableError
 from sluice.kafka.settings import ConnectionSettings
-from sluice.plan.group.lag import BatchTime
+from sluice.plan.group.lag import BatchTime, Ends
+from sluice.plan.group.members import Membership
 from sluice.plan.kafka_types import (
     AclBinding,
     Broker,
@@ -31,7 +33,9 @@ from sluice.plan.kafka_types import (
     TopicDescription,
     TopicPartition,
 )
+from sluice.worker.records.batch import CONTROL
 from tests.unit.engine.engine_fakes import FakeKube, make_context
+from tests.unit.engine.group.batch_headers import header
 
 CLUSTER = Key("MessagingCluster", "kafka", "demo")
 DEFAULTS = {"cleanup.policy": "delete", "retention.bytes": "-1", "retention.ms": "604800000"}
@@ -102,6 +106,7 @@ class MemoryKafka:
     quotas: dict[str, dict[str, float]] = field(default_factory=dict)
     offsets: dict[str, dict[TopicPartition, int]] = field(default_factory=dict)
     groups: dict[str, GroupDescription] = field(default_factory=dict)
+    memberships: dict[str, Membership] = field(default_factory=dict)
     refused: dict[str, KafkaError] = field(default_factory=dict)
     ignored: set[str] = field(default_factory=set)
     """Configuration keys of topics whose changes are accepted and not made."""
@@ -308,6 +313,22 @@ class MemoryKafka:
         self.asked.update(f"batch {place}" for place in positions)
         return Answers({place: self.batches[place] for place in positions if place in self.batches})
 
+    async def each_glimpse(self, wanted: Mapping[TopicPartition, tuple[int, int]], topics: Any, **_: Any) -> Any:
+        if wanted:
+            self._count("fetch")
+        ends = self._each_offset(wanted, self.ends)
+        answers: Answers[TopicPartition, Glimpse] = Answers(errors=ends.errors)
+        for place, end in ends.found.items():
+            start, batch = self.starts.get(place, 0), self.batches.get(place)
+            if not start <= wanted[place][0] <= end:
+                answers.errors[place] = KafkaUnreachableError("out of range", code="OFFSET_OUT_OF_RANGE")
+            elif batch is None or batch.last < wanted[place][0]:
+                answers.found[place] = Glimpse(Ends(start, end), end, b"", (), crowded=False)
+            else:
+                data = header(batch.first, batch.last, batch.timestamp_ms, CONTROL if batch.control else 0)
+                answers.found[place] = Glimpse(Ends(start, end), end, data, (), crowded=False)
+        return answers
+
     async def each_end_of_older(self, times_ms: Mapping[TopicPartition, int], ends: Any, topics: Any) -> Any:
         self._count("older")
 
@@ -341,6 +362,14 @@ class MemoryKafka:
     async def each_group(self, names: Sequence[str]) -> Any:
         self._count("groups")
         return Answers({name: self.groups.get(name, GroupDescription(name, "Dead", "", 0)) for name in names})
+
+    async def each_membership(self, names: Sequence[str], protocol: str) -> Answers[str, Membership]:
+        self._count(f"{protocol} members")
+        known = {name: Membership("Empty", "classic") for name in self.offsets}
+        known |= {name: Membership(group.state, group.protocol_type) for name, group in self.groups.items()}
+        known |= self.memberships
+        asked = {protocol} if protocol in ("classic", "consumer") else {"share", "streams"}
+        return Answers({name: known[name] for name in names if name in known and known[name].protocol in asked})
 
     async def alter_group_offsets(self, group: str, offsets: Mapping[TopicPartition, int]) -> None:
         self._count("alter_group_offsets")

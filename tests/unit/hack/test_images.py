@@ -31,7 +31,7 @@ class Recorder:
     def build(self, tag: str, base: Base, dockerfile: Path, context: Path, arguments: Mapping[str, str]) -> None:
         self.built.append(sorted(str(file.relative_to(context)) for file in context.rglob("*") if file.is_file()))
 
-    def save(self, tag: str, archive: Path) -> None:
+    def save(self, tag: str, base: Base, archive: Path) -> None:
         archive.write_text(tag)
 
 
@@ -113,7 +113,7 @@ def test_what_python_leaves_beside_the_sources_changes_nothing(image: Image) -> 
 
 def test_a_build_that_fails_leaves_nothing_that_is_taken_for_an_image(image: Image) -> None:
     class Broken(Recorder):
-        def save(self, tag: str, archive: Path) -> None:
+        def save(self, tag: str, base: Base, archive: Path) -> None:
             archive.write_text("half")
             raise RuntimeError("no space left on device")
 

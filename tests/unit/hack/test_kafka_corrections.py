@@ -1,6 +1,6 @@
 """The class file that is mended: known by what it calls, changed once, and left alone if it is another one.
 
-That the mended one does what it should is shown on a real Kafka (``test_replay_faults.py``).
+That the mended one does what it should is shown on a real Kafka (``tests/integration/worker/test_faults.py``).
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ import struct
 
 import pytest
 
-from hack.kafka_corrections import name_nobody
+from hack.kafka_corrections import keep_passwords, name_nobody
 
 CALLS = {
     "broker": ("org/apache/kafka/image/ClusterImage", "broker"),
@@ -17,6 +17,7 @@ CALLS = {
     "orElse": ("java/util/Optional", "orElse"),
     "ofNullable": ("java/util/Optional", "ofNullable"),
     "noNode": ("org/apache/kafka/common/Node", "noNode"),
+    "isEmpty": ("java/util/Map", "isEmpty"),
 }
 DYNAMIC, STATIC, RETURN = 0xB6, 0xB8, b"\xb0"
 
@@ -71,3 +72,14 @@ def test_another_class_is_refused() -> None:
     other = JavaClass("lambda$other$1")
     with pytest.raises(ValueError, match="0 methods"):
         name_nobody(other.content(other.call(DYNAMIC, "broker") + other.call(DYNAMIC, "map") + RETURN))
+
+
+def test_a_map_of_passwords_is_never_taken_for_empty_and_another_class_is_refused() -> None:
+    java = JavaClass("apply")
+    asks, branch = java.call(0xB9, "isEmpty") + b"\x01\x00", b"\x99\x00\x10"
+    mended = keep_passwords(java.content(asks + branch + RETURN))
+    assert mended == java.content(b"\x57\x03\x00\x00\x00" + branch + RETURN)
+    assert keep_passwords(mended) == mended
+    for places in (0, 2):
+        with pytest.raises(ValueError, match=f"{places} places"):
+            keep_passwords(java.content((asks + branch) * places + RETURN))

@@ -62,8 +62,8 @@ def test_kopf_gives_what_is_needed_to_whatever_stands_in_its_place(monkeypatch: 
     needed = {
         name for name, one in inspect.signature(events.deliver).parameters.items() if one.kind is one.KEYWORD_ONLY
     }
-    assert needed <= inspect.signature(events.BY_KOPF).parameters.keys()
-    monkeypatch.setattr(processing, "process_resource_event", events.BY_KOPF)
+    assert needed <= inspect.signature(processing.process_resource_event).parameters.keys()
+    monkeypatch.setattr(processing, "process_resource_event", processing.process_resource_event)
     events.install()
     assert processing.process_resource_event is events.deliver  # type: ignore[comparison-overlap]
 

@@ -17,7 +17,7 @@ from sluice.handlers.startup import Operator, startup
 from sluice.observability.metrics import Metrics
 
 GROUP = Key("ConsumerGroup", "ns", "g")
-LABELS = ("ns", "demo", "g", "orders", "0")
+LABELS = ("ns", "demo", "", "g", "orders", "0")
 
 
 class NoKube:
@@ -71,7 +71,7 @@ async def test_watches_list_thousands_of_objects_in_pages() -> None:
     settings, memo = kopf.OperatorSettings(), kopf.Memo(settings=None, operator_type=Started)
     start: Any = startup
     await start(settings=settings, memo=memo)
-    assert settings.watching.chunk_size == 500
+    assert settings.watching.chunk_size == 250
 
 
 def test_the_operator_does_without_what_only_workers_need() -> None:

@@ -41,8 +41,11 @@ ACL: Final = AclBinding("Topic", "orders", "Literal", "User:shop", "*", "Read", 
 WRITES: Final[dict[str, Callable[[Any], Awaitable[Any]]]] = {
     "add_voter": lambda kafka: kafka.add_voter(1, DIRECTORY, ("CONTROLLER", "localhost", 9090)),
     "alter_broker_configs": lambda kafka: kafka.alter_broker_configs({"log.retention.ms": "1"}),
+    "alter_group_config": lambda kafka: kafka.alter_group_config("readers", {"share.isolation.level": None}),
     "alter_group_offsets": lambda kafka: kafka.alter_group_offsets("readers", {PLACE: 1}),
+    "alter_share_offsets": lambda kafka: kafka.alter_share_offsets("readers", {PLACE: 1}),
     "alter_topic_configs": lambda kafka: kafka.alter_topic_configs({"orders": {"retention.ms": "1"}}),
+    "alter_client_quotas": lambda kafka: kafka.alter_client_quotas("shop", {"till": {"producer_byte_rate": 1.0}}),
     "alter_user_quotas": lambda kafka: kafka.alter_user_quotas("shop", {"producer_byte_rate": 1.0}),
     "change": lambda kafka: kafka.change(ProbePlan(create=((0,),)), 0),
     "commit": lambda kafka: kafka.commit(0, "readers", 0, 1),
@@ -51,6 +54,7 @@ WRITES: Final[dict[str, Callable[[Any], Awaitable[Any]]]] = {
     "create_topics": lambda kafka: kafka.create_topics([NewTopic("orders", 1, 1)]),
     "delete_acls": lambda kafka: kafka.delete_acls([ACL]),
     "delete_acls_of": lambda kafka: kafka.delete_acls_of("User:shop"),
+    "delete_group": lambda kafka: kafka.delete_group("readers"),
     "delete_scram": lambda kafka: kafka.delete_scram("shop", ["SCRAM-SHA-512"]),
     "delete_topics": lambda kafka: kafka.delete_topics(["orders"]),
     "elect_preferred": lambda kafka: kafka.elect_preferred([PLACE]),
@@ -141,7 +145,18 @@ def test_only_requests_that_ask_are_let_through() -> None:
     known = {request.API_KEY: request.name.removesuffix("Request") for request in requests()}
     assert len(known) > 30
     assert {key: name for key, name in known.items() if key in READS}.items() <= READS.items()
-    asking = ("Describe", "List", "Fetch", "Find", "Metadata", "OffsetFetch", "Sasl", "ApiVersions", "ConsumerGroupD")
+    asking = (
+        "Describe",
+        "List",
+        "Fetch",
+        "Find",
+        "Metadata",
+        "OffsetFetch",
+        "Sasl",
+        "ApiVersions",
+        "ConsumerGroupD",
+        "ShareGroupD",
+    )
     assert {name for name in known.values() if name.startswith(asking)} == {READS[key] for key in known if key in READS}
 
 

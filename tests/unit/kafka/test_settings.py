@@ -34,9 +34,6 @@ def test_secrets_are_not_printed() -> None:
 def test_the_protocol_follows(tls: bool, mechanism: str | None, protocol: str) -> None:
     settings = ConnectionSettings(("a:1", "b:2"), tls=tls, sasl_mechanism=mechanism, username="u", password="p")
     assert settings.kafka_python_config()["security_protocol"] == protocol
-    config = settings.librdkafka_config()
-    assert config["security.protocol"] == protocol
-    assert config["bootstrap.servers"] == "a:1,b:2"
 
 
 def test_key_material_is_on_disk_for_no_longer_than_it_takes_to_read(

@@ -12,7 +12,7 @@ from aiohttp import web
 from aiohttp.test_utils import TestServer
 from kubernetes.aio.client.configuration import Configuration
 
-from sluice.kube.client import Kube, path_of
+from sluice.kube.client import Kube
 from sluice.kube.errors import (
     AlreadyExistsError,
     ConflictError,
@@ -23,6 +23,7 @@ from sluice.kube.errors import (
     UnavailableError,
     error_from,
 )
+from sluice.kube.paths import path_of
 
 
 class Server:
@@ -130,7 +131,7 @@ async def test_lists_are_read_page_by_page_and_items_know_their_kind(server: tup
     found, version = await kube.listing("v1", "Pod", "ns", {"app": "x", "any": "*"})
     assert version == 7
     assert [(p["kind"], p["metadata"]["name"]) for p in found] == [("Pod", "a"), ("Pod", "b")]
-    assert told.asked[0][2] == {"limit": "500", "labelSelector": "app=x,any"}
+    assert told.asked[0][2] == {"limit": "250", "labelSelector": "app=x,any"}
     assert told.asked[1][2]["continue"] == "more"
     await kube.close()
 

@@ -6,7 +6,7 @@ from typing import Any
 
 from sluice.api.objects import KINDS, Key
 from sluice.kube.errors import NotFoundError
-from sluice.kube.remove_finalizers import let_go
+from sluice.kube.remove_finalizers import remove_finalizers
 
 
 class Left:
@@ -39,6 +39,6 @@ class Left:
 
 async def test_kinds_whose_crds_are_gone_hold_nothing_up() -> None:
     left: Any = Left(*(kind for kind in KINDS if kind != "User"))
-    assert await let_go(left, ("other", "ns")) == 1
+    assert await remove_finalizers(left, ("other", "ns")) == 1
     assert list(left.finalizers.values()) == [["example.org/other"]]
-    assert await let_go(Left(*KINDS)) == 0  # type: ignore[arg-type]
+    assert await remove_finalizers(Left(*KINDS)) == 0  # type: ignore[arg-type]

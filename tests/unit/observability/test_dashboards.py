@@ -73,3 +73,27 @@ def test_each_tells_which_alerts_fire_and_leads_to_their_runbooks() -> None:
         rules = yaml.safe_load((ROOT / "helm/sluice/rules/alerts.yaml").read_text(encoding="utf-8"))
         fired = [rule["alert"] for group in rules["groups"] for rule in group["rules"] if "alert" in rule]
         assert all((ROOT / folder / f"{alert}.md").is_file() for alert in fired)
+
+
+@pytest.mark.parametrize(
+    ("namespace", "cluster_namespace", "shown"),
+    [("payments", "", True), ("shop", "payments", True), ("payments", "staging", False), ("staging", "", False)],
+)
+def test_panels_show_the_groups_of_the_chosen_cluster_and_of_none_with_the_same_name(
+    namespace: str, cluster_namespace: str, shown: bool
+) -> None:
+    labels = {"namespace": namespace, "cluster_namespace": cluster_namespace, "cluster": "demo", "window": "1h"}
+
+    def selects(selector: str) -> bool:
+        chosen = selector.replace("$kafka_namespace", "payments").replace("$cluster", "demo")
+        return all(labels[label] == value for label, value in re.findall(r'(\w+)="(.*?)"', chosen))
+
+    of_groups = [
+        query
+        for dashboard in DASHBOARDS
+        for query in queries(dashboard)
+        if "sluice_consumer_group" in query and not query.startswith("label_values")
+    ]
+    assert of_groups
+    for query in of_groups:
+        assert any(selects(selector) for _, selector in OPERATOR.findall(query)) == shown, query

@@ -7,11 +7,13 @@ import logging
 import sys
 import threading
 from collections.abc import Iterable
+from unittest.mock import AsyncMock, Mock
 
 from aiohttp.test_utils import make_mocked_request
 from prometheus_client import Metric
 from prometheus_client.registry import Collector
 
+from sluice.api.objects import Key
 from sluice.observability.health import HealthServer
 from sluice.observability.logs import JsonFormatter, reconcile_id
 from sluice.observability.metrics import Metrics
@@ -75,17 +77,22 @@ async def test_the_text_of_metrics_holds_up_nobody() -> None:
     assert threading.get_ident() not in written_in
 
 
+async def served(metrics: Metrics, path: str) -> str:
+    writer = AsyncMock(send_headers=Mock(), enable_chunking=Mock())
+    server = HealthServer(metrics, 0, healthy={}, ready={})
+    await server._serve_metrics(make_mocked_request("GET", path, writer=writer))
+    return b"".join(call.args[0] for call in writer.write.call_args_list).decode()
+
+
 async def test_metrics_are_served() -> None:
     metrics = Metrics()
     metrics.leader.set(1)
-    server = HealthServer(metrics, 0, healthy={}, ready={})
-    response = await server._serve_metrics(make_mocked_request("GET", "/metrics"))
-    assert isinstance(response.body, bytes)
-    assert b"sluice_leader 1.0" in response.body
+    metrics.replace(Key("Topic", "ns", "a"), metrics.object_ready, {("Topic", "ns", "a", "Ready"): 1})
+    text = await served(metrics, "/metrics")
+    assert "sluice_leader 1.0" in text
+    assert 'sluice_object_ready{kind="Topic",name="a",namespace="ns",reason="Ready"} 1.0' in text
 
 
 async def test_one_metric_is_served_without_the_text_of_all() -> None:
-    server = HealthServer(Metrics(), 0, healthy={}, ready={})
-    response = await server._serve_metrics(make_mocked_request("GET", "/metrics?name[]=sluice_leader"))
-    assert isinstance(response.body, bytes)
-    assert {line.split()[0] for line in response.body.decode().splitlines() if line[0] != "#"} == {"sluice_leader"}
+    text = await served(Metrics(), "/metrics?name[]=sluice_leader")
+    assert {line.split()[0] for line in text.splitlines() if line[0] != "#"} == {"sluice_leader"}

@@ -14,7 +14,7 @@ OTHER = Key("ConsumerGroup", "ns", "h")
 
 
 def labels(partition: int, group: str = "g") -> tuple[str, ...]:
-    return ("ns", "demo", group, "orders", str(partition))
+    return ("ns", "demo", "", group, "orders", str(partition))
 
 
 def series(metrics: Metrics) -> dict[tuple[str, str], float]:
@@ -82,3 +82,13 @@ def test_the_probes_series_go_with_the_lead() -> None:
     probe.errors.labels("ns", "demo", "1", "produce").inc()
     probe.clear()
     assert b"demo" not in generate_latest(registry)
+
+
+def test_the_text_of_many_series_is_that_of_the_library() -> None:
+    metrics = Metrics()
+    gauge, places = metrics.group_lag_records, [("orders", 0), ("orders", 1), ("orders", 2)]
+    metrics.set_bulk(GROUP, gauge, ("ns", "demo", "", 'a "b"\\\nü'), places, [5, None, 0.25])
+    metrics.replace(OTHER, gauge, {labels(0, "h"): 1})
+    assert b"".join(gauge.text()) == generate_latest(gauge)
+    assert not list(gauge.text(["sluice_leader"]))
+    assert b"group_lag_records" not in generate_latest(metrics.registry.plain)

@@ -69,7 +69,7 @@ def test_keys_do_not_show_in_representations() -> None:
 
 def test_an_authority_that_cannot_sign_is_an_error_that_says_so() -> None:
     one, two = pki.make_authority("CA", NOW), pki.make_authority("CA", NOW)
-    with pytest.raises(pki.AuthorityError, match="isn't the elliptic-curve key"):
+    with pytest.raises(pki.AuthorityError, match="isn't the RSA or elliptic-curve key"):
         pki.issue(pki.KeyPair(one.cert_pem, two.key_pem), "n", (), NOW)
     with pytest.raises(pki.AuthorityError, match="can't be read"):
         pki.issue(pki.KeyPair("", ""), "n", (), NOW)

@@ -24,6 +24,7 @@ NOT_OUT_OF_RECORDS = {
     "PartitionRange": {"topic"},
     "ReplayApproval": {"planHash"},
     "ReplayControl": {"handled"},
+    "ReplayJobStatus": {"sourceTopic"},
     "ReplayOutage": {"reason"},
     "ReplayPlan": {
         "hash",

@@ -33,8 +33,8 @@ PLAN = Assignment(
 
 def test_a_plan_survives_its_file() -> None:
     assert Assignment.from_json(PLAN.to_json()) == PLAN
-    shared_anew = replace(PLAN, sharing=2, left=(5, 7))
-    assert Assignment.from_json(shared_anew.to_json()) == shared_anew
+    reassigned = replace(PLAN, sharing=2, left=(5, 7))
+    assert Assignment.from_json(reassigned.to_json()) == reassigned
 
 
 def test_what_is_asked_of_records_survives_its_file() -> None:

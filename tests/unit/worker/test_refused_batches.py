@@ -21,7 +21,7 @@ def copy(*pieces: Piece) -> PartitionCopy:
     made = PartitionCopy(
         route=TopicRoute(SOURCE, kafka_id(SOURCE), TARGET, kafka_id(TARGET), SOURCE, 10**6),
         source=TopicPartition(SOURCE, 3),
-        lanes=[],
+        destinations=[],
         committed_as=TopicPartition(SOURCE, 3),
         selection=Selection(100, None, None, 10**6, "here"),
         position=5,
@@ -42,7 +42,7 @@ def test_a_refused_batch_is_named_by_its_offsets_in_the_source() -> None:
 
 
 def test_records_that_were_shared_out_are_named_by_all_offsets_of_their_group() -> None:
-    made = copy(Piece(VIEW, 2, 5, lane=0, ends=False), Piece(VIEW, 2, 9, lane=1), Piece(VIEW, 1, 10))
+    made = copy(Piece(VIEW, 2, 5, destination=0, ends=False), Piece(VIEW, 2, 9, destination=1), Piece(VIEW, 1, 10))
     first = made.take()
     assert records_of(made, first) == f"{SOURCE}-3, offsets 5 to 8"
     made.take()

@@ -74,7 +74,7 @@ def partition(number: int, batches: int, rate: RateLimit) -> PartitionCopy:
     return PartitionCopy(
         route=TopicRoute(SOURCE, kafka_id(SOURCE), TARGET, kafka_id(TARGET), SOURCE, 10**6),
         source=TopicPartition(SOURCE, number),
-        lanes=[],
+        destinations=[],
         committed_as=TopicPartition(SOURCE, number),
         selection=Selection(batches * RECORDS, None, None, 10**6, "here", grain_ms=rate.grain_ms),
         position=0,

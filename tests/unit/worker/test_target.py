@@ -17,7 +17,7 @@ from sluice.worker.partition import PartitionCopy
 from sluice.worker.selection.fetched_batches import Selection
 from sluice.worker.selection.selected_batches import NOTHING, Letter, Piece
 from sluice.worker.target import Target, _Leader
-from sluice.worker.target_partitions import Lane, Link
+from sluice.worker.target_partitions import Link, TargetPartition
 from tests.support.fake_kafka import SOURCE, TARGET, kafka_id
 
 BROKERS = 2
@@ -25,12 +25,12 @@ LANES = 4
 PIECE = 1000
 
 
-def shared_out(number: int, shared: list[Lane]) -> PartitionCopy:
-    """A source partition of which two groups wait, with a piece for each lane."""
+def shared_out(number: int, shared: list[TargetPartition]) -> PartitionCopy:
+    """A source partition of which two groups wait, with a piece for each destination."""
     made = PartitionCopy(
         route=TopicRoute(SOURCE, kafka_id(SOURCE), TARGET, kafka_id(TARGET), SOURCE, 10**6),
         source=TopicPartition(SOURCE, number),
-        lanes=shared,
+        destinations=shared,
         committed_as=TopicPartition(SOURCE, number),
         selection=Selection(20, None, None, 10**6, "here"),
         position=0,
@@ -39,9 +39,11 @@ def shared_out(number: int, shared: list[Lane]) -> PartitionCopy:
         fetch_offset=0,
     )
     for group in range(2):
-        for lane in range(LANES):
-            ends = lane == LANES - 1
-            made.queue_piece(Piece(memoryview(bytes(PIECE)), 1, 10 * (group + ends), lane=lane, ends=ends))
+        for destination in range(LANES):
+            ends = destination == LANES - 1
+            made.queue_piece(
+                Piece(memoryview(bytes(PIECE)), 1, 10 * (group + ends), destination=destination, ends=ends)
+            )
     return made
 
 
@@ -53,10 +55,10 @@ def sends(partitions: list[PartitionCopy], rate: RateLimit) -> Callable[..., lis
     return lambda node, *, finish=False: target._choose(leaders[node], finish=finish)
 
 
-def lanes() -> list[Lane]:
-    made = [Lane(TopicPartition(TARGET, n), kafka_uuid(kafka_id(TARGET)), added=True) for n in range(LANES)]
-    for lane in made:
-        lane.link = Link(lane.place.partition % BROKERS, 0)
+def destinations() -> list[TargetPartition]:
+    made = [TargetPartition(TopicPartition(TARGET, n), kafka_uuid(kafka_id(TARGET)), added=True) for n in range(LANES)]
+    for destination in made:
+        destination.link = Link(destination.place.partition % BROKERS, 0)
     return made
 
 
@@ -66,7 +68,7 @@ def test_where_bytes_are_limited_one_after_the_other_is_shared_out_to_its_end(
 ) -> None:
     (tmp_path / "pace").write_text(Rates(bytes=limit, records=1_000_000).to_json())
     rate = RateLimit(tmp_path / "pace")
-    shared = lanes()
+    shared = destinations()
     partitions = [shared_out(number, shared) for number in range(3)]
     send = sends(partitions, rate)
     rate._bytes._tokens = 10**6  # for all of it
@@ -85,7 +87,7 @@ def test_where_bytes_are_limited_one_after_the_other_is_shared_out_to_its_end(
 
 def test_what_was_begun_is_finished_whatever_the_limit_says(tmp_path: Path) -> None:
     (tmp_path / "pace").write_text(Rates(bytes=1).to_json())
-    shared = lanes()
+    shared = destinations()
     partitions = [shared_out(number, shared) for number in range(2)]
     send = sends(partitions, RateLimit(tmp_path / "pace"))
     assert len(send(0)) == 1
@@ -97,7 +99,7 @@ def test_what_was_begun_is_finished_whatever_the_limit_says(tmp_path: Path) -> N
 
 def test_a_position_passes_invalid_records_only_once_their_letters_can_go_with_it() -> None:
     """A fetch that comes while a transaction ends would otherwise move a position that has been sent already."""
-    shared = lanes()
+    shared = destinations()
     copy = shared_out(0, shared)
     copy.queue.clear()
     copy.dead = dead = shared_out(0, shared)

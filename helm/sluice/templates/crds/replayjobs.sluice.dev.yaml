@@ -55,7 +55,7 @@ spec:
                     type: string
                     description: Namespace of the MessagingCluster, if it isn't the object's own. The cluster must allow the
                       object's namespace in `spec.allowedNamespaces`.
-                required: &id005
+                required: &id006
                 - name
                 type: object
               mode:
@@ -75,7 +75,7 @@ spec:
                     maxLength: 249
                     minLength: 1
                     type: string
-                    description: Name in Kafka of the topic.
+                    description: Name of the topic in Kafka.
                     x-kubernetes-validations:
                     - rule: self.matches('^(\\.{0,2}[a-zA-Z0-9_-]|\\.{3})[a-zA-Z0-9._-]*$')
                       message: 'source.topic isn''t a name that Kafka allows: use only letters, digits and the characters
@@ -85,7 +85,7 @@ spec:
                       description: One of several topics that are replayed together.
                       properties:
                         topic:
-                          description: Name in Kafka of the topic.
+                          description: Name of the topic in Kafka.
                           maxLength: 249
                           minLength: 1
                           type: string
@@ -104,17 +104,17 @@ spec:
                             time:
                               format: date-time
                               type: string
-                              description: Records whose timestamp is at or after this time.
+                              description: 'Start time: the range has records whose timestamp is at or after it.'
                             at:
-                              description: '`Earliest`: the first record there is.'
-                              enum: &id001
+                              description: '`Earliest`: the first record that the partition still has.'
+                              enum: &id002
                               - Earliest
                               type: string
                             ago:
                               maxLength: 32
                               type: string
-                              description: 'Records that are at most this old when the plan is made, by their timestamps:
-                                `7d`, `6h` or `1h30m`. The plan records the time that this comes to.'
+                              description: 'Start time as an age, such as `7d`, `6h` or `1h30m`: the range has records whose
+                                timestamps are at most this old when the plan is made. The plan records the resulting time.'
                               x-kubernetes-validations:
                               - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
                                 message: ago has to be a duration, such as 7d, 6h, 90m or 1d12h
@@ -122,13 +122,39 @@ spec:
                               maxLength: 320
                               minLength: 1
                               type: string
-                              description: Start at the positions that a group had before a Rewind. Set the name that is in
-                                `status.rewind.snapshot` of that Rewind, which must be in this namespace.
+                              description: Start at the positions in a snapshot of this namespace. `kubectl sluice group snapshots`
+                                lists their names.
+                            snapshotAt:
+                              description: Start at the positions that a group had at a given time, taken from its newest
+                                snapshot at or before that time.
+                              properties:
+                                time:
+                                  description: Sluice uses the newest snapshot that was taken at or before this time. The
+                                    time can't be in the future.
+                                  format: date-time
+                                  type: string
+                                within:
+                                  description: Longest time between the snapshot and `time`. If no snapshot is that close,
+                                    the ReplayJob is refused.
+                                  maxLength: 32
+                                  type: string
+                                  x-kubernetes-validations:
+                                  - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
+                                    message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
+                                group:
+                                  description: Name in Kafka of the consumer group.
+                                  maxLength: 1000
+                                  minLength: 1
+                                  type: string
+                              required: &id001
+                              - time
+                              - group
+                              type: object
                           type: object
                           x-kubernetes-validations:
-                          - &id002
-                            message: set exactly one of offset, time, at, ago and snapshot
-                            rule: '[has(self.offset), has(self.time), has(self.at), has(self.ago), has(self.snapshot)].filter(x,
+                          - &id003
+                            message: set exactly one of offset, time, at, ago, snapshot and snapshotAt
+                            rule: '[has(self.offset), has(self.time), has(self.at), has(self.ago), has(self.snapshot), has(self.snapshotAt)].filter(x,
                               x).size() == 1'
                         to:
                           description: End (exclusive), instead of the end of the range.
@@ -141,16 +167,17 @@ spec:
                             time:
                               format: date-time
                               type: string
-                              description: Records whose timestamp is before this time.
+                              description: 'End time: the range has records whose timestamp is before it.'
                             at:
                               description: '`Latest`: the last stable offset when the job is planned.'
-                              enum: &id003
+                              enum: &id004
                               - Latest
                               type: string
                             ago:
                               maxLength: 32
                               type: string
-                              description: Records that are older than this when the plan is made, by their timestamps.
+                              description: 'End time as an age: the range has records whose timestamps are older than this
+                                when the plan is made.'
                               x-kubernetes-validations:
                               - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
                                 message: ago has to be a duration, such as 7d, 6h, 90m or 1d12h
@@ -158,16 +185,40 @@ spec:
                               maxLength: 320
                               minLength: 1
                               type: string
-                              description: End at the positions that a group had before a Rewind. Set the name that is in
-                                `status.rewind.snapshot` of that Rewind, which must be in this namespace.
+                              description: End at the positions in a snapshot of this namespace. `kubectl sluice group snapshots`
+                                lists their names.
+                            snapshotAt:
+                              description: End at the positions that a group had at a given time, taken from its newest snapshot
+                                at or before that time.
+                              properties:
+                                time:
+                                  description: Sluice uses the newest snapshot that was taken at or before this time. The
+                                    time can't be in the future.
+                                  format: date-time
+                                  type: string
+                                within:
+                                  description: Longest time between the snapshot and `time`. If no snapshot is that close,
+                                    the ReplayJob is refused.
+                                  maxLength: 32
+                                  type: string
+                                  x-kubernetes-validations:
+                                  - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
+                                    message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
+                                group:
+                                  description: Name in Kafka of the consumer group.
+                                  maxLength: 1000
+                                  minLength: 1
+                                  type: string
+                              required: *id001
+                              type: object
                           type: object
                           x-kubernetes-validations:
-                          - &id004
-                            message: set exactly one of offset, time, at, ago and snapshot
-                            rule: '[has(self.offset), has(self.time), has(self.at), has(self.ago), has(self.snapshot)].filter(x,
+                          - &id005
+                            message: set exactly one of offset, time, at, ago, snapshot and snapshotAt
+                            rule: '[has(self.offset), has(self.time), has(self.at), has(self.ago), has(self.snapshot), has(self.snapshotAt)].filter(x,
                               x).size() == 1'
                         partitions:
-                          description: Partitions, instead of those of the range.
+                          description: Partitions of this topic, instead of `range.partitions`.
                           items:
                             minimum: 0
                             type: integer
@@ -198,6 +249,12 @@ spec:
                     x-kubernetes-list-map-keys:
                     - topic
                     x-kubernetes-list-type: map
+                  deadLettersOf:
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                    description: 'With `mode: Redrive`, instead of `topic`: name of a ConsumerGroup in this namespace. Its
+                      `deadLetters.topic` is the source, and is frozen in `status.sourceTopic`.'
                   range:
                     description: The part of each topic that is replayed.
                     properties:
@@ -212,16 +269,16 @@ spec:
                           time:
                             format: date-time
                             type: string
-                            description: Records whose timestamp is at or after this time.
+                            description: 'Start time: the range has records whose timestamp is at or after it.'
                           at:
-                            description: '`Earliest`: the first record there is.'
-                            enum: *id001
+                            description: '`Earliest`: the first record that the partition still has.'
+                            enum: *id002
                             type: string
                           ago:
                             maxLength: 32
                             type: string
-                            description: 'Records that are at most this old when the plan is made, by their timestamps: `7d`,
-                              `6h` or `1h30m`. The plan records the time that this comes to.'
+                            description: 'Start time as an age, such as `7d`, `6h` or `1h30m`: the range has records whose
+                              timestamps are at most this old when the plan is made. The plan records the resulting time.'
                             x-kubernetes-validations:
                             - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
                               message: ago has to be a duration, such as 7d, 6h, 90m or 1d12h
@@ -229,11 +286,35 @@ spec:
                             maxLength: 320
                             minLength: 1
                             type: string
-                            description: Start at the positions that a group had before a Rewind. Set the name that is in
-                              `status.rewind.snapshot` of that Rewind, which must be in this namespace.
+                            description: Start at the positions in a snapshot of this namespace. `kubectl sluice group snapshots`
+                              lists their names.
+                          snapshotAt:
+                            description: Start at the positions that a group had at a given time, taken from its newest snapshot
+                              at or before that time.
+                            properties:
+                              time:
+                                description: Sluice uses the newest snapshot that was taken at or before this time. The time
+                                  can't be in the future.
+                                format: date-time
+                                type: string
+                              within:
+                                description: Longest time between the snapshot and `time`. If no snapshot is that close, the
+                                  ReplayJob is refused.
+                                maxLength: 32
+                                type: string
+                                x-kubernetes-validations:
+                                - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
+                                  message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
+                              group:
+                                description: Name in Kafka of the consumer group.
+                                maxLength: 1000
+                                minLength: 1
+                                type: string
+                            required: *id001
+                            type: object
                         type: object
                         x-kubernetes-validations:
-                        - *id002
+                        - *id003
                         default:
                           at: Earliest
                       to:
@@ -247,15 +328,16 @@ spec:
                           time:
                             format: date-time
                             type: string
-                            description: Records whose timestamp is before this time.
+                            description: 'End time: the range has records whose timestamp is before it.'
                           at:
                             description: '`Latest`: the last stable offset when the job is planned.'
-                            enum: *id003
+                            enum: *id004
                             type: string
                           ago:
                             maxLength: 32
                             type: string
-                            description: Records that are older than this when the plan is made, by their timestamps.
+                            description: 'End time as an age: the range has records whose timestamps are older than this when
+                              the plan is made.'
                             x-kubernetes-validations:
                             - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
                               message: ago has to be a duration, such as 7d, 6h, 90m or 1d12h
@@ -263,11 +345,35 @@ spec:
                             maxLength: 320
                             minLength: 1
                             type: string
-                            description: End at the positions that a group had before a Rewind. Set the name that is in `status.rewind.snapshot`
-                              of that Rewind, which must be in this namespace.
+                            description: End at the positions in a snapshot of this namespace. `kubectl sluice group snapshots`
+                              lists their names.
+                          snapshotAt:
+                            description: End at the positions that a group had at a given time, taken from its newest snapshot
+                              at or before that time.
+                            properties:
+                              time:
+                                description: Sluice uses the newest snapshot that was taken at or before this time. The time
+                                  can't be in the future.
+                                format: date-time
+                                type: string
+                              within:
+                                description: Longest time between the snapshot and `time`. If no snapshot is that close, the
+                                  ReplayJob is refused.
+                                maxLength: 32
+                                type: string
+                                x-kubernetes-validations:
+                                - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
+                                  message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
+                              group:
+                                description: Name in Kafka of the consumer group.
+                                maxLength: 1000
+                                minLength: 1
+                                type: string
+                            required: *id001
+                            type: object
                         type: object
                         x-kubernetes-validations:
-                        - *id004
+                        - *id005
                         default:
                           at: Latest
                       partitions:
@@ -299,16 +405,17 @@ spec:
                                 time:
                                   format: date-time
                                   type: string
-                                  description: Records whose timestamp is at or after this time.
+                                  description: 'Start time: the range has records whose timestamp is at or after it.'
                                 at:
-                                  description: '`Earliest`: the first record there is.'
-                                  enum: *id001
+                                  description: '`Earliest`: the first record that the partition still has.'
+                                  enum: *id002
                                   type: string
                                 ago:
                                   maxLength: 32
                                   type: string
-                                  description: 'Records that are at most this old when the plan is made, by their timestamps:
-                                    `7d`, `6h` or `1h30m`. The plan records the time that this comes to.'
+                                  description: 'Start time as an age, such as `7d`, `6h` or `1h30m`: the range has records
+                                    whose timestamps are at most this old when the plan is made. The plan records the resulting
+                                    time.'
                                   x-kubernetes-validations:
                                   - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
                                     message: ago has to be a duration, such as 7d, 6h, 90m or 1d12h
@@ -316,11 +423,35 @@ spec:
                                   maxLength: 320
                                   minLength: 1
                                   type: string
-                                  description: Start at the positions that a group had before a Rewind. Set the name that
-                                    is in `status.rewind.snapshot` of that Rewind, which must be in this namespace.
+                                  description: Start at the positions in a snapshot of this namespace. `kubectl sluice group
+                                    snapshots` lists their names.
+                                snapshotAt:
+                                  description: Start at the positions that a group had at a given time, taken from its newest
+                                    snapshot at or before that time.
+                                  properties:
+                                    time:
+                                      description: Sluice uses the newest snapshot that was taken at or before this time.
+                                        The time can't be in the future.
+                                      format: date-time
+                                      type: string
+                                    within:
+                                      description: Longest time between the snapshot and `time`. If no snapshot is that close,
+                                        the ReplayJob is refused.
+                                      maxLength: 32
+                                      type: string
+                                      x-kubernetes-validations:
+                                      - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
+                                        message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
+                                    group:
+                                      description: Name in Kafka of the consumer group.
+                                      maxLength: 1000
+                                      minLength: 1
+                                      type: string
+                                  required: *id001
+                                  type: object
                               type: object
                               x-kubernetes-validations:
-                              - *id002
+                              - *id003
                             to:
                               description: End (exclusive), instead of the end of the range.
                               properties:
@@ -332,15 +463,16 @@ spec:
                                 time:
                                   format: date-time
                                   type: string
-                                  description: Records whose timestamp is before this time.
+                                  description: 'End time: the range has records whose timestamp is before it.'
                                 at:
                                   description: '`Latest`: the last stable offset when the job is planned.'
-                                  enum: *id003
+                                  enum: *id004
                                   type: string
                                 ago:
                                   maxLength: 32
                                   type: string
-                                  description: Records that are older than this when the plan is made, by their timestamps.
+                                  description: 'End time as an age: the range has records whose timestamps are older than
+                                    this when the plan is made.'
                                   x-kubernetes-validations:
                                   - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
                                     message: ago has to be a duration, such as 7d, 6h, 90m or 1d12h
@@ -348,11 +480,35 @@ spec:
                                   maxLength: 320
                                   minLength: 1
                                   type: string
-                                  description: End at the positions that a group had before a Rewind. Set the name that is
-                                    in `status.rewind.snapshot` of that Rewind, which must be in this namespace.
+                                  description: End at the positions in a snapshot of this namespace. `kubectl sluice group
+                                    snapshots` lists their names.
+                                snapshotAt:
+                                  description: End at the positions that a group had at a given time, taken from its newest
+                                    snapshot at or before that time.
+                                  properties:
+                                    time:
+                                      description: Sluice uses the newest snapshot that was taken at or before this time.
+                                        The time can't be in the future.
+                                      format: date-time
+                                      type: string
+                                    within:
+                                      description: Longest time between the snapshot and `time`. If no snapshot is that close,
+                                        the ReplayJob is refused.
+                                      maxLength: 32
+                                      type: string
+                                      x-kubernetes-validations:
+                                      - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
+                                        message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
+                                    group:
+                                      description: Name in Kafka of the consumer group.
+                                      maxLength: 1000
+                                      minLength: 1
+                                      type: string
+                                  required: *id001
+                                  type: object
                               type: object
                               x-kubernetes-validations:
-                              - *id004
+                              - *id005
                           required:
                           - partition
                           type: object
@@ -378,17 +534,17 @@ spec:
                         x-kubernetes-list-type: map
                       latenessSeconds:
                         default: 3600
-                        description: 'With an end by time: how much later than the end Sluice still looks for records of the
-                          range, since records needn''t be in order of time. It reads each partition at least until the first
-                          record that is so much later, and leaves out records outside of the range.'
+                        description: 'For a range that ends at a time: how far past that time Sluice keeps reading, in seconds,
+                          because records needn''t be in order of time. Sluice reads each partition at least up to the first
+                          record that is this much later than the end. Records outside the range are left out.'
                         minimum: 0
                         type: integer
                         format: int64
                       readToEnd:
                         description: Only for ranges that end at a time. If true, Sluice reads each partition to its end (the
                           last stable offset when the job is planned), and leaves out what is outside the range. If false,
-                          it stops earlier where it finds only later records. `unreadFrom` in `status.plan.partitions` is
-                          then the first offset that it doesn't read.
+                          Sluice stops reading a partition where it finds only records that are later than the range. `unreadFrom`
+                          in `status.plan.partitions` is then the first offset that it doesn't read.
                         type: boolean
                     type: object
                     x-kubernetes-validations:
@@ -414,17 +570,18 @@ spec:
                       replay fails, and names the missing offsets. `Skip`: it continues with what is left, and counts the
                       missing offsets (`progress.expired`). To continue a failed replay, delete it and apply it again with
                       `Skip`.'
-                    enum:
+                    enum: &id007
                     - Fail
                     - Skip
                     type: string
                     default: Fail
                 type: object
                 x-kubernetes-validations:
-                - message: 'source needs either topic, or topics for several: set one of them'
-                  rule: has(self.topic) != has(self.topics)
-                - message: 'source.range.overrides are for one topic: with source.topics, set from, to and partitions of a
-                    topic there'
+                - message: 'source needs exactly one of the fields topic, topics (for several topics) and deadLettersOf (in
+                    a Redrive): set one of them'
+                  rule: '[has(self.topic), has(self.topics), has(self.deadLettersOf)].exists_one(one, one)'
+                - message: 'source.range.overrides can''t be used with source.topics: set the fields from, to and partitions
+                    in the entries of source.topics instead'
                   rule: '!has(self.topics) || !has(self.range) || !has(self.range.overrides) || self.range.overrides.size()
                     == 0'
               target:
@@ -446,13 +603,13 @@ spec:
                         type: string
                         description: Namespace of the MessagingCluster, if it isn't the object's own. The cluster must allow
                           the object's namespace in `spec.allowedNamespaces`.
-                    required: *id005
+                    required: *id006
                     type: object
                   topic:
                     maxLength: 249
                     minLength: 1
                     type: string
-                    description: Name in Kafka of the topic. It must exist, and have the partitions that records go to.
+                    description: Name of the topic in Kafka. It must exist, and have the partitions that records go to.
                     x-kubernetes-validations:
                     - rule: self.matches('^(\\.{0,2}[a-zA-Z0-9_-]|\\.{3})[a-zA-Z0-9._-]*$')
                       message: 'target.topic isn''t a name that Kafka allows: use only letters, digits and the characters
@@ -491,16 +648,16 @@ spec:
                     maxItems: 100
                     minItems: 1
                     type: array
-                    description: 'With `source.topics`, instead of `topic`: the target of each source topic. No two can have
-                      the same target.'
+                    description: 'With `source.topics`, instead of `topic`: the target of each source topic. Each source topic
+                      needs a different target.'
                     x-kubernetes-list-map-keys:
                     - source
                     x-kubernetes-list-type: map
                   partitioning:
-                    description: '`Preserve`: the partition of the same number. `ByKey`: by the key''s hash, as Kafka''s default
-                      partitioner chooses among as many partitions as the target has when the job is planned; records without
-                      a key go to the number of their source partition modulo that many. `Explicit`: as `partition` or `partitions`
-                      says.'
+                    description: 'How a record''s target partition is chosen. `Preserve`: it has the same number as the source
+                      partition. `ByKey`: by the key''s hash, as Kafka''s default partitioner does, over the number of partitions
+                      that the target has when the job is planned. A record without a key goes to its source partition''s
+                      number modulo that number. `Explicit`: as set in `partition` or `partitions`.'
                     enum:
                     - Preserve
                     - ByKey
@@ -539,29 +696,30 @@ spec:
                     x-kubernetes-list-type: map
                 type: object
                 x-kubernetes-validations:
-                - message: 'target needs either topic, or topics for several sources: set one of them'
+                - message: 'target needs exactly one of the fields topic and topics (for several source topics): set one of
+                    them'
                   rule: has(self.topic) != has(self.topics)
                 - message: 'target.topic can''t start with __ or sluice-: such topics are reserved for Kafka and Sluice; choose
                     another target'
                   rule: '!has(self.topic) || !self.topic.startsWith(''__'') && !self.topic.startsWith(''sluice-'')'
-                - message: target.partitioning Explicit needs partition (for all records) or partitions (for those of each
-                    source partition), and other values need neither
+                - message: target.partitioning Explicit needs either target.partition (one for all records) or target.partitions
+                    (one for each source partition). With any other partitioning, leave both out
                   rule: (self.partitioning == 'Explicit') == (has(self.partition) || has(self.partitions)) && !(has(self.partition)
                     && has(self.partitions))
               redrive:
-                description: 'With `mode: Redrive`: who wrote the dead letters, and where they go.'
+                description: 'With `mode: Redrive`: the format of the dead letters, and the topics that they are sent to.'
                 properties:
                   format:
-                    description: 'Which headers name the topic that a record comes from. `Connect`: Kafka Connect''s, `__connect.errors.topic`
-                      and `.partition` (written with `errors.deadletterqueue.context.headers.enable`). `Spring`: Spring for
-                      Apache Kafka''s, `kafka_dlt-original-topic` and `-partition`, or `kafka_original-topic` and `-partition`
-                      after non-blocking retries (`@RetryableTopic`). `Sluice`: those of `validation.onInvalid: DeadLetter`,
-                      `sluice-dead-letter-source`. `ShareGroup`: Kafka''s own for share groups (KIP-1191), `__dlq.errors.topic`,
-                      `.partition` and `.offset`; a record with neither key nor value is a pointer, and the replay sends the
-                      record that it points to. `SmallRye`: those of Quarkus, `dead-letter-topic` and `-partition`, or `delayed-retry-topic`
-                      and `-partition`. If a header occurs more than once, the oldest one counts: the first, and for `SmallRye`
-                      the last. All headers of that kind are removed from the records that are sent, unless `headers.rename`
-                      keeps them.'
+                    description: 'Format of the headers that name the topic which a dead letter comes from. `Connect` (Kafka
+                      Connect with `errors.deadletterqueue.context.headers.enable`): `__connect.errors.topic` and `.partition`.
+                      `Spring` (Spring for Apache Kafka): `kafka_dlt-original-topic` and `-partition`, or `kafka_original-topic`
+                      and `-partition` after non-blocking retries (`@RetryableTopic`). `Sluice` (replays with `validation.onInvalid:
+                      DeadLetter`): `sluice-dead-letter-source`. `ShareGroup` (Kafka''s share groups, KIP-1191): `__dlq.errors.topic`,
+                      `.partition` and `.offset`. In this format, a record with neither key nor value is a pointer, and the
+                      replay sends the record that it points to. `SmallRye` (Quarkus): `dead-letter-topic` and `-partition`,
+                      or `delayed-retry-topic` and `-partition`. If a header occurs more than once, Sluice uses the oldest:
+                      that is the first one, or with `SmallRye` the last one. All headers of the format are removed from the
+                      records that are sent, unless `headers.rename` renames them.'
                     enum:
                     - Connect
                     - Spring
@@ -570,9 +728,9 @@ spec:
                     - SmallRye
                     type: string
                   topics:
-                    description: The topics that records may come from, and where they are sent. The partition is the one
-                      in their headers, if it exists; otherwise it is chosen by key, as by Kafka's default partitioner. The
-                      job's credentials are valid for these topics only.
+                    description: The topics that records may come from, and where they are sent. A record goes to the partition
+                      that its headers name, if that partition exists. Otherwise the partition is chosen by key, as Kafka's
+                      default partitioner does. The job's credentials are valid for these topics only.
                     items:
                       description: Destination of the dead letters of one topic.
                       properties:
@@ -612,8 +770,8 @@ spec:
                     default: 3
                     description: 'Highest number of times that a record is replayed, counted in its header `sluice-replay-count`,
                       which each replay with `provenance: Headers` raises. A record that has reached this number isn''t sent
-                      again, so that none goes round for ever: it is counted (`status.progress.exhausted`), and stays where
-                      it is.'
+                      again, which prevents endless loops. It is counted in `status.progress.exhausted`, and remains in the
+                      dead-letter topic.'
                     maximum: 1000
                     minimum: 1
                     type: integer
@@ -622,7 +780,7 @@ spec:
                     description: 'What happens to a record whose headers don''t name the topic it comes from, or name one
                       that isn''t in `topics`. `Fail`: the replay fails, and the record isn''t sent; records that were committed
                       before it stay in their targets. `Skip`: the record is counted (`status.progress.unroutable`) and shown
-                      (`status.progress.invalidRecords`), and stays where it is.'
+                      (`status.progress.invalidRecords`), and remains in the dead-letter topic.'
                     enum:
                     - Fail
                     - Skip
@@ -646,7 +804,7 @@ spec:
                       description: Partitions of one topic.
                       properties:
                         topic:
-                          description: Name in Kafka of the topic.
+                          description: Name of the topic in Kafka.
                           maxLength: 249
                           minLength: 1
                           type: string
@@ -671,19 +829,21 @@ spec:
                     - topic
                     x-kubernetes-list-type: map
                   to:
-                    description: Where to.
+                    description: Where the group's positions are moved to.
                     properties:
                       offset:
                         minimum: 0
                         type: integer
-                        description: This offset, in every partition.
+                        description: Offset to move to, in every partition.
                         format: int64
                       time:
                         format: date-time
                         type: string
-                        description: The first record whose timestamp is at or after this time; the end if there is none.
+                        description: The first record whose timestamp is at or after this time; the partition's end if there
+                          is no such record.
                       at:
-                        description: '`Earliest`: the first record there is. `Latest`: the last stable offset.'
+                        description: '`Earliest`: the first record that the partition still has. `Latest`: the last stable
+                          offset.'
                         enum:
                         - Earliest
                         - Latest
@@ -696,21 +856,48 @@ spec:
                         maxLength: 320
                         minLength: 1
                         type: string
-                        description: The positions that the group had before another Rewind. Set the name that is in `status.rewind.snapshot`
-                          of that Rewind, which must be in this namespace.
+                        description: The positions in a snapshot of this namespace. `kubectl sluice group snapshots` lists
+                          their names.
+                      snapshotAt:
+                        description: The positions that the group had at a given time, taken from its newest snapshot at or
+                          before that time.
+                        properties:
+                          time:
+                            description: Sluice uses the newest snapshot that was taken at or before this time. The time can't
+                              be in the future.
+                            format: date-time
+                            type: string
+                          within:
+                            description: Longest time between the snapshot and `time`. If no snapshot is that close, the ReplayJob
+                              is refused.
+                            maxLength: 32
+                            type: string
+                            x-kubernetes-validations:
+                            - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
+                              message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
+                        required:
+                        - time
+                        type: object
                     type: object
                     x-kubernetes-validations:
-                    - message: set exactly one of offset, time, at, shift and snapshot
-                      rule: '[has(self.offset), has(self.time), has(self.at), has(self.shift), has(self.snapshot)].filter(x,
+                    - message: set exactly one of offset, time, at, shift, snapshot and snapshotAt
+                      rule: '[has(self.offset), has(self.time), has(self.at), has(self.shift), has(self.snapshot), has(self.snapshotAt)].filter(x,
                         x).size() == 1'
                   onlyBack:
-                    description: Move positions back only, so that the group skips no record. A position before its goal stays
-                      where it is.
+                    description: Move positions back only, so that the group skips no record. A position that would have to
+                      move forward isn't changed.
                     type: boolean
+                  onExpired:
+                    description: 'With `to.snapshot` or `to.snapshotAt`: what happens if Kafka has deleted records at the
+                      snapshot''s positions. `Fail`: the Rewind is refused. `Skip`: the group goes to the first records that
+                      are left. Default: `Skip` if `to.snapshot` names a snapshot that was taken for a Rewind or a deletion
+                      window, otherwise `Fail`.'
+                    enum: *id007
+                    type: string
                   waitForInactiveSeconds:
                     default: 0
-                    description: How long to wait for the group to have no members. With 0 a group with members is refused
-                      at once.
+                    description: How long to wait for the group to have no members. With 0, the Rewind is refused at once
+                      if the group has members.
                     maximum: 604800
                     minimum: 0
                     type: integer
@@ -722,11 +909,13 @@ spec:
                 x-kubernetes-validations:
                 - message: 'group can''t start with sluice-: such groups are reserved for Sluice; choose another group'
                   rule: '!self.group.startsWith(''sluice-'')'
+                - message: 'onExpired applies only if to.snapshot or to.snapshotAt is set: remove onExpired'
+                  rule: '!has(self.onExpired) || has(self.to.snapshot) || has(self.to.snapshotAt)'
               select:
                 description: Which records of the range are copied; all unless set.
                 properties:
                   key:
-                    description: By the record's key.
+                    description: Select records by key.
                     properties:
                       exact:
                         items:
@@ -735,7 +924,7 @@ spec:
                         maxItems: 1000
                         minItems: 1
                         type: array
-                        description: Keys, as UTF-8.
+                        description: Keys, as UTF-8; one of them has to match.
                       prefix:
                         items:
                           maxLength: 1024
@@ -780,7 +969,7 @@ spec:
                       rule: '[has(self.exact), has(self.prefix), has(self.regex), has(self.hashRange)].filter(x, x).size()
                         == 1'
                   headers:
-                    description: By the record's headers; all of these must hold.
+                    description: Select records by headers. A record has to meet all of these conditions.
                     items:
                       description: A header that a record must have, or must not. Where a name comes more than once, one of
                         them is enough.
@@ -797,7 +986,7 @@ spec:
                           maxItems: 1000
                           minItems: 1
                           type: array
-                          description: Values, as UTF-8.
+                          description: Values, as UTF-8; one of them has to match.
                         prefix:
                           items:
                             maxLength: 1024
@@ -825,7 +1014,8 @@ spec:
                     maxItems: 20
                     type: array
                   value:
-                    description: By the contents of the record. They are only read if the record meets all other conditions.
+                    description: Select records by their contents. The contents are read only if the record meets all other
+                      conditions.
                     properties:
                       cel:
                         description: A CEL expression. Records for which it is true are taken. It can use `value` (read as
@@ -846,7 +1036,7 @@ spec:
                       onError:
                         description: 'What to do with a record for which the expression can''t be evaluated, because its value
                           can''t be read, lacks a field, or has another type. `Fail`: the replay fails, and names the record.
-                          `Exclude`: the record is left out (counted in `filtered`). `Include`: it is taken.'
+                          `Exclude`: the record is left out (counted in `filtered`). `Include`: the record is selected.'
                         enum:
                         - Fail
                         - Exclude
@@ -928,7 +1118,7 @@ spec:
                       maxLength: 249
                       minLength: 1
                       type: string
-                    description: 'Headers to rename: new names by present names.'
+                    description: Headers to rename, as a map from the present name to the new name.
                     maxProperties: 50
                     type: object
                 type: object
@@ -941,17 +1131,18 @@ spec:
                     replays set such headers themselves'
                   rule: '!has(self.rename) || !('''' in self.rename) && self.rename.all(name, !self.rename[name].startsWith(''sluice-replay-''))'
               provenance:
-                description: '`Headers`: each record gets `sluice-replay-job` (namespace/name, and the runId if there is one),
-                  `sluice-replay-count` (how often it was replayed) and `sluice-replay-source` (topic/partition/offset, after
-                  namespace/name of the source''s cluster and a slash if `target.clusterRef` names another). They replace
-                  headers of the same names.'
+                description: 'Whether records get headers that tell where they come from. With `Headers`, each record gets
+                  three, which replace headers of the same names. `sluice-replay-job`: namespace/name of the ReplayJob, and
+                  its `runId` if there is one. `sluice-replay-count`: how often the record was replayed. `sluice-replay-source`:
+                  topic/partition/offset; in a copy to another cluster, this begins with namespace/name of the source''s cluster
+                  and a slash.'
                 enum:
                 - None
                 - Headers
                 type: string
                 default: None
               validation:
-                description: Validate values with `spec.schema` of the target's Topic; values aren't checked unless set.
+                description: Validate values with `spec.schema` of the target's Topic. Without this field, values aren't checked.
                 properties:
                   onInvalid:
                     description: '`Fail`: the replay fails at the first invalid record; records that were committed before
@@ -976,10 +1167,10 @@ spec:
                       message: 'validation.deadLetterTopic isn''t a name that Kafka allows: use only letters, digits and the
                         characters "." "_" "-", and neither "." nor ".." alone'
                   samples:
-                    description: 'How much `status.progress.invalidRecords`, error messages and `status.estimate` of a dry
-                      run show of records. `Redacted`: where a record is, and which part of the schema it breaks. `Full`:
-                      also what is wrong in words, and how key and value begin. Everybody who may read ReplayJobs can read
-                      that.'
+                    description: 'How much of a record''s contents is shown in `status.progress.invalidRecords`, in error
+                      messages, and in `status.estimate` of a dry run. `Redacted`: only the record''s position, and which
+                      part of the schema it breaks. `Full`: also a description of the error, and the beginning of key and
+                      value. Everybody who may read ReplayJobs can read what is shown.'
                     enum:
                     - Redacted
                     - Full
@@ -1013,8 +1204,8 @@ spec:
                 description: A completed replay isn't run again with the same name and spec. To run it again, set another
                   runId.
               pace:
-                description: 'Speed limits; as fast as brokers allow unless set. They can be changed while the replay runs:
-                  workers follow once the kubelet has brought them the change, usually within a minute.'
+                description: 'Speed limits. Without them, the replay is as fast as brokers allow. The limits can be changed
+                  while the replay runs: workers follow once the kubelet has brought them the change, usually within a minute.'
                 properties:
                   recordsPerSecond:
                     minimum: 1
@@ -1024,35 +1215,37 @@ spec:
                   bytesPerSecond:
                     minimum: 1024
                     type: integer
-                    description: 'Highest number of bytes written to the target in a second, counted in record batches as
-                      they are compressed. If the replay has its own user in Kafka, that user gets a quota (`producer_byte_rate`,
-                      a tenth higher), so that no broker accepts more, whatever the workers do. The quota is removed at the
-                      end. With `ByKey`, a Redrive or `onInvalid: DeadLetter`, the quota is never lower than 4 MiB in 20 s
-                      for each worker, because records that belong together are written in one transaction.'
+                    description: 'Highest number of bytes written to the target in a second, counted in compressed record
+                      batches. If the replay has its own user in Kafka, that user gets a quota (`producer_byte_rate`, 10 %
+                      above this limit), so that no broker accepts more, whatever the workers do. The quota is removed at
+                      the end. With `ByKey`, a Redrive or `onInvalid: DeadLetter`, the quota is never lower than 4 MiB in
+                      20 s for each worker, because records that belong together are written in one transaction.'
                     format: int64
                   original:
                     description: Write the records of each partition at the intervals of their timestamps, beginning with
-                      the first one of its range. Other limits can delay records, and the replay catches up by at most one
-                      second.
+                      the partition's first record in the range. If other limits delay records, the replay makes up for at
+                      most one second of the delay.
                     properties:
                       factor:
                         default: 1.0
-                        description: 'Speed, as a multiple of the original one: with 2, ten minutes take five.'
+                        description: 'Speed, as a multiple of the original speed: with 2, the records of ten minutes are replayed
+                          in five.'
                         maximum: 100000
                         minimum: 0.01
                         type: number
                       longestGapSeconds:
                         minimum: 1
                         type: integer
-                        description: 'Longest interval between two records. Longer ones are cut to it, and all later records
-                          come earlier by the difference. Default: no limit, whatever timestamps say.'
+                        description: 'Longest interval between two records. Longer intervals are shortened to this many seconds,
+                          so all later records are written earlier. Default: no limit, however far apart the timestamps are.'
                         format: int64
                     type: object
                   holdWhile:
-                    description: 'When the replay holds: while consumers are behind, or while brokers throttle it.'
+                    description: 'Conditions under which the replay pauses: while consumers are behind, or while brokers throttle
+                      it.'
                     properties:
                       consumerGroup:
-                        description: A consumer group that has to keep up. Workers read its lag every two seconds, and hold
+                        description: A consumer group that has to keep up. Workers read its lag every two seconds, and pause
                           while they can't read it.
                         properties:
                           group:
@@ -1076,9 +1269,10 @@ spec:
                               the replay writes to.'
                             x-kubernetes-list-type: set
                           lagAbove:
-                            description: The replay holds while the group's lag, over all partitions, is above this number
-                              of records. Sluice raises a lower limit to the number of partitions, because groups never commit
-                              past a transaction's last marker. In partitions without a committed offset, all records count.
+                            description: 'The replay pauses while the group''s lag, summed over all partitions, is above this
+                              number of records. If the number is below the number of partitions, Sluice uses the number of
+                              partitions instead: groups never commit past the last transaction marker, so each partition
+                              may keep a lag of 1. In partitions without a committed offset, all records count as lag.'
                             minimum: 1
                             type: integer
                             format: int64
@@ -1097,8 +1291,8 @@ spec:
                           rule: '!has(self.resumeAt) || self.resumeAt <= self.lagAbove'
                       throttled:
                         default: false
-                        description: Hold all writes while one broker of the target throttles the replay, because it exceeds
-                          a quota. Without this, only writes to that broker wait.
+                        description: Pause all writes while any broker of the target throttles the replay for exceeding a
+                          quota. Without this, only writes to that broker wait.
                         type: boolean
                     type: object
                     x-kubernetes-validations:
@@ -1112,15 +1306,15 @@ spec:
               parallelism:
                 default: 1
                 description: 'Number of workers; partitions are distributed among them by size. It can be changed while the
-                  replay runs: the rest is then distributed again.'
+                  replay runs: the remaining work is then distributed again.'
                 maximum: 100
                 minimum: 1
                 type: integer
                 format: int32
               backoffLimit:
                 default: 6
-                description: How often failed workers are restarted, counted over all workers. Outages of Kafka and lost machines
-                  don't count.
+                description: How many times failed workers may be restarted, counted over all workers. Outages of Kafka and
+                  lost machines don't count.
                 maximum: 1000
                 minimum: 0
                 type: integer
@@ -1150,7 +1344,7 @@ spec:
                       properties:
                         key:
                           type: string
-                          description: Key of the taint; all if empty.
+                          description: Key of the taint. If empty, all keys match.
                         operator:
                           type: string
                           description: How key and value are compared; `Equal` unless set.
@@ -1159,7 +1353,7 @@ spec:
                           description: Value of the taint.
                         effect:
                           type: string
-                          description: Effect of the taint; all if empty.
+                          description: Effect of the taint. If empty, all effects match.
                         tolerationSeconds:
                           type: integer
                           description: Seconds for which `NoExecute` is tolerated; forever unless set.
@@ -1216,13 +1410,14 @@ spec:
                               type: array
                           type: object
                         matchLabelKeys:
-                          description: Labels whose values the counted pods share with the pod.
+                          description: Keys of labels. Only pods that have the same values in these labels as this pod are
+                            counted.
                           items:
                             type: string
                           type: array
                         minDomains:
                           type: integer
-                          description: Minimum number of values over which pods are spread.
+                          description: Minimum number of domains (values of `topologyKey`) over which pods are spread.
                           format: int64
                         nodeAffinityPolicy:
                           type: string
@@ -1254,7 +1449,7 @@ spec:
                     properties:
                       runAsNonRoot:
                         type: boolean
-                        description: '`true`; Sluice runs nothing as root.'
+                        description: 'Can only be `true`: Sluice runs nothing as root.'
                       runAsUser:
                         maximum: 2147483647
                         minimum: 1
@@ -1276,14 +1471,14 @@ spec:
                         format: int32
                       fsGroupChangePolicy:
                         type: string
-                        description: When Kubernetes gives the files on the volumes to the group in `fsGroup`; `OnRootMismatch`
+                        description: When Kubernetes changes the group of the volumes' files to `fsGroup`; `OnRootMismatch`
                           unless set.
                       supplementalGroups:
                         items:
                           type: integer
                           format: int64
                         type: array
-                        description: Further groups.
+                        description: Further groups of the user that runs the containers.
                       supplementalGroupsPolicy:
                         type: string
                         description: Whether the groups that the image defines for the user apply as well.
@@ -1319,30 +1514,30 @@ spec:
                     properties:
                       allowPrivilegeEscalation:
                         type: boolean
-                        description: Whether it may gain privileges; `false` unless set.
+                        description: Whether the container may gain privileges; `false` unless set.
                       capabilities:
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
                         description: Capabilities; all are dropped unless set.
                       privileged:
                         type: boolean
-                        description: '`false`; Sluice runs nothing privileged.'
+                        description: 'Can only be `false`: Sluice runs nothing privileged.'
                       procMount:
                         type: string
                         description: How `/proc` is mounted.
                       readOnlyRootFilesystem:
                         type: boolean
-                        description: Whether the image's files can't be written; `true` unless set.
+                        description: Whether the root file system is read-only; `true` unless set.
                       runAsNonRoot:
                         type: boolean
-                        description: '`true`; Sluice runs nothing as root.'
+                        description: 'Can only be `true`: Sluice runs nothing as root.'
                       runAsUser:
                         type: integer
-                        description: Set it in `securityContext` of the template instead.
+                        description: Not allowed here. Set it in `template.securityContext` instead.
                         format: int64
                       runAsGroup:
                         type: integer
-                        description: Set it in `securityContext` of the template instead.
+                        description: Not allowed here. Set it in `template.securityContext` instead.
                         format: int64
                       appArmorProfile:
                         type: object
@@ -1358,8 +1553,8 @@ spec:
                         description: 'Seccomp profile. Default: the pod''s.'
                     type: object
                     x-kubernetes-validations:
-                    - message: 'the user and the group are the pod''s: set them in template.securityContext, and leave them
-                        out here'
+                    - message: 'runAsUser and runAsGroup apply to the whole pod: set them in template.securityContext, and
+                        leave them out here'
                       rule: '!has(self.runAsUser) && !has(self.runAsGroup)'
                     - message: 'this container never runs as root or privileged: leave out runAsNonRoot and privileged, or
                         set runAsNonRoot: true and privileged: false'
@@ -1446,28 +1641,32 @@ spec:
             - message: 'two source topics can''t go to one target: create a ReplayJob for each'
               rule: '!has(self.target) || !has(self.target.topics) || self.target.topics.all(t, self.target.topics.exists_one(o,
                 o.topic == t.topic))'
-            - message: 'a topic can''t be copied onto itself, nor onto another topic that is copied, because records would
-                come twice: choose another target'
+            - message: 'a topic can''t be copied onto itself, nor onto another source topic of the same replay, because records
+                would be duplicated: choose another target'
               rule: '!has(self.source) || !has(self.target) || has(self.target.clusterRef) || (has(self.source.topic) && has(self.target.topic)
                 ? self.source.topic != self.target.topic : !has(self.source.topics) || !has(self.target.topics) || !self.target.topics.exists(t,
                 self.source.topics.exists(s, s.topic == t.topic)))'
             - message: 'validation.deadLetterTopic can be neither a source nor a target: choose another topic'
               rule: '!has(self.validation) || !has(self.validation.deadLetterTopic) || !has(self.source) || !has(self.target)
                 || ((has(self.target.clusterRef) || (has(self.source.topic) ? self.source.topic != self.validation.deadLetterTopic
-                : !self.source.topics.exists(s, s.topic == self.validation.deadLetterTopic))) && (has(self.target.topic) ?
-                self.target.topic != self.validation.deadLetterTopic : !self.target.topics.exists(t, t.topic == self.validation.deadLetterTopic)))'
+                : !has(self.source.topics) || !self.source.topics.exists(s, s.topic == self.validation.deadLetterTopic)))
+                && (has(self.target.topic) ? self.target.topic != self.validation.deadLetterTopic : !self.target.topics.exists(t,
+                t.topic == self.validation.deadLetterTopic)))'
             - message: 'validation.deadLetterTopic can be neither a source nor a target: choose another topic'
               rule: '!has(self.validation) || !has(self.validation.deadLetterTopic) || !has(self.redrive) || !has(self.source)
-                || !has(self.source.topic) || (self.source.topic != self.validation.deadLetterTopic && !self.redrive.topics.exists(t,
+                || ((!has(self.source.topic) || self.source.topic != self.validation.deadLetterTopic) && !self.redrive.topics.exists(t,
                 (has(t.target) ? t.target : t.origin) == self.validation.deadLetterTopic))'
             - message: 'target.clusterRef names the source''s cluster: remove it, or set another cluster'
               rule: '!has(self.target) || !has(self.target.clusterRef) || self.target.clusterRef.name != self.clusterRef.name
                 || (has(self.target.clusterRef.__namespace__) ? !has(self.clusterRef.__namespace__) || self.target.clusterRef.__namespace__
                 != self.clusterRef.__namespace__ : has(self.clusterRef.__namespace__))'
             - message: 'ordering: SkipSuperseded and skipPresent can''t be used with this target.partitioning: they search
-                the target''s partition of the same number, but records go to other partitions. Remove one of the two'
+                the target''s partition of the same number, but records go to other partitions. Remove ordering: SkipSuperseded
+                and skipPresent, or set target.partitioning: Preserve'
               rule: '!has(self.target) || self.target.partitioning == ''Preserve'' || (self.ordering != ''SkipSuperseded''
                 && !has(self.skipPresent))'
+            - message: 'source.deadLettersOf works only in mode Redrive: set this mode, or use source.topic instead'
+              rule: self.mode == 'Redrive' || !has(self.source) || !has(self.source.deadLettersOf)
           status:
             description: Observed state of a replay.
             properties:
@@ -1481,7 +1680,7 @@ spec:
                   description: A condition in the shape of `metav1.Condition`.
                   properties:
                     type:
-                      description: What the condition is about.
+                      description: Name of the condition, such as `Ready`.
                       type: string
                     status:
                       description: Whether the condition holds.
@@ -1529,6 +1728,9 @@ spec:
                 - Refused
                 - Undone
                 type: string
+              sourceTopic:
+                type: string
+                description: 'With `source.deadLettersOf`: the group''s dead-letter topic when the replay was planned.'
               plan:
                 description: The frozen plan of a Copy.
                 properties:
@@ -1540,10 +1742,10 @@ spec:
                     format: date-time
                     type: string
                   sourceTopicId:
-                    description: Kafka's id of the source topic; empty with `topics`.
+                    description: Kafka's id of the source topic; empty if the plan has `topics`.
                     type: string
                   targetTopicId:
-                    description: Kafka's id of the target topic; empty with `topics` and `destinations`.
+                    description: Kafka's id of the target topic; empty if the plan has `topics` or `destinations`.
                     type: string
                   topics:
                     items:
@@ -1553,16 +1755,16 @@ spec:
                           description: The topic that is read.
                           type: string
                         sourceId:
-                          description: Kafka's id of it.
+                          description: Kafka's id of the source topic.
                           type: string
                         target:
-                          description: The topic that its records go to.
+                          description: The topic that the records are copied to.
                           type: string
                         targetId:
-                          description: Kafka's id of it.
+                          description: Kafka's id of the target topic.
                           type: string
                         offsets:
-                          description: Offsets in its range. There are at most as many records.
+                          description: Number of offsets in the topic's range. The number of records can be lower.
                           type: integer
                           format: int64
                         schemaHash:
@@ -1570,12 +1772,12 @@ spec:
                           description: 'With `validation`: hash of the target''s schema.'
                         sourceSchemaHash:
                           type: string
-                          description: Hash of the Avro schema by which its values are read. Only with `select.value` or `skipPresent`
-                            by `Field`.
+                          description: 'Hash of the Avro schema with which the source''s values are read. Present only with
+                            `select.value` or `skipPresent.by: Field`.'
                         targetSchemaHash:
                           type: string
-                          description: 'With `skipPresent` by `Field`: hash of the Avro schema that the target''s values are
-                            read by.'
+                          description: 'With `skipPresent.by: Field`: hash of the Avro schema with which the target''s values
+                            are read.'
                         targetPartitions:
                           type: integer
                           description: 'With `target.partitioning: ByKey`: number of the target''s partitions over which keys
@@ -1585,7 +1787,7 @@ spec:
                           items:
                             type: string
                           type: array
-                          description: Regions in which its records must stay, as set in the source's Topic.
+                          description: Regions in which the topic's records must stay, as set in the source's Topic.
                       required:
                       - source
                       - sourceId
@@ -1594,25 +1796,26 @@ spec:
                       - offsets
                       type: object
                     type: array
-                    description: 'With several `source.topics`: each of them.'
+                    description: 'With `source.topics`: the plan for each topic.'
                   destinations:
                     items:
                       description: Planned destination of the dead letters of one topic.
                       properties:
                         origin:
-                          description: The topic that they come from.
+                          description: The topic that the dead letters come from.
                           type: string
                         originId:
                           type: string
-                          description: 'With `format: ShareGroup`: Kafka''s id of that topic, which pointers point to.'
+                          description: 'With `format: ShareGroup`: Kafka''s id of the topic in `origin`. Dead letters without
+                            key and value point to records of that topic.'
                         target:
-                          description: The topic that they go to.
+                          description: The topic that the dead letters are sent to.
                           type: string
                         targetId:
-                          description: Kafka's id of it.
+                          description: Kafka's id of the target topic.
                           type: string
                         partitions:
-                          description: How many partitions it has.
+                          description: Number of partitions of the target topic.
                           type: integer
                           format: int64
                       required:
@@ -1633,20 +1836,21 @@ spec:
                     description: Records at or after this time are left out.
                   schemaHash:
                     type: string
-                    description: 'With `validation`: hash of the target''s schema, which is frozen with the plan; of a Redrive:
-                      of the schemas of all its targets.'
+                    description: 'With `validation`: hash of the target''s schema, which is frozen with the plan. For a Redrive,
+                      the hash covers the schemas of all its targets.'
                   sourceSchemaHash:
                     type: string
-                    description: Hash of the Avro schema by which values are read. It is frozen with the plan. Only with `select.value`
-                      or `skipPresent` by `Field`, and if the source's Topic says that values are Avro.
+                    description: 'Hash of the Avro schema with which the source''s values are read. The schema is frozen with
+                      the plan. Present only with `select.value` or `skipPresent.by: Field`, and only if the source''s Topic
+                      has an Avro schema.'
                   targetSchemaHash:
                     type: string
-                    description: 'With `skipPresent` by `Field`: hash of the schema by which the target''s values are read.'
+                    description: 'With `skipPresent.by: Field`: hash of the schema with which the target''s values are read.'
                   deadLetterTopicId:
                     type: string
                     description: 'With `onInvalid: DeadLetter`: Kafka''s id of the dead-letter topic.'
                   offsets:
-                    description: Offsets in the range. There are at most as many records.
+                    description: Number of offsets in the range. The number of records can be lower.
                     type: integer
                     format: int64
                   partitions:
@@ -1670,22 +1874,26 @@ spec:
                           type: integer
                           format: int64
                         shard:
-                          description: Worker that copies this partition, unless `sharing` names another.
+                          description: Number of the worker that copies this partition, unless `plan.sharing` assigns it to
+                            another worker.
                           type: integer
                           format: int64
                         fromTime:
                           format: date-time
                           type: string
-                          description: Records before this time are left out. Set only if partitions have different times.
+                          description: 'Start time for this partition: earlier records are left out. Present only if the partitions
+                            have different start or end times, or if `source.range.overrides` is set. Otherwise see `plan.fromTime`.'
                         toTime:
                           format: date-time
                           type: string
-                          description: Records at or after this time are left out. Set only if partitions have different times.
+                          description: 'End time for this partition: records at or after it are left out. Present only if
+                            the partitions have different start or end times, or if `source.range.overrides` is set. Otherwise
+                            see `plan.toTime`.'
                         unreadFrom:
                           type: integer
-                          description: 'With an end by time: the replay reads nothing from this offset on, because all records
-                            that Sluice looked at there are later. Not set if no record of the range can come after `end`.
-                            To read the whole partition, set `source.range.readToEnd`.'
+                          description: 'For a range that ends at a time: first offset that the replay doesn''t read, because
+                            all records that Sluice sampled from there on are later than the range. Missing if no record of
+                            the range can come after the offset in `end`. To read the whole partition, set `source.range.readToEnd`.'
                           format: int64
                       required:
                       - partition
@@ -1696,7 +1904,7 @@ spec:
                     type: array
                   sharing:
                     description: Assignment of partitions to workers, if `spec.parallelism` was changed during the replay.
-                      The hash doesn't cover it.
+                      The plan's hash doesn't cover this field.
                     properties:
                       epoch:
                         description: How often partitions were reassigned to workers. Results of workers with an earlier assignment
@@ -1714,8 +1922,8 @@ spec:
                           format: int64
                         type: array
                       left:
-                        description: Offsets that each worker had left to copy then. `pace` is divided among the workers in
-                          this proportion.
+                        description: Offsets that each worker had left to copy when the partitions were reassigned. `pace`
+                          is divided among the workers in this proportion.
                         items:
                           type: integer
                           format: int64
@@ -1741,7 +1949,7 @@ spec:
                       distributed.'
                     format: int64
                   warnings:
-                    description: What to know before the replay runs.
+                    description: Warnings to read before the replay runs.
                     items:
                       type: string
                     type: array
@@ -1754,8 +1962,8 @@ spec:
                 type: object
               estimate:
                 description: 'With `dryRun`, for a Copy or a Redrive: estimate of what the replay would write. Missing if
-                  the range is empty or can''t be read. Also missing if the replay needs approval or its workers get no credentials,
-                  because the estimate reveals contents of records.'
+                  the range is empty or can''t be read. Also missing if the replay needs approval, or if its workers would
+                  get no credentials, because the estimate reveals contents of records.'
                 properties:
                   records:
                     description: About how many records would be written. Records that `latestPerKey`, `SkipSuperseded` and
@@ -1763,7 +1971,7 @@ spec:
                     type: integer
                     format: int64
                   bytes:
-                    description: About how many bytes of record batches, compressed as they are.
+                    description: About how many bytes would be written, counted in compressed record batches.
                     type: integer
                     format: int64
                   invalid:
@@ -1773,8 +1981,9 @@ spec:
                     format: int64
                   seconds:
                     type: integer
-                    description: About how long the replay would take after its workers have started, by `pace` or by the
-                      usual speed of workers; brokers may be slower. Missing if `pace.original` has a longest gap.
+                    description: About how long the replay would take after its workers have started, in seconds. It is based
+                      on `pace` or on the usual speed of workers; brokers may be slower. Missing if `pace.original.longestGapSeconds`
+                      is set.
                     format: int64
                   lookedAt:
                     description: Number of records that the estimate is based on.
@@ -1782,14 +1991,14 @@ spec:
                     format: int64
                   problem:
                     type: string
-                    description: Error of the first of these records at which the replay would fail, if there is one.
+                    description: Error for the first sampled record at which the replay would fail, if there is one.
                   samples:
                     description: Some of the records that would be written.
                     items:
                       description: A record that would be copied.
                       properties:
                         topic:
-                          description: Topic that it is in.
+                          description: Topic of the record.
                           type: string
                         partition:
                           description: Partition.
@@ -1802,26 +2011,26 @@ spec:
                         timestamp:
                           format: date-time
                           type: string
-                          description: Its timestamp, if it is a valid date.
+                          description: The record's timestamp, if it is a valid date.
                         keyBytes:
                           type: integer
-                          description: Length of its key; none if it has no key.
+                          description: Length of the key in bytes. Missing if the record has no key.
                           format: int64
                         valueBytes:
                           type: integer
-                          description: Length of its value; none if it has no value.
+                          description: Length of the value in bytes. Missing if the record has no value.
                           format: int64
                         headers:
-                          description: Names of its headers, as they are in the source.
+                          description: Names of the record's headers, as they are in the source.
                           items:
                             type: string
                           type: array
                         key:
                           type: string
-                          description: 'With `validation.samples: Full`: how its key begins.'
+                          description: 'With `validation.samples: Full`: the beginning of the key.'
                         value:
                           type: string
-                          description: 'With `validation.samples: Full`: how its value begins.'
+                          description: 'With `validation.samples: Full`: the beginning of the value.'
                       required:
                       - topic
                       - partition
@@ -1846,9 +2055,9 @@ spec:
                     type: string
                   snapshot:
                     type: string
-                    description: Name of the snapshot with all positions that the group had before.
+                    description: Name of the snapshot with all positions that the group had before the Rewind.
                   moved:
-                    description: Number of positions that are moved. The others already are where they should be.
+                    description: Number of positions that are moved. The group's other positions need no change.
                     type: integer
                     format: int64
                   backward:
@@ -1861,7 +2070,8 @@ spec:
                     format: int64
                   skipped:
                     type: integer
-                    description: 'Offsets in `forward` that still exist: the group skips at most so many records.'
+                    description: Number of the offsets counted in `forward` that still exist in Kafka. The group skips at
+                      most this many records.
                     format: int64
                   positions:
                     description: The positions that are moved, in order. If there are more than 100, those that move furthest.
@@ -1890,7 +2100,7 @@ spec:
                       type: object
                     type: array
                   warnings:
-                    description: What to know before the group is moved.
+                    description: Warnings to read before the group's positions are moved.
                     items:
                       type: string
                     type: array
@@ -1905,11 +2115,11 @@ spec:
                 description: Progress of the replay.
                 properties:
                   offsetsDone:
-                    description: Offsets passed.
+                    description: Number of offsets that the replay has processed.
                     type: integer
                     format: int64
                   percent:
-                    description: Offsets passed, in per cent.
+                    description: Percentage of the range's offsets that the replay has processed.
                     maximum: 100
                     minimum: 0
                     type: integer
@@ -1929,12 +2139,13 @@ spec:
                     format: int64
                   superseded:
                     default: 0
-                    description: 'Records that `ordering: SkipSuperseded` left out: the target has newer ones.'
+                    description: 'Records that `ordering: SkipSuperseded` left out, because the target has newer records with
+                      their keys.'
                     type: integer
                     format: int64
                   present:
                     default: 0
-                    description: 'Records that `skipPresent` left out: the target has them.'
+                    description: Records that `skipPresent` left out, because the target has them already.
                     type: integer
                     format: int64
                   invalid:
@@ -1944,18 +2155,18 @@ spec:
                     format: int64
                   exhausted:
                     default: 0
-                    description: 'Dead letters that were left where they are: they were replayed `maxReplays` times already.'
+                    description: Dead letters that weren't sent back, because they were replayed `maxReplays` times already.
                     type: integer
                     format: int64
                   unroutable:
                     default: 0
-                    description: Dead letters that were left where they are, because their headers don't name an allowed origin.
+                    description: Dead letters that weren't sent back, because their headers don't name an allowed origin.
                     type: integer
                     format: int64
                   unresolvable:
                     default: 0
-                    description: Dead letters of share groups that were left where they are, because the records that they
-                      point to no longer exist.
+                    description: Dead letters of share groups that weren't sent back, because the records that they point
+                      to no longer exist.
                     type: integer
                     format: int64
                   expired:
@@ -1979,24 +2190,24 @@ spec:
                       properties:
                         topic:
                           type: string
-                          description: The source, where there are several.
+                          description: Source topic of the record. Present only if the replay has several.
                         partition:
-                          description: Partition of it.
+                          description: Partition of the record.
                           type: integer
                           format: int64
                         offset:
-                          description: Offset in it.
+                          description: Offset of the record.
                           type: integer
                           format: int64
                         reason:
-                          description: Why it is invalid.
+                          description: Why the record is invalid.
                           type: string
                         key:
                           type: string
-                          description: 'With `samples: Full`: how its key begins.'
+                          description: 'With `samples: Full`: the beginning of the key.'
                         value:
                           type: string
-                          description: 'With `samples: Full`: how its value begins.'
+                          description: 'With `samples: Full`: the beginning of the value.'
                       required:
                       - partition
                       - offset
@@ -2005,7 +2216,7 @@ spec:
                     maxItems: 10
                     type: array
                   recordsPerSecond:
-                    description: Rate since the last report.
+                    description: Records per second since the last progress report.
                     type: integer
                     format: int64
                   secondsLeft:
@@ -2020,7 +2231,7 @@ spec:
                     description: Outage of Kafka that the replay waits for. It doesn't count towards `backoffLimit`.
                     properties:
                       since:
-                        description: Since when.
+                        description: When the outage began.
                         format: date-time
                         type: string
                       reason:
@@ -2035,8 +2246,8 @@ spec:
                     - message
                     type: object
                   positions:
-                    description: Committed position by partition, in the order of `plan.partitions`. If a committed position
-                      is later behind its value here, it was lost, and the replay fails.
+                    description: Committed position in each partition, in the order of `plan.partitions`. If Sluice later
+                      finds a lower position in Kafka, the committed one was lost, and the replay fails.
                     items:
                       type: integer
                       format: int64
@@ -2061,8 +2272,8 @@ spec:
                     - Undo
                     type: string
                   handled:
-                    description: 'Requests that were carried out, and aren''t again: the action, and the start of its token''s
-                      SHA-256. The latest is the last.'
+                    description: Requests that Sluice has carried out, and won't repeat, the latest last. Each entry has the
+                      action, and the start of the SHA-256 of the annotation's value.
                     items:
                       type: string
                     type: array
@@ -2076,11 +2287,11 @@ spec:
                     description: Hash of the plan that was approved.
                     type: string
                   needed:
-                    description: How many approvals it needed.
+                    description: Number of approvals that the plan needed.
                     type: integer
                     format: int64
                   approvers:
-                    description: Who approved it.
+                    description: Users who approved the plan.
                     items:
                       description: Somebody who approved a plan.
                       properties:
@@ -2088,7 +2299,7 @@ spec:
                           description: Name of the user, as the API server authenticated them.
                           type: string
                         at:
-                          description: Time, by the clock of the operator that admitted the request.
+                          description: Time of the request, by the clock of the operator that admitted it.
                           type: string
                       required:
                       - user
@@ -2096,7 +2307,7 @@ spec:
                       type: object
                     type: array
                   brokenGlass:
-                    description: Who started the replay without those approvals, if somebody did.
+                    description: Who started the replay without the needed approvals, if somebody did.
                     properties:
                       user:
                         description: Name of the user, as the API server authenticated them.
@@ -2105,7 +2316,7 @@ spec:
                         description: Reason that the user gave.
                         type: string
                       at:
-                        description: Time, by the clock of the operator that admitted the request.
+                        description: Time of the request, by the clock of the operator that admitted it.
                         type: string
                     required:
                     - user
@@ -2131,8 +2342,8 @@ spec:
     additionalPrinterColumns:
     - name: Source
       type: string
-      jsonPath: .spec['source', 'rewind']..['group', 'topic']
-      description: Topic that is read, or group that a Rewind moves
+      jsonPath: .spec['source', 'rewind']..['group', 'topic', 'deadLettersOf']
+      description: Topic that is read, or the group of a Rewind or Redrive
     - name: Target
       type: string
       jsonPath: .spec.target..topic

@@ -62,7 +62,7 @@ spec:
                 maxLength: 249
                 minLength: 1
                 type: string
-                description: 'Name in Kafka. Default: the object''s name. Letters, digits, `.`, `_` and `-`, at most 249.'
+                description: 'Name in Kafka. Default: the object''s name. Letters, digits, `.`, `_` and `-`, at most 249 characters.'
                 x-kubernetes-validations:
                 - rule: self.matches('^(\\.{0,2}[a-zA-Z0-9_-]|\\.{3})[a-zA-Z0-9._-]*$')
                   message: 'topicName isn''t a name that Kafka allows: use only letters, digits and the characters "." "_"
@@ -83,7 +83,7 @@ spec:
                 format: int32
               allowPartitionIncrease:
                 default: false
-                description: Consent to every increase of `partitions`, also to one by mistake. Prefer `allowPartitions`.
+                description: Consent to every increase of `partitions`, including an accidental one. Prefer `allowPartitions`.
                 type: boolean
               replicas:
                 maximum: 32767
@@ -95,7 +95,7 @@ spec:
                 additionalProperties:
                   maxLength: 32768
                   x-kubernetes-int-or-string: true
-                description: Topic configuration, as in Kafka's documentation. Truth values and decimals need quotes.
+                description: Topic configuration, as in Kafka's documentation. Booleans and decimal numbers need quotes.
                 maxProperties: 500
                 type: object
                 x-kubernetes-validations:
@@ -118,11 +118,12 @@ spec:
                     minLength: 1
                     type: string
                   untilConsumedBy:
-                    description: Consumer groups for which records stay longer than `keep` of the class.
+                    description: Keeps records beyond `keep` of the class, until the listed consumer groups have committed
+                      them.
                     properties:
                       groups:
-                        description: Ids in Kafka of the groups. A group without a committed offset in a partition needs all
-                          its records.
+                        description: Ids in Kafka of the groups. If a group has no committed offset in a partition, all records
+                          of that partition count as unconsumed.
                         items:
                           maxLength: 1000
                           minLength: 1
@@ -132,8 +133,8 @@ spec:
                         type: array
                         x-kubernetes-list-type: set
                       atMost:
-                        description: 'Age at which Kafka may delete a record that is still unconsumed: `14d`. It has to be
-                          above `keep` of the class, and below its `atMost`. Sets `retention.ms`.'
+                        description: Longest time that an unconsumed record is kept beyond `keep` of the class, such as `14d`.
+                          The sum of `keep` and this time becomes `retention.ms`, and has to be below `atMost` of the class.
                         maxLength: 32
                         type: string
                         x-kubernetes-validations:
@@ -143,7 +144,7 @@ spec:
                         maxLength: 8
                         type: string
                         description: When a disk with a replica of a partition is this full (`80%`), Sluice deletes the partition's
-                          records that are older than `keep`, consumed or not. If this isn't set, disks don't count.
+                          records that are older than `keep`, consumed or not. If this isn't set, disk usage has no effect.
                         x-kubernetes-validations:
                         - rule: self.matches('^[1-9][0-9]?%$')
                           message: whileDiskBelow has to be a whole percentage from 1% to 99%, such as 80%
@@ -158,15 +159,18 @@ spec:
                 additionalProperties:
                   maxLength: 32768
                   x-kubernetes-int-or-string: true
-                description: Consent to values of `retention.ms`, `retention.bytes` and `cleanup.policy` that make Kafka delete
-                  records at once and permanently. Needed only if the topic was ever written to. The consent is for exactly
-                  these values, and for no later ones. With `retention.untilConsumedBy` also for `keep`, `groups` and `whileDiskBelow`,
-                  as the condition names them. With a retention class, a consent counts once.
+                description: 'Consent to values of `retention.ms`, `retention.bytes` and `cleanup.policy` that make Kafka
+                  delete records at once and permanently. Repeat the key and its new value here. Needed only if the topic
+                  was ever written to. The consent applies to exactly these values, and to no later ones. With `retention.untilConsumedBy`,
+                  the keys `keep`, `groups` and `whileDiskBelow` may need consent too; the Topic''s condition says what to
+                  set. If the topic has a retention class, a consent applies to one change only: to use it again, remove it
+                  and set it again.'
                 maxProperties: 6
                 type: object
                 x-kubernetes-validations:
-                - message: 'allowShorterRetention is for retention.ms, retention.bytes and cleanup.policy, and for keep, groups
-                    and whileDiskBelow of spec.retention: other configuration needs no consent'
+                - message: 'allowShorterRetention accepts only the keys "retention.ms", "retention.bytes", "cleanup.policy",
+                    "keep", "groups" and "whileDiskBelow" (the last three are for spec.retention): other configuration needs
+                    no consent'
                   rule: self.all(k, k in ['cleanup.policy', 'groups', 'keep', 'retention.bytes', 'retention.ms', 'whileDiskBelow'])
               deletionPolicy:
                 description: What happens to the topic in Kafka, and to all its records, when this object is deleted.
@@ -178,8 +182,8 @@ spec:
               deletionWindow:
                 maxLength: 32
                 type: string
-                description: 'With `deletionPolicy: Delete`: time for which the topic stays, and can be restored, after this
-                  object was deleted, such as `7d`. If its retention class has a window too, the longer one counts.'
+                description: 'With `deletionPolicy: Delete`: time for which the topic is kept, and can be restored, after
+                  this object was deleted, such as `7d`. If its retention class has a window too, the longer window applies.'
                 x-kubernetes-validations:
                 - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
                   message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
@@ -187,31 +191,33 @@ spec:
                 maxLength: 30
                 minLength: 1
                 type: string
-                description: 'Consent for a topic that wasn''t created for this object (`status.origin`): the one with this
-                  id (`status.topicId`) may get fewer replicas, and is deleted with the object if `deletionPolicy` is `Delete`.'
+                description: Consent to removing data of a topic that Sluice didn't create for this object (see `status.origin`).
+                  Set it to the topic's id (`status.topicId`). The topic may then get fewer replicas, and is deleted with
+                  the object if `deletionPolicy` is `Delete`.
               schema:
                 description: Schema of the topic's values. Replays with `spec.validation` validate values with it; the topic's
                   own clients aren't checked.
                 properties:
                   format:
-                    description: '`JSONSchema`: values are JSON in UTF-8, and `definition` is a schema of a draft from 4 to
-                      2020-12 (`$schema` says which; 2020-12 unless set). `format` is checked where the draft defines it.
-                      Expressions in `pattern` take time in proportion to the text, and have no look-around and back-references;
-                      `$ref` goes nowhere but into the schema itself. `Avro`: values are single data in Avro''s binary encoding,
-                      and `definition` is the schema that they are written with, as JSON.'
+                    description: 'Format of the schema and of the values. `JSONSchema`: each value is JSON in UTF-8, and `definition`
+                      is a JSON Schema. Drafts 4 to 2020-12 are supported; `$schema` selects the draft, and the default is
+                      2020-12. The keyword `format` is checked if the draft defines it. Regular expressions in the keyword
+                      `pattern` are matched in linear time, so they can''t use look-around or back-references. `$ref` can
+                      refer only to parts of the same schema. `Avro`: each value is one datum in Avro''s binary encoding,
+                      and `definition` is the writer''s schema, as JSON.'
                     enum:
                     - JSONSchema
                     - Avro
                     type: string
                   definition:
-                    description: The schema itself, as text, so that it stays as it is.
+                    description: The schema, as a string, so that Kubernetes stores it unchanged.
                     maxLength: 100000
                     minLength: 1
                     type: string
                   framing:
-                    description: '`Confluent`: before each value stand a zero byte and a schema''s id in four bytes, as serializers
-                      for Confluent''s, Karapace''s and Apicurio''s registries write them. Sluice asks no registry: it validates
-                      with `definition`, and shows the id of invalid values.'
+                    description: '`Confluent`: each value begins with a zero byte and a schema id of four bytes, as serializers
+                      for Confluent''s, Karapace''s and Apicurio''s registries write them. Sluice doesn''t contact a registry:
+                      it validates with `definition`, and shows the schema id of invalid values.'
                     enum:
                     - None
                     - Confluent
@@ -245,8 +251,8 @@ spec:
                   region or without `spec.regions`, or to a topic without the same limits.'
                 x-kubernetes-list-type: set
               replayPolicy:
-                description: 'What replays need if they write to this topic or copy its records elsewhere. The cluster''s
-                  policy applies as well: the stricter one counts.'
+                description: 'Approvals that replays need if they write to this topic or copy its records elsewhere. The cluster''s
+                  policy applies as well: the stricter policy wins.'
                 properties:
                   approvals:
                     default: 0
@@ -293,7 +299,7 @@ spec:
                   description: A condition in the shape of `metav1.Condition`.
                   properties:
                     type:
-                      description: What the condition is about.
+                      description: Name of the condition, such as `Ready`.
                       type: string
                     status:
                       description: Whether the condition holds.
@@ -334,7 +340,7 @@ spec:
                 description: Kafka's id of the topic; a recreated topic has another.
               origin:
                 description: Whether Sluice created the topic for this object (`Created`) or found it in Kafka (`Adopted`).
-                  Not set if an earlier release applied the object and didn't record this.
+                  Missing if an earlier release of Sluice applied the object and didn't record this.
                 enum:
                 - Created
                 - Adopted
@@ -345,7 +351,7 @@ spec:
                 format: int64
               replicas:
                 type: integer
-                description: Replicas of a partition in Kafka.
+                description: Number of replicas of each partition in Kafka.
                 format: int64
               retention:
                 description: The retention class that the topic has in Kafka.
@@ -354,26 +360,26 @@ spec:
                     description: Name of the class.
                     type: string
                   keep:
-                    description: Its `keep` when it was last applied.
+                    description: '`keep` of the class when Sluice last applied the class to the topic.'
                     type: string
                   atLeast:
                     type: string
-                    description: Its `atLeast` at that time.
+                    description: '`atLeast` of the class when it was last applied.'
                   atMost:
                     type: string
-                    description: Its `atMost` at that time.
+                    description: '`atMost` of the class when it was last applied.'
                   lateRecords:
-                    description: Its `lateRecords` at that time.
+                    description: '`lateRecords` of the class when it was last applied.'
                     enum:
                     - Refuse
                     - Accept
                     type: string
                   untilConsumedBy:
-                    description: '`spec.retention.untilConsumedBy` at that time.'
+                    description: '`spec.retention.untilConsumedBy` when the class was last applied.'
                     properties:
                       groups:
-                        description: Ids in Kafka of the groups. A group without a committed offset in a partition needs all
-                          its records.
+                        description: Ids in Kafka of the groups. If a group has no committed offset in a partition, all records
+                          of that partition count as unconsumed.
                         items:
                           maxLength: 1000
                           minLength: 1
@@ -383,8 +389,8 @@ spec:
                         type: array
                         x-kubernetes-list-type: set
                       atMost:
-                        description: 'Age at which Kafka may delete a record that is still unconsumed: `14d`. It has to be
-                          above `keep` of the class, and below its `atMost`. Sets `retention.ms`.'
+                        description: Longest time that an unconsumed record is kept beyond `keep` of the class, such as `14d`.
+                          The sum of `keep` and this time becomes `retention.ms`, and has to be below `atMost` of the class.
                         maxLength: 32
                         type: string
                         x-kubernetes-validations:
@@ -394,7 +400,7 @@ spec:
                         maxLength: 8
                         type: string
                         description: When a disk with a replica of a partition is this full (`80%`), Sluice deletes the partition's
-                          records that are older than `keep`, consumed or not. If this isn't set, disks don't count.
+                          records that are older than `keep`, consumed or not. If this isn't set, disk usage has no effect.
                         x-kubernetes-validations:
                         - rule: self.matches('^[1-9][0-9]?%$')
                           message: whileDiskBelow has to be a whole percentage from 1% to 99%, such as 80%
@@ -406,8 +412,8 @@ spec:
                     additionalProperties:
                       type: string
                     type: object
-                    description: Consents of the Topic and of the class that were set at that time. They don't count for later
-                      changes, until they are removed and set again.
+                    description: Consents to a shorter retention, in the Topic and in the class, that were set when the class
+                      was last applied. They don't apply to later changes, unless you remove them and set them again.
                 required:
                 - class
                 - keep
@@ -422,11 +428,12 @@ spec:
                     type: array
                   records:
                     type: integer
-                    description: Records that would go now, at most. Missing if Sluice can't count them.
+                    description: Highest number of records that the changes would delete now. Missing if Sluice can't count
+                      them.
                     format: int64
                   bytes:
                     type: integer
-                    description: Estimate of their size in one replica. Missing if brokers don't tell sizes.
+                    description: Estimated size of these records in one replica. Missing if brokers don't report sizes.
                     format: int64
                   groups:
                     description: Consumer groups whose committed offsets are before some of these records.
@@ -434,7 +441,7 @@ spec:
                       type: string
                     type: array
                   replays:
-                    description: ReplayJobs that have yet to copy some of them.
+                    description: ReplayJobs that have yet to copy some of these records.
                     items:
                       type: string
                     type: array
@@ -442,17 +449,19 @@ spec:
                 - changes
                 type: object
               retentionWatch:
-                description: 'With `untilConsumedBy`, or `lateRecords: Accept` in the class: an earlier look.'
+                description: 'Result of Sluice''s last recorded check of the topic''s records. Sluice compares later checks
+                  with it, to find records that are deleted too early. Present only with `spec.retention.untilConsumedBy`,
+                  or if the class has `lateRecords: Accept`.'
                 properties:
                   topicId:
                     description: Kafka's id of the topic.
                     type: string
                   seenAt:
-                    description: When Sluice looked.
+                    description: When Sluice made this check.
                     format: date-time
                     type: string
                   ends:
-                    description: End offset of each partition.
+                    description: End offset of each partition at that check.
                     items:
                       type: integer
                       format: int64
@@ -466,7 +475,7 @@ spec:
                   dueAt:
                     format: date-time
                     type: string
-                    description: When the oldest record that is kept for a group reaches `untilConsumedBy.atMost`.
+                    description: When the oldest record that is kept for a group reaches the limit `untilConsumedBy.atMost`.
                   lost:
                     description: Records that were deleted before they were consumed.
                     properties:
@@ -475,11 +484,12 @@ spec:
                         format: date-time
                         type: string
                       records:
-                        description: How many it has found, at most, since the last day without any.
+                        description: Highest number of records affected. The count starts again after a day in which Sluice
+                          found none.
                         type: integer
                         format: int64
                       message:
-                        description: What happened to them.
+                        description: What happened to the records.
                         type: string
                     required: &id001
                     - at
@@ -487,18 +497,19 @@ spec:
                     - message
                     type: object
                   late:
-                    description: Records whose old timestamps break `atLeast`.
+                    description: Records whose timestamps are so old that Kafka may delete them before `atLeast` has passed.
                     properties:
                       at:
                         description: When Sluice last found such records.
                         format: date-time
                         type: string
                       records:
-                        description: How many it has found, at most, since the last day without any.
+                        description: Highest number of records affected. The count starts again after a day in which Sluice
+                          found none.
                         type: integer
                         format: int64
                       message:
-                        description: What happened to them.
+                        description: What happened to the records.
                         type: string
                     required: *id001
                     type: object
@@ -509,10 +520,10 @@ spec:
                 type: object
               deletionWindow:
                 type: string
-                description: Time for which the topic stays, and can be restored, if this object is deleted.
+                description: Time for which the topic is kept, and can be restored, if this object is deleted.
               floors:
-                description: Promises of the topic's class, and of its former ones. Until they are kept, Sluice neither deletes
-                  the topic nor shortens its retention.
+                description: Minimum retention times (`atLeast`) that the topic's present and former retention classes have
+                  promised. Until these times have passed, Sluice neither deletes the topic nor shortens its retention.
                 items:
                   description: The `atLeast` of a retention class under which records were written.
                   properties:
@@ -520,14 +531,14 @@ spec:
                       description: Name of the class.
                       type: string
                     atLeast:
-                      description: Its `atLeast`.
+                      description: '`atLeast` of the class.'
                       maxLength: 32
                       type: string
                       x-kubernetes-validations:
                       - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
                         message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
                     keep:
-                      description: Its `keep`.
+                      description: '`keep` of the class.'
                       maxLength: 32
                       type: string
                       x-kubernetes-validations:
@@ -551,8 +562,8 @@ spec:
                   type: string
                 type: array
               ignoredConfig:
-                description: Keys of `spec.config` that Kafka accepted and didn't change. They are tried again when the spec
-                  changes.
+                description: Keys of `spec.config` whose new values Kafka accepted but didn't apply. Sluice tries them again
+                  when the spec changes.
                 items:
                   type: string
                 type: array

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import base64
 from collections.abc import Mapping, Sequence
-from datetime import datetime
+from datetime import UTC, datetime, timedelta
 from typing import Any, Final
 
 from cryptography import x509
@@ -19,6 +19,7 @@ from sluice.observability.http_pages import FetchError
 from sluice.observability.node_metrics import BELOW_MIN_ISR, LEADERLESS, sums
 from sluice.plan.doctor.diagnosis import Certificate, OperatorSeen, Seen, Unwritable
 from sluice.plan.doctor.finding import moment
+from sluice.plan.times import stamp
 
 Body = dict[str, Any]
 
@@ -53,7 +54,7 @@ class Look:
             self._operators(),
         )
         pods = [*nodes, *await self._workers(objects)]
-        certificates = [*await self._certificates(), *_of_users(objects), *_of_webhooks(operators)]
+        certificates = [*await self._certificates(cluster), *_of_users(objects), *_of_webhooks(operators)]
         return Seen(
             key=self._key,
             cluster=cluster,
@@ -179,9 +180,15 @@ class Look:
             webhooks=[body for body in configurations if body is not None],
         )
 
-    async def _certificates(self) -> list[Certificate]:
+    async def _certificates(self, cluster: Body | None) -> list[Certificate]:
         """Expiry times of the cluster's certificates. Nothing else in the Secrets is examined."""
         namespace, name = self._key.namespace, self._key.name
+        then = f"kubectl -n {namespace} describe messagingclusters.sluice.dev {name}"
+        if keys := ((cluster or {}).get("status") or {}).get("keys"):
+            # They may live for minutes, so their expiry matters only if no renewal is coming.
+            soon = stamp(datetime.now(UTC) - timedelta(minutes=1))
+            late = [one for one in keys.values() if "expires" in one and one.get("renewAt", "") < soon]
+            return [Certificate(self._key, datetime.fromisoformat(one["expires"]), then) for one in late]
         certificates = []
         for secret in (
             names.ca_cert_secret(name),
@@ -192,7 +199,6 @@ class Look:
             body = await self.get("v1", "Secret", namespace, secret)
             texts = [value for key, value in ((body or {}).get("data") or {}).items() if key.endswith(".crt")]
             if (end := min((end for text in texts for end in ends(text)), default=None)) is not None:
-                then = f"kubectl -n {namespace} describe messagingclusters.sluice.dev {name}"
                 certificates.append(Certificate(Key("Secret", namespace, secret), end, then))
         return certificates
 

@@ -77,7 +77,10 @@ def report(key: Key, findings: Sequence[Finding], now: datetime) -> str:
     """The diagnosis for people, the worst first."""
     if not findings:
         return f"{key}: nothing is wrong"
-    lines = [f"{key}: " + ("nothing is wrong, but worth knowing" if healthy(findings) else "something is wrong")]
+    lines = [
+        f"{key}: "
+        + ("nothing is wrong, but the following is worth knowing" if healthy(findings) else "something is wrong")
+    ]
     for finding in findings:
         word = typer.style(finding.gravity.word.upper(), fg=_STYLE[finding.gravity], bold=True)
         since = f", since {finding.since:%Y-%m-%d %H:%M:%S} UTC ({_age(now - finding.since)})" if finding.since else ""

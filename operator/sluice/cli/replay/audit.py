@@ -24,7 +24,7 @@ from sluice.api.objects import ReplayJob, parse
 from sluice.api.replay import Mode
 from sluice.cli.kubernetes import current_namespace, kubernetes, one
 from sluice.cli.printing import show
-from sluice.cli.replay.show import say, sentence
+from sluice.cli.replay.show import after_phase, say
 from sluice.journal.audit import Audit
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError, KafkaUnreachableError
@@ -72,7 +72,7 @@ def run_audit(job: str | None, reader: Reader, as_json: bool, namespace: str | N
     """Print the facts of a cluster, or of one job; the exit code says whether there are any."""
     if not reader.named:
         typer.echo(
-            "set whose credentials read the audit log: --user NAME of a User that may read it, or --config FILE",
+            "the audit log needs credentials: set --user NAME (a User that may read the log), or --config FILE",
             err=True,
         )
         return 1
@@ -193,7 +193,7 @@ def timeline(job: ReplayJob, events: Sequence[Mapping[str, Any]]) -> list[Entry]
     entries += [Entry(one.at, one.what.capitalize(), f"by {one.user}") for one in steered(job.annotations)]
     if status.completion_time is not None:
         phase = status.phase.value if status.phase else "Ended"
-        entries.append(Entry(_utc(status.completion_time), phase, sentence(job)))
+        entries.append(Entry(_utc(status.completion_time), phase, after_phase(job)))
     return sorted(entries, key=lambda entry: entry.at)
 
 
@@ -212,9 +212,9 @@ async def _report(name: str, reader: Reader, namespace: str, context: str | None
         if job.spec.mode is Mode.REWIND:
             what = f"Rewind of group {job.spec.rewind.group}"
         else:
-            what = f"{some(job.spec.sources)} to {goal(job.spec)}"
+            what = f"{some(job.spec.sources) or 'dead letters'} to {goal(job.spec)}"
         phase = job.status.phase.value if job.status.phase else "Pending"
-        say(f"{namespace}/{name}: {what}, {phase} ({sentence(job)})")
+        say(f"{namespace}/{name}: {what}, {phase} ({after_phase(job)})")
     elif entries:
         say(f"{namespace}/{name}: its object is gone")
     else:

@@ -28,21 +28,21 @@ def number(text: str | None) -> int | None:
     return int(text) if text and text.isascii() and text.isdigit() else None
 
 
-def copied(flag: str, text: str, named: str) -> Mapping[str, Any]:
-    """One end of what is copied.
+def copied(flag: str, text: str, named: str, now: datetime) -> Mapping[str, Any]:
+    """One end of what is copied; the time of a snapshot may be counted back from ``now``.
 
     Raises:
         ValueError: it is none of what `bound` knows, nor so long before now (``6h``, ``7d``), nor a snapshot's name.
     """
     if text.startswith(SNAPSHOT):
-        return {"snapshot": text.removeprefix(SNAPSHOT)}
+        return _snapshot(flag, text, now, None)
     if re.match(DURATION, text):
         return {"ago": text}
     return bound(flag, text, (named,))
 
 
-def goal(text: str, now: datetime) -> Mapping[str, Any]:
-    """Goal of a Rewind; a duration is counted back from ``now``.
+def goal(text: str, now: datetime, group: str) -> Mapping[str, Any]:
+    """Goal of a Rewind of a group; a duration is counted back from ``now``.
 
     Raises:
         ValueError: it is none of what `bound` knows, nor a duration, nor so many offsets on or back, nor a snapshot.
@@ -50,7 +50,7 @@ def goal(text: str, now: datetime) -> Mapping[str, Any]:
     if text[:1] in ("+", "-") and number(text[1:]) is not None:
         return {"shift": int(text)}
     if text.startswith(SNAPSHOT):
-        return {"snapshot": text.removeprefix(SNAPSHOT)}
+        return _snapshot("--to", text, now, group)
     if re.match(DURATION, text):
         return {"time": written(_before(now, text))}
     return bound("--to", text, (EARLIEST, LATEST))
@@ -70,17 +70,38 @@ def bound(flag: str, text: str, named: Sequence[str]) -> Mapping[str, Any]:
     if time is None:
         raise ValueError(
             f"{flag} {text} is neither an offset, nor {' nor '.join(named)}, nor a time (2026-11-01T00:00:00Z, or"
-            " 2026-11-01 for 00:00 UTC), nor so long ago (90m, 6h, 7d), nor snapshot:NAME"
+            " 2026-11-01 for 00:00 UTC), nor so long ago (90m, 6h, 7d), nor snapshot:NAME, nor snapshot:GROUP@TIME"
         )
     return {"time": written(time)}
 
 
 def explained(flag: str, text: str | None, found: Mapping[str, Any]) -> str | None:
     """The time that a bound stands for, where what was typed leaves a part of it open."""
+    if text is not None and (at := found.get("snapshotAt")) is not None:
+        when = text.rpartition("@")[2]
+        return explained(flag, when, at) and f"{flag} {text} is the last snapshot at or before {at['time']}"
     time = found.get("time")
     if text is None or time is None or (_DATE.match(text) and len(text) > len("2026-11-01")):
         return None
     return f"{flag} {text} is {time}"
+
+
+def _snapshot(flag: str, text: str, now: datetime, rewound: str | None) -> Mapping[str, Any]:
+    """A snapshot by name, or by group and time; the ``rewound`` group needn't be named again."""
+    group, separator, when = text.removeprefix(SNAPSHOT).rpartition("@")
+    if not separator:
+        return {"snapshot": when}
+    time = _before(now, when) if re.match(DURATION, when) else _time(flag, when)
+    if time is None:
+        raise ValueError(
+            f"{flag} {text} has no time after @: write a date with time and zone (2026-11-01T14:00Z), or so long ago"
+            " (90m, 6h)"
+        )
+    if rewound is None and not group:
+        raise ValueError(f"{flag} {text} names no group: write {SNAPSHOT}GROUP@{when}")
+    if rewound is not None and group not in ("", rewound):
+        raise ValueError(f"{flag} {text} names another group than --rewind {rewound}: write {SNAPSHOT}@{when}")
+    return {"snapshotAt": {**({"group": group} if rewound is None else {}), "time": written(time)}}
 
 
 def _time(flag: str, text: str) -> datetime | None:

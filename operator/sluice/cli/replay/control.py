@@ -69,11 +69,11 @@ def approving(annotations: Mapping[str, str], plan_hash: str | None, reason: str
     """The annotation that approves a plan, or breaks the glass for a ``reason``."""
     if reason is not None:
         before = annotations.get(Verb.BREAK_GLASS.annotation)
-        return {Verb.BREAK_GLASS.annotation: said_anew(reason, before, datetime.now(UTC))}
+        return {Verb.BREAK_GLASS.annotation: with_new_value(reason, before, datetime.now(UTC))}
     return {Verb.APPROVE.annotation: f"{plan_hash} {token(datetime.now(UTC), secrets.token_hex(4))}"}
 
 
-def said_anew(reason: str, before: str | None, now: datetime) -> str:
+def with_new_value(reason: str, before: str | None, now: datetime) -> str:
     """The reason, in another text than the one ``before``: the same again would be no change, and break no glass."""
     return reason if reason != before else f"{reason} (again, {now:%Y-%m-%dT%H:%M:%SZ})"
 
@@ -103,6 +103,8 @@ def useless(act: Act, job: ReplayJob) -> str | None:
     if job.spec.mode is not Mode.REWIND:
         return f"{job.name} copies records, which can't be undone: only a Rewind can"
     phase = job.status.phase
+    if phase is ReplayPhase.UNDONE:
+        return f"{job.name} is undone already: a Rewind can be undone once"
     if phase not in (ReplayPhase.COMPLETED, ReplayPhase.ALREADY_COMPLETED):
         return f"{job.name} isn't completed ({phase.value if phase else 'Pending'}), so there is nothing to undo"
     return None

@@ -14,10 +14,11 @@ import typer
 from pydantic import ValidationError
 
 from sluice.api.base import API_VERSION, problems
+from sluice.api.objects import ConsumerGroup
 from sluice.api.replay import ReplayJobSpec
-from sluice.cli.kubernetes import current_namespace, kubernetes
+from sluice.cli.kubernetes import current_namespace, kubernetes, one
 from sluice.cli.printing import printed
-from sluice.cli.replay.bounds import EARLIEST, LATEST, copied, explained, goal, number
+from sluice.cli.replay.bounds import EARLIEST, LATEST, SNAPSHOT, copied, explained, goal, number
 from sluice.cli.replay.prompts import exists, may_skip, which
 from sluice.plan.numbers import as_time, written
 
@@ -64,6 +65,8 @@ class Request:
     target_cluster: str | None = None
     only_back: bool = False
     read_to_end: bool = False
+    skip_expired: bool = False
+    dead_letters_of: str | None = None
     now: datetime = field(default_factory=lambda: datetime.now(UTC))
     """Time of the command, from which a Rewind's ``6h`` counts back."""
 
@@ -75,6 +78,8 @@ def run_create(
 
     It is 2 if a number may be an offset or a time, and nobody is there to ask. ``yes``: a Rewind may skip records.
     """
+    if request.dead_letters_of is not None and (request.redrive is None or not request.topics):
+        request = asyncio.run(_with_group(request, namespace or current_namespace(context), context))
     body = _checked(request)
     if output is None:
         body["metadata"]["namespace"] = namespace or current_namespace(context)
@@ -86,6 +91,20 @@ def run_create(
     _explain(request, body)
     sys.stdout.write(printed(body, output) + "\n")
     return 0
+
+
+async def _with_group(request: Request, namespace: str, context: str | None) -> Request:
+    """The request with the format and the topics of its ConsumerGroup, where flags don't set them."""
+    async with kubernetes(context) as kube:
+        group: ConsumerGroup = await one(kube, "ConsumerGroup", namespace, request.dead_letters_of or "")
+    form = request.redrive or group.spec.dead_letter_format
+    if group.spec.dead_letters is None or form is None:
+        missing = "spec.deadLetters: set it there, or use --source"
+        if group.spec.dead_letters is not None:
+            missing = "spec.deadLetters.format: set it there, or use --redrive FORMAT"
+        typer.echo(f"{group.key} has no {missing}", err=True)
+        raise typer.Exit(1)
+    return replace(request, redrive=str(form), topics=request.topics or tuple(group.spec.topics))
 
 
 async def _create(request: Request, body: dict[str, Any], context: str | None, *, yes: bool) -> int:
@@ -102,7 +121,13 @@ async def _create(request: Request, body: dict[str, Any], context: str | None, *
             return 1
         await kube.create(body)
     there = f"{request.name} -n {body['metadata']['namespace']}"
-    typer.echo(f"{request.name}: created; kubectl sluice replay watch {there} follows it")
+    if request.dry_run:
+        typer.echo(
+            f"{request.name}: created as a dry run; kubectl sluice replay plan {there} shows its plan. To run the"
+            f" replay, delete the dry run (kubectl delete replayjob {there}) and repeat this command without --dry-run"
+        )
+    else:
+        typer.echo(f"{request.name}: created; kubectl sluice replay watch {there} follows it")
     return 0
 
 
@@ -192,6 +217,8 @@ def _reference(flag: str, text: str) -> dict[str, str]:
 def _asked(request: Request) -> dict[str, Any]:
     if request.target_cluster is not None and request.target is None and not request.topics:
         raise ValueError("--target-cluster is the cluster of --target: set both, or neither")
+    if request.dead_letters_of is not None and (request.source is not None or request.rewind is not None):
+        raise ValueError("--dead-letters-of names the source of a Redrive: leave out --source and --rewind")
     if request.rewind is not None and request.redrive is not None:
         raise ValueError("set only one of --rewind and --redrive")
     if request.rewind is not None:
@@ -229,7 +256,7 @@ def _pair(text: str, *, same: bool) -> tuple[str, str]:
 
 
 def _redrive(request: Request, form: str) -> dict[str, Any]:
-    if request.source is None or not request.topics:
+    if (request.source or request.dead_letters_of) is None or not request.topics:
         raise ValueError(
             "set --source to the topic with the dead letters, and --topic to each topic that they may come from"
         )
@@ -240,17 +267,19 @@ def _redrive(request: Request, form: str) -> dict[str, Any]:
         )
     pairs = [topic.partition("=") for topic in request.topics]
     topics = [{"origin": origin, **({"target": target} if separator else {})} for origin, separator, target in pairs]
+    source = {"topic": request.source} if request.source is not None else {"deadLettersOf": request.dead_letters_of}
     return {
         "mode": "Redrive",
-        "source": {"topic": request.source, **_range(request)},
+        "source": {**source, **_range(request)},
         "redrive": {"format": form, "topics": topics},
     }
 
 
 def _range(request: Request) -> dict[str, Any]:
-    start = copied("--from", request.start or EARLIEST, EARLIEST)
-    end = copied("--to", request.end or LATEST, LATEST)
-    return {"range": {"from": start, "to": end, **({"readToEnd": True} if request.read_to_end else {})}}
+    start = copied("--from", request.start or EARLIEST, EARLIEST, request.now)
+    end = copied("--to", request.end or LATEST, LATEST, request.now)
+    bounds = {"from": start, "to": end, **({"readToEnd": True} if request.read_to_end else {})}
+    return {"range": bounds, **({"onExpired": "Skip"} if request.skip_expired else {})}
 
 
 def _rewind(request: Request, group: str) -> dict[str, Any]:
@@ -259,11 +288,15 @@ def _rewind(request: Request, group: str) -> dict[str, Any]:
     if request.end is None:
         raise ValueError(
             "set --to to the new position of the group: Earliest, Latest, an offset, a time, 6h or 7d (ago), "
-            "+N, -N, or snapshot:NAME"
+            "+N, -N, snapshot:NAME, or snapshot:@TIME"
         )
     if request.read_to_end:
         raise ValueError("--read-to-end works only when records are copied: leave it out")
-    rewind: dict[str, Any] = {"group": group, "to": goal(request.end, request.now)}
+    rewind: dict[str, Any] = {"group": group, "to": goal(request.end, request.now, group)}
+    if request.skip_expired:
+        if not request.end.startswith(SNAPSHOT):
+            raise ValueError("with --rewind, --skip-expired works only with --to snapshot:…: leave it out")
+        rewind["onExpired"] = "Skip"
     if request.only_back:
         rewind["onlyBack"] = True
     if request.topics:

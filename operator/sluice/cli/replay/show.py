@@ -71,6 +71,11 @@ def sentence(job: ReplayJob) -> str:
     return f"{ready.reason}: {ready.message}" if ready else "the operator hasn't looked at it yet"
 
 
+def after_phase(job: ReplayJob) -> str:
+    """The same for a line that has named the phase: a reason that only repeats the phase is left out."""
+    return sentence(job).removeprefix(f"{job.status.phase.value}: " if job.status.phase else "")
+
+
 def plan_lines(source: str, target: str, found: ReplayPlan, pace: Pace | None = None) -> Iterator[str]:
     """The plan in sentences."""
     yield f"{source} → {target}, frozen {found.planned_at:%Y-%m-%d %H:%M:%S %Z} (plan {found.hash})"

@@ -13,7 +13,7 @@ from rich.text import Text
 from sluice.api.objects import ReplayJob
 from sluice.api.replay import ENDED, Mode, ReplayPhase, Wanted
 from sluice.cli.kubernetes import current_namespace, kubernetes, one
-from sluice.cli.replay.show import condition, say, sentence
+from sluice.cli.replay.show import after_phase, condition, say, sentence
 from sluice.kube.client import Kube
 from sluice.plan.replay.control import Act, heed, wanted
 from sluice.plan.text import count
@@ -55,7 +55,7 @@ def ending(job: ReplayJob) -> str:
     status = job.status
     text = f"{job.name}: {status.phase.value if status.phase else 'Pending'}"
     if job.spec.mode is Mode.REWIND:
-        return f"{text} ({sentence(job)})"
+        return f"{text} ({after_phase(job)})"
     if status.progress is not None:
         text += f", {count(status.progress.records, 'record')}, {count(status.progress.bytes, 'byte')}"
         now = status.progress
@@ -72,7 +72,7 @@ def ending(job: ReplayJob) -> str:
         text += "".join(f", {number:,} {why}" for number, why in left_out if number)
     if status.start_time and status.completion_time:
         text += f" in {(status.completion_time - status.start_time).total_seconds():.0f} s"
-    return text if condition(job) is None and status.phase in _COMPLETED else f"{text} ({sentence(job)})"
+    return text if condition(job) is None and status.phase in _COMPLETED else f"{text} ({after_phase(job)})"
 
 
 class _View(Protocol):

@@ -17,9 +17,9 @@ def hosts_in_use(objects: ClusterObjects) -> dict[str, str]:
     """Hosts by the Service that leads there: those that brokers advertise, and of bootstrap servers in the status."""
     cluster, hosts = objects.cluster, {}
     for listener in cluster.status.listeners:
-        hosts[names.bootstrap_service(cluster.name, listener.name)] = _host(listener.bootstrap_servers)
+        hosts[names.bootstrap_service(cluster.name, listener.name)] = host_of(listener.bootstrap_servers)
     for node_id, name, address in _advertised(objects):
-        hosts[names.broker_service(cluster.name, name, node_id)] = _host(address)
+        hosts[names.broker_service(cluster.name, name, node_id)] = host_of(address)
     return hosts
 
 
@@ -40,6 +40,6 @@ def _advertised(objects: ClusterObjects) -> Iterator[tuple[int, str, str]]:
                 yield int(node_id), listener.lower(), address
 
 
-def _host(address: str) -> str:
+def host_of(address: str) -> str:
     """Host of ``host:port``, without the brackets of an IPv6 address."""
     return address.rpartition(":")[0].strip("[]")

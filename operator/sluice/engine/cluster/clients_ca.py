@@ -26,14 +26,23 @@ class ClientsIssuer:
 
     Attributes:
         pair: that authority; None if it is gone, or can't be read.
+
+    Args:
+        pruning: drop former authorities when they expire. Only where that restarts no node.
     """
 
-    def __init__(self, context: Context, objects: ClusterObjects) -> None:
+    def __init__(self, context: Context, objects: ClusterObjects, *, pruning: bool = False) -> None:
+        self._pruning = pruning
         self._context = context
         self._objects = objects
         self._name = names.clients_issuer_secret(objects.cluster.name)
         self.pair: KeyPair | None = None
         self._present = self._read()
+
+    @property
+    def former_until(self) -> datetime | None:
+        """The time until which a former authority is trusted."""
+        return max(self._present.former.values(), default=None) if self._present else None
 
     async def hand_over(self, wanted: KeyPair, in_use: Sequence[KeysInUse]) -> str:
         """Have Users' certificates signed by ``wanted`` as soon as the nodes trust it, which run with ``in_use``.
@@ -45,6 +54,9 @@ class ClientsIssuer:
         """
         given = pki.certificates_in(wanted.cert_pem) if wanted == self.pair else self._tried(wanted)
         issuer = issuer_of_clients(given[0], self._present, in_use, self._context.clock())
+        if self._pruning:
+            ends = {one: min(end, pki.end_of(one) or end) for one, end in issuer.former.items()}
+            issuer = Issuer(issuer.authority, ends)
         if issuer.authority is not None:
             signing = wanted if self.pair is None or issuer.authority == given[0] else self.pair
             await self._record(issuer, signing)

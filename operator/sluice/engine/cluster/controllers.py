@@ -59,7 +59,7 @@ async def change_voters(
                 )
             quorum = await admin.describe_quorum()
     except KafkaError as error:  # an election, or somebody else changes voters: the next look knows more
-        return Votes(quorum, changes, f"the controllers' votes can't be changed yet: {error.message}")
+        return Votes(quorum, changes, f"the voters of the controller quorum can't be changed yet: {error.message}")
     return Votes(quorum, changes, step.why if step is not None else "")
 
 

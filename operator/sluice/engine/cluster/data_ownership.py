@@ -144,6 +144,8 @@ def _secrets(objects: ClusterObjects) -> Iterator[Body]:
     """Secrets that outlive a cluster, the identity last."""
     name = objects.cluster.name
     for secret in (
+        names.quorum_ca_secret(name),
+        names.cluster_issuer_secret(name),
         names.clients_issuer_secret(name),
         names.clients_ca_secret(name),
         names.cluster_ca_secret(name),

@@ -10,6 +10,7 @@ from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.topic.classes import longer_than_class
 from sluice.kafka.errors import KafkaUnreachableError
+from sluice.plan.cluster.keys.rotations import without_effect
 from sluice.plan.read_only import answering
 from sluice.plan.tenant.overlaps import overlaps
 
@@ -30,10 +31,11 @@ async def report_external(context: Context, cluster: Cluster) -> None:
     if known is not None and known != description.cluster_id:
         raise UserError(
             Reason.IDENTITY_MISMATCH,
-            f"spec.external now leads to Kafka cluster {description.cluster_id}; before, it led to {known}. Correct "
-            f"the addresses, or create another MessagingCluster for {description.cluster_id}",
+            f"spec.external now points to Kafka cluster {description.cluster_id}; before, it pointed to {known}."
+            f" Correct the addresses, or create another MessagingCluster for {description.cluster_id}",
         )
     notes = [*overlaps(cluster.spec.tenants), *longer_than_class(context, cluster)]
+    notes += without_effect(cluster.annotations, None, external=True)
     new = MessagingClusterStatus(
         cluster_id=description.cluster_id,
         brokers=len(description.brokers),

@@ -17,7 +17,7 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.kube import pki
 from sluice.kube.pki import KeyPair
 from sluice.manifests import labels, names
-from sluice.manifests.metadata import Body, decode, metadata, secret
+from sluice.manifests.metadata import decode
 from sluice.manifests.node import Node
 from sluice.plan import certificates
 from sluice.plan.certificates import CertificateFacts, Trust
@@ -121,6 +121,7 @@ class Keys:
         self._objects = objects
         self._cluster: Cluster = objects.cluster
         self.cluster_ca = KeyPair("", "")
+        self.clients_ca = KeyPair("", "")
         self.trusted_pem = ""
         """Authorities that nodes, operator and clients trust in certificates of nodes and operator."""
         self.trusted_clients_pem = ""
@@ -140,18 +141,18 @@ class Keys:
         self._refuse_lost(names.cluster_ca_secret(name), names.node_tls_secret(name))
         self.cluster_ca = await self._authority(names.cluster_ca_secret(name), f"{name} cluster CA")
         issuer = ClientsIssuer(self._context, self._objects)
-        clients_ca = await self._authority(names.clients_ca_secret(name), f"{name} clients CA", issuer.pair)
+        self.clients_ca = await self._authority(names.clients_ca_secret(name), f"{name} clients CA", issuer.pair)
         clients_in_use = [one.among_clients for one in self._running.values()]
-        self.trusted_clients_pem = await issuer.hand_over(clients_ca, clients_in_use)
+        self.trusted_clients_pem = await issuer.hand_over(self.clients_ca, clients_in_use)
         self._decide_trust()
-        await self._objects.ensure(self._owned(names.ca_cert_secret(name), {"ca.crt": self.trusted_pem}))
+        await self._objects.ensure(self._objects.owned_secret(names.ca_cert_secret(name), {"ca.crt": self.trusted_pem}))
         held = decode(self._objects.get("Secret", names.operator_secret(name)))
         # (Whoever deleted it together with the authority hasn't locked the operator out: nodes accept each other's.)
         known = [KeyPair(held.get("tls.crt", ""), held.get("tls.key", ""))]
         known += [one.pair for one in self._running.values()]
         pair = self._leaf(names.operator_secret(name), known, names.OPERATOR_PRINCIPAL, frozenset())
         data = {"tls.crt": pair.cert_pem, "tls.key": pair.key_pem, "ca.crt": self.trusted_pem}
-        await self._objects.ensure(self._owned(names.operator_secret(name), data))
+        await self._objects.ensure(self._objects.owned_secret(names.operator_secret(name), data))
         if data != held:
             self._context.clusters.changed(self._cluster.key)
 
@@ -195,7 +196,7 @@ class Keys:
         data = {key: value for key, value in held.items() if key.partition(".")[0] in set(map(str, kept))}
         data |= {f"{node_id}.crt": pair.cert_pem for node_id, pair in pairs.items()}
         data |= {f"{node_id}.key": pair.key_pem for node_id, pair in pairs.items()}
-        await self._objects.ensure(self._owned(secret_name, data))
+        await self._objects.ensure(self._objects.owned_secret(secret_name, data))
         self._measure()
         return pairs
 
@@ -268,12 +269,6 @@ class Keys:
         pair = KeyPair(data["ca.crt"], data["ca.key"])
         self._note_end(name, pki.inspect(pair, pair.cert_pem))
         return pair
-
-    def _owned(self, name: str, data: Mapping[str, str]) -> Body:
-        meta = metadata(
-            name, self._cluster.namespace, labels.of_cluster(self._cluster.name), owner=self._cluster.owner_reference()
-        )
-        return secret(meta, data)
 
 
 def _volumes(objects: ClusterObjects) -> list[VolumeRecord]:

@@ -10,7 +10,7 @@ from datetime import datetime
 
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.kube import pki
-from sluice.manifests import revision
+from sluice.manifests import node_files, revision
 from sluice.manifests.metadata import Body, decode
 from sluice.plan.certificates import why_renew
 
@@ -35,6 +35,7 @@ def lasting_keys(objects: ClusterObjects, wanted: Body, present: Body, now: date
 
 def _lasts(held: Mapping[str, str], target: Mapping[str, str], now: datetime) -> bool:
     """Whether a certificate is as good as a new one, but for its names, and its node trusts the same authorities."""
+    held, target = node_files.without_quorum_ca(held), node_files.without_quorum_ca(target)
     if _KEYSTORE not in held or {**held, _KEYSTORE: ""} != {**target, _KEYSTORE: ""}:
         return False
     pair, new = pki.pair_in(held[_KEYSTORE]), pki.pair_in(target[_KEYSTORE])

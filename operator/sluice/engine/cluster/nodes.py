@@ -13,19 +13,21 @@ from sluice.api.reasons import Reason
 from sluice.engine.cluster.advertised_hosts import hosts_in_use
 from sluice.engine.cluster.controllers import former_controllers
 from sluice.engine.cluster.encryption import AtRest
-from sluice.engine.cluster.identity import Keys
+from sluice.engine.cluster.keys.listener_files import BrokerWants
+from sluice.engine.cluster.keys.node_keys import NodeKeys
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.cluster.pod_needs import absent
 from sluice.engine.cluster.routes import Routes
 from sluice.engine.cluster.spec_hashes import asked_of, release_of
 from sluice.engine.cluster.step_values import Desired
+from sluice.engine.cluster.token_keys import keys_in
 from sluice.engine.runtime.reconciler import Context
 from sluice.kube.errors import ForbiddenError, InvalidError
-from sluice.kube.pki import KeyPair
 from sluice.manifests import labels, names, node_files, protection, revision, services, statefulset
 from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
 from sluice.manifests.volume import volume_claim
+from sluice.plan.certificates import node_names
 from sluice.plan.cluster import broker_config, volumes
 from sluice.plan.cluster.addresses import (
     Addresses,
@@ -38,16 +40,18 @@ from sluice.plan.cluster.addresses import (
 from sluice.plan.cluster.identity import Identity
 from sluice.plan.cluster.listeners import served_listeners
 from sluice.plan.cluster.nodes import Fleet, Leftover, begun_otherwise, orphans
+from sluice.plan.cluster.token_listeners import broker_settings
 from sluice.plan.problem import Problem
 
 _NAMED: Final = 5
+_FILE_PARTS: Final = (node_files.CONFIG_PART, node_files.TLS_PART, node_files.LISTENERS_PART)
 
 
 class NodeBuilder:
     """Makes what nodes need around them, and says what the nodes themselves should be."""
 
     def __init__(
-        self, context: Context, objects: ClusterObjects, identity: Identity, keys: Keys, encryption: AtRest
+        self, context: Context, objects: ClusterObjects, identity: Identity, keys: NodeKeys, encryption: AtRest
     ) -> None:
         self._context = context
         self._objects = objects
@@ -81,20 +85,34 @@ class NodeBuilder:
                 begun_otherwise(self._identity, self._cluster.spec.node_pools or []),
             ],
         )
-        problems = [*await self._volumes(nodes), *others, *routed.problems]
+        own = await self._keys.presented(brokers, where)
+        where = replace(where, incomplete=where.incomplete | own.held_back)
+        problems = [*await self._volumes(nodes), *others, *routed.problems, *own.problems]
         await self._network_policy()
         complete = [node for node in nodes if node.id not in where.incomplete]
         kept = {*where.incomplete, *(one.id for one in leftover)}
-        pairs = await self._keys.ensure_nodes(complete, where.hosts, kept)
+        tls = await self._keys.tls_secrets(complete, where.hosts, kept)
         stateful_sets: dict[int, Body] = {}
         leaving = planned.leaving | {one.id for one in leftover}
         where = replace(where, missing=[*where.missing, *sorted(routed.unserved)])
-        served = self._served - routed.unserved
+        served = self._served - routed.unserved - own.unserved(self._cluster)
         desired = Desired(nodes, stateful_sets, where, leaving, leftover, problems, served)
+        files = {node.id: await self._files(node, tls[node.id], desired) for node in complete}
+        await self._keys.ensure_listeners(
+            [
+                BrokerWants(
+                    node,
+                    node_names(node, listeners, where.hosts.get(node.id, ())),
+                    files[node.id].config_map,
+                    own.pairs,
+                )
+                for node in complete
+                if node.is_broker
+            ]
+        )
         for node in nodes:
             if node.id not in where.incomplete:
-                files = await self._files(node, pairs[node.id], desired)
-                stateful_sets[node.id] = self._stateful_set(node, files, version)
+                stateful_sets[node.id] = self._stateful_set(node, files[node.id], version)
             elif (present := self._objects.get("StatefulSet", node.name)) is not None:
                 stateful_sets[node.id] = present
         before = [one for body in self._objects.all("StatefulSet") for one in revision.templates_of(body)]
@@ -233,28 +251,26 @@ class NodeBuilder:
             for _, name in sorted(staying.items())
         ]
 
-    async def _files(self, node: Node, pair: KeyPair, desired: Desired) -> statefulset.Files:
+    async def _files(self, node: Node, tls: Body, desired: Desired) -> statefulset.Files:
         shared = broker_config.ClusterConfig(
             controllers=self._controllers(desired),
             brokers=desired.brokers,
             config=self._cluster.spec.config,
             logins=self._cluster.spec.keys is not None or self._identity.logins or bool(self._cluster.status.logins),
+            tokens=broker_settings(self._cluster, keys_in(self._objects)),
+            reloads=self._keys.reloads,
         )
         advertised = desired.addresses.advertised.get(node.id, {})
         endpoints = broker_config.endpoints(node, self._cluster.spec.listeners, advertised)
         config_map = node_files.config_map(node, broker_config.server_properties(node, endpoints, shared), self._owner)
-        tls = node_files.tls_secret(
-            node,
-            cert_pem=pair.cert_pem,
-            key_pem=pair.key_pem,
-            cluster_ca_pem=self._keys.trusted_pem,
-            clients_ca_pem=self._keys.trusted_clients_pem,
-            owner=self._owner,
-        )
         await self._objects.ensure(config_map)
         await self._objects.ensure(tls)
         return statefulset.Files(
-            config_map["metadata"]["name"], tls["metadata"]["name"], names.identity_secret(self._cluster.name)
+            config_map["metadata"]["name"],
+            tls["metadata"]["name"],
+            names.identity_secret(self._cluster.name),
+            token_keys=names.token_keys(self._cluster.name) if shared.tokens and node.is_broker else None,
+            listeners_secret=names.listeners_secret(node.name) if self._keys.reloads and node.is_broker else None,
         )
 
 
@@ -288,7 +304,7 @@ async def delete_unused_files(objects: ClusterObjects, desired: Iterable[Body]) 
     for kind in ("ConfigMap", "Secret"):
         for body in objects.all(kind):
             part = (body["metadata"].get("labels") or {}).get(labels.PART)
-            if part in (node_files.CONFIG_PART, node_files.TLS_PART) and body["metadata"]["name"] not in used:
+            if part in _FILE_PARTS and body["metadata"]["name"] not in used:
                 await objects.delete(body)
 
 

@@ -82,6 +82,8 @@ class ClusterObjects:
         held = [
             names.identity_secret(name),
             names.cluster_ca_secret(name),
+            names.cluster_issuer_secret(name),
+            names.quorum_ca_secret(name),
             names.clients_ca_secret(name),
             names.clients_issuer_secret(name),
             names.ca_cert_secret(name),
@@ -179,6 +181,11 @@ class ClusterObjects:
         """A Secret that Kubernetes doesn't delete with the cluster."""
         marks = labels.retained(labels.of_cluster(self.cluster.name))
         return secret(metadata(name, self.cluster.namespace, marks), data)
+
+    def owned_secret(self, name: str, data: Mapping[str, str]) -> Body:
+        """A Secret that Kubernetes deletes with the cluster."""
+        marks, owner = labels.of_cluster(self.cluster.name), self.cluster.owner_reference()
+        return secret(metadata(name, self.cluster.namespace, marks, owner=owner), data)
 
     def is_ours(self, body: Mapping[str, Any]) -> bool:
         """Whether an object was made for this cluster or an earlier one of the same name: by its labels or owner."""

@@ -10,7 +10,9 @@ import dataclasses
 from sluice.api.cluster import NodeStatus
 from sluice.api.reasons import Reason
 from sluice.engine.cluster.encryption import NO_VOLUMES, at_rest
-from sluice.engine.cluster.identity import Keys, ensure_identity
+from sluice.engine.cluster.identity import ensure_identity
+from sluice.engine.cluster.keys.listener_files import ShakeHands
+from sluice.engine.cluster.keys.node_keys import NodeKeys, node_keys
 from sluice.engine.cluster.logins import note_logins
 from sluice.engine.cluster.nodes import NodeBuilder, nodes_present, stopped
 from sluice.engine.cluster.objects import ClusterObjects, record
@@ -34,7 +36,7 @@ from sluice.plan.problem import Problem
 from sluice.plan.replicas import broker_transfers
 
 
-async def observe(context: Context, objects: ClusterObjects) -> Observation:
+async def observe(context: Context, objects: ClusterObjects, shake: ShakeHands) -> Observation:
     """Bring to the spec what nodes need around them, and look at the nodes. None is created or restarted by this.
 
     Raises:
@@ -49,7 +51,7 @@ async def observe(context: Context, objects: ClusterObjects) -> Observation:
     planned = fleet(cluster.name, cluster.namespace, pools, cluster_identity.pools, present, stopped(objects))
     if (unnamed := too_long(cluster.name, planned.nodes)) is not None:
         raise UserError(unnamed.reason, unnamed.message)
-    keys = Keys(context, objects)
+    keys = node_keys(context, objects, cluster_identity, shake)
     await keys.ensure_authorities()
     target, held = target_of(cluster.spec, version, context.settings), None
     if cluster_identity.bootstrapped and steps.goes_back(cluster.status.upgrade, target):
@@ -73,6 +75,7 @@ async def observe(context: Context, objects: ClusterObjects) -> Observation:
         away=broker_transfers.away_since(cluster.status.nodes, desired.staying, None, now),
         settling=recently_started(objects, desired.nodes, now),
         problems=[*(problem for problem in problems if problem is not None), *windows, *desired.problems],
+        keys=keys.view(),
     )
 
 
@@ -96,7 +99,7 @@ async def ensure_nodes(objects: ClusterObjects, seen: Observation) -> Observatio
 
 
 def _view(
-    context: Context, objects: ClusterObjects, found: Identity, desired: Desired, target: str, keys: Keys
+    context: Context, objects: ClusterObjects, found: Identity, desired: Desired, target: str, keys: NodeKeys
 ) -> View:
     cluster, now = objects.cluster, context.clock()
     latest = cluster.status.upgrade

@@ -45,6 +45,7 @@ _PLACES: Final = (
 )
 """Fields of the pod, what they are in a template, and how many entries of Sluice's own come first."""
 _UNKNOWN: Final = re.compile(r'unknown field "([^"]+)"')
+_NO_QUANTITY: Final = "quantities must match"
 
 
 @dataclass(frozen=True)
@@ -108,7 +109,13 @@ async def _refusals(kube: Kube, trial: Trial) -> list[str]:
     except KubeError as error:
         # What a policy or a quota has against it may not hold for the real one: that isn't told here.
         causes = (error.body.get("details") or {}).get("causes") or () if error.reason == "Invalid" else ()
-        unknown = _UNKNOWN.findall(str(error.body.get("message", ""))) if error.code == 400 else []
+        unread = str(error.body.get("message", "")) if error.code == 400 else ""
+        if _NO_QUANTITY in unread:  # Kubernetes doesn't say which
+            return [
+                f"{trial.where}: a value in resources or sizeLimit isn't a Kubernetes quantity: write 64Mi or 1Gi"
+                " instead of 64MB or 1GB, and 500m for half a processor"
+            ]
+        unknown = _UNKNOWN.findall(unread)
         return [
             *(f"{_in_spec(cause.get('field', ''), trial.where)}: {cause.get('message', '')}" for cause in causes),
             *(f"{_in_spec(field, trial.where)}: Kubernetes has no such field" for field in unknown),
@@ -118,7 +125,7 @@ async def _refusals(kube: Kube, trial: Trial) -> list[str]:
 
 def _in_spec(field: str, where: str) -> str:
     """The place in the cluster's spec that a field of the StatefulSet comes from."""
-    in_pod = field.removeprefix(_POD)
+    in_pod = field.removeprefix(_POD).removeprefix("spec.template.")  # labels and annotations are beside the spec
     for place, name, own in _PLACES:
         if (path_match := place.match(in_pod)) is not None:
             number = f"[{int(path_match[1]) - own}]" if path_match.groups() else ""

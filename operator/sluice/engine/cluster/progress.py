@@ -101,7 +101,13 @@ class Report:
 
     def problems(self) -> list[Problem]:
         """Parts of the spec that aren't done."""
-        problems = [*self.seen.problems, *self.kafka.problems, *self.lost, *self.replicas.problems]
+        problems = [
+            *self.seen.problems,
+            *self.seen.keys.problems,
+            *self.kafka.problems,
+            *self.lost,
+            *self.replicas.problems,
+        ]
         if self.kafka.votes is not None and self.kafka.votes.waits:
             problems.append(Problem(Reason.WAITING_FOR_NODES, self.kafka.votes.waits, waiting=True))
         view = self.decided.view

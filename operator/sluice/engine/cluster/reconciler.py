@@ -12,6 +12,8 @@ from sluice.engine.cluster.data_ownership import ClusterData
 from sluice.engine.cluster.external import report_external
 from sluice.engine.cluster.failover.lost_machines import recover
 from sluice.engine.cluster.kafka import RunningKafka
+from sluice.engine.cluster.keys.listener_files import ShakeHands
+from sluice.engine.cluster.keys.reload import load_keys
 from sluice.engine.cluster.list_order import as_running
 from sluice.engine.cluster.nodes import delete_unused_files
 from sluice.engine.cluster.objects import ClusterObjects
@@ -19,23 +21,28 @@ from sluice.engine.cluster.observation import ensure_nodes, observe
 from sluice.engine.cluster.progress import PHASES, READY_AGAIN, Report
 from sluice.engine.cluster.replicas.leadership import Leaderships
 from sluice.engine.cluster.replicas.reassignment import Reassignments
+from sluice.engine.cluster.slowed_users import LOOK_SECONDS, SlowedUsers
 from sluice.engine.cluster.status import status_of
 from sluice.engine.cluster.step_values import Decided, Observation
+from sluice.engine.cluster.token_keys import TokenKeys
 from sluice.engine.cluster.unapplied_spec import protect
 from sluice.engine.cluster.upgrade.decision import decide
 from sluice.engine.cluster.upgrade.measurements import ReadNode, UpgradeWatches
 from sluice.engine.cluster.upgrade.restarts import delete_former_pod, readiness, write_template
 from sluice.engine.probe.targets import Probing
 from sluice.engine.runtime import conditions
-from sluice.engine.runtime.errors import ChangedError, UserError
+from sluice.engine.runtime.errors import ChangedError, UserError, WaitingError
 from sluice.engine.runtime.finalizers import fresh
 from sluice.engine.runtime.import_requests import Inventories
 from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.engine.topic.classes import longer_than_class
+from sluice.kafka.errors import KafkaError
+from sluice.kafka.handshake import shake_hands
 from sluice.observability.node_metrics import read_node
 from sluice.plan.cluster.restart_gate import Done, Restart
 from sluice.plan.cluster.upgrade.steps import Advance, Pending, Record
 from sluice.plan.problem import Problem
+from sluice.plan.read_only import is_read_only
 
 
 class ClusterReconciler:
@@ -43,15 +50,20 @@ class ClusterReconciler:
 
     kind = "MessagingCluster"
 
-    def __init__(self, context: Context, probing: Probing, read: ReadNode = read_node) -> None:
+    def __init__(
+        self, context: Context, probing: Probing, read: ReadNode = read_node, shake: ShakeHands = shake_hands
+    ) -> None:
         self._context = context
         self._probing = probing
+        self._shake = shake
         self._data = ClusterData(context)
         self._kafka = RunningKafka(context, probing)
         self._watches = UpgradeWatches(context, read)
         self._reassignments = Reassignments(context)
         self._leaderships = Leaderships(context)
+        self._token_keys = TokenKeys(context)
         self._inventories = Inventories(context)
+        self._slowed = SlowedUsers(context)
 
     def lane(self, key: Key) -> str:
         """Clusters don't wait for each other."""
@@ -63,6 +75,10 @@ class ClusterReconciler:
 
     async def _one(self, key: Key) -> Outcome:
         cluster: Cluster | None = self._context.index.resource(key)
+        if cluster is not None and is_read_only(cluster):  # also if it is paused, or can't be reached
+            self._probing.forget(key)
+        if cluster is not None and cluster.deleting and self._slowed.delay(cluster):
+            return Outcome(requeue_after=LOOK_SECONDS)
         if cluster is None or cluster.deleting:
             await self._forget(key)
         try:
@@ -81,18 +97,28 @@ class ClusterReconciler:
             return Outcome(requeue_after=changed.retry_after)
         except UserError as error:
             error.retry_after = READY_AGAIN  # nodes that run must be protected meanwhile
+            if cluster is not None:
+                await self._inventories.refuse(cluster, error.message)
             raise
 
     async def _forget(self, key: Key) -> None:
         self._probing.forget(key)
         self._kafka.forget(key)
         self._watches.forget(key)
+        self._token_keys.forget(key)
         self._leaderships.unknown(key)
         self._reassignments.unknown(key)
         await self._context.clusters.forget(key)
 
     async def _external(self, cluster: Cluster) -> Outcome:
-        await report_external(self._context, cluster)
+        await self._slowed.release(cluster)
+        try:
+            await report_external(self._context, cluster)
+        except ChangedError:
+            raise
+        except (KafkaError, WaitingError) as error:
+            await self._inventories.refuse(cluster, error.message)
+            raise
         self._probing.update(cluster)
         return Outcome(requeue_after=READY_AGAIN)
 
@@ -111,13 +137,15 @@ class ClusterReconciler:
         await self._data.guard(cluster, objects)
 
         try:
-            seen = await ensure_nodes(objects, await observe(self._context, objects))
+            token_keys = await self._token_keys.ensure(objects)
+            seen = await ensure_nodes(objects, await observe(self._context, objects, self._shake))
         except UserError:
             await protect(self._context, objects)
             raise
         cluster = await self._announce(cluster, seen)
         # Closed before Kafka is asked, which may take long or fail. Only Kafka's answers open it, below.
         await disruption_budget.guard(objects, seen.view)
+        seen = replace(seen, keys=await load_keys(self._context, objects, seen.keys))
         kafka = await self._kafka.look_after(cluster, objects, seen)
 
         decided = await decide(self._context, self._watches, self._probing, cluster, seen, kafka)
@@ -126,14 +154,14 @@ class ClusterReconciler:
         guarded = await disruption_budget.guard(objects, seen.view, kafka.state, busy=busy)
 
         await self._act(cluster, objects, seen, decided)
-        undone = [*refused, *await recover(self._context, cluster, objects, seen, kafka)]
+        undone = [*refused, *await recover(self._context, cluster, objects, seen, kafka), *token_keys.problems]
         replicas = await self._reassignments.advance(cluster, objects, seen, kafka, decided)
         astray = await self._leaderships.advance(cluster, readiness(objects, seen.desired.nodes), decided, kafka)
 
-        notes = longer_than_class(self._context, cluster)
+        notes = [*longer_than_class(self._context, cluster), *token_keys.notes]
         report = Report(seen, kafka, decided, replicas, undone, guarded=guarded, astray=astray, notes=notes)
         await self._write(cluster, report)
-        return Outcome(requeue_after=report.again())
+        return Outcome(requeue_after=min(report.again(), seen.keys.again))
 
     async def _announce(self, cluster: Cluster, seen: Observation) -> Cluster:
         """Write new nodes into the status, where clients of the operator look for addresses.

@@ -9,12 +9,13 @@ from sluice.api.cluster import MessagingClusterSpec, NodePool
 from sluice.engine.runtime.settings import Settings
 from sluice.manifests import names
 from sluice.plan.cluster import broker_config
+from sluice.plan.cluster.token_listeners import of_nodes
 from sluice.plan.cluster.upgrade import steps
 
 _OF_SERVICES: Final = frozenset(
-    {"annotations", "externalTrafficPolicy", "loadBalancerClass", "loadBalancerSourceRanges"}
+    {"annotations", "externalTrafficPolicy", "loadBalancerClass", "loadBalancerSourceRanges", "certificate"}
 )
-"""Fields of a listener that its Services have, and not the nodes."""
+"""Fields of a listener that its Services have, or that brokers reload."""
 
 
 def target_of(spec: MessagingClusterSpec, version: str, settings: Settings) -> str:
@@ -38,7 +39,7 @@ def _of_all(spec: MessagingClusterSpec) -> dict[str, Any]:
         "config": broker_config.static(spec.config),
         "template": spec.template.said(),
         "listeners": [
-            {key: value for key, value in listener.said().items() if key not in _OF_SERVICES}
+            {key: value for key, value in of_nodes(listener).items() if key not in _OF_SERVICES}
             for listener in spec.listeners
         ],
         **({} if spec.keys is None else {"logins": True}),

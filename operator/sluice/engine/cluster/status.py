@@ -14,11 +14,12 @@ from sluice.api.reasons import Reason
 from sluice.engine.cluster.progress import Report
 from sluice.engine.runtime import conditions
 from sluice.manifests import names
+from sluice.plan.cluster.keys.rotations import without_effect
 from sluice.plan.cluster.spec_conflicts import conflicts
 
 _LOGINS_STAY: Final = (
-    "spec.keys was removed, but nodes keep the classes for logins, because Users' credentials and revocations depend on"
-    " them"
+    "spec.keys was removed, but nodes keep Sluice's Java classes for authentication, because Users' credentials and"
+    " revocations depend on them"
 )
 
 
@@ -45,6 +46,7 @@ def status_of(cluster: Cluster, report: Report, now: datetime) -> MessagingClust
         unclean_elections=list(kafka.elections.records if kafka.elections else before.unclean_elections),
         ca_secret_name=names.ca_cert_secret(cluster.name),
         logins=kafka.identity.logins or None,
+        keys=report.seen.keys.status,
         upgrade=view.upgrade,
         features=list(before.features if kafka.features is None else kafka.features),
         finalize=kafka.finalized or before.finalize,
@@ -79,4 +81,5 @@ def _conditions(cluster: Cluster, report: Report, now: datetime) -> list[Conditi
 def _with_notes(cluster: Cluster, report: Report, message: str) -> str:
     """Add conflicts within the spec. The cluster works for now, so admission refuses them in new specs only."""
     kept = [_LOGINS_STAY] if report.kafka.identity.logins and cluster.spec.keys is None else []
-    return ". ".join([message, *conflicts(cluster.spec), *kept, *report.notes])
+    keys = [*report.seen.keys.notes(), *without_effect(cluster.annotations, report.seen.keys.status)]
+    return ". ".join([message, *conflicts(cluster.spec), *kept, *keys, *report.notes])

@@ -10,6 +10,7 @@ from sluice.api.failover import UncleanElectionRecord
 from sluice.api.placement import Transfer
 from sluice.api.storage_status import BrokerStorage
 from sluice.api.upgrade import FeatureChange, UpgradePhase, UpgradeStatus
+from sluice.engine.cluster.keys.view import KeysView
 from sluice.engine.runtime.errors import UserError
 from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
@@ -132,6 +133,7 @@ class Observation:
         settling: a node has just become ready, so replicas may still be catching up.
         problems: parts of the spec that aren't done.
         refused: why Kubernetes refuses the StatefulSet of a node. The other nodes are looked after all the same.
+        keys: certificates and CAs that brokers reload.
     """
 
     identity: Identity
@@ -144,6 +146,7 @@ class Observation:
     settling: bool = False
     problems: Sequence[Problem] = ()
     refused: UserError | None = None
+    keys: KeysView = field(default_factory=KeysView)
 
 
 @dataclass(frozen=True)

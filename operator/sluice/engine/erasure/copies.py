@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from sluice.api.erasure import Copy
 from sluice.api.objects import Erasure, Key, cluster_key, clusters_of, key_of
+from sluice.api.replay_source import with_source_topic
 from sluice.engine.runtime.bulk import each
 from sluice.engine.runtime.reconciler import Context
 from sluice.journal.audit import Audit
@@ -59,7 +60,7 @@ def _name(cluster: Key) -> str:
 
 def _of_object(body: Mapping[str, Any], names: Mapping[str, str]) -> Iterator[Replay]:
     clusters = [names.get(_name(key), _name(key)) for key in clusters_of(body)]
-    spec, status = body["spec"], body.get("status") or {}
+    spec, status = with_source_topic(body), body.get("status") or {}
     begun = "startTime" in status and not spec.get("dryRun")
     copying = begun or not (spec.get("dryRun") or "completionTime" in status)
     if clusters:

@@ -44,7 +44,11 @@ async def read_key(context: Context, erasure: Erasure) -> RecordKey | None:
     if body is None:
         raise WaitingError(Reason.PROGRESSING, f"Secret {name} doesn't exist yet: create it {form}", again)
     if body.get("type") != SECRET_TYPE or not (value := _value(body)):
-        raise UserError(Reason.INVALID_SPEC, f"Secret {name} isn't one for an erasure: create it again {form}", again)
+        raise UserError(
+            Reason.INVALID_SPEC,
+            f"Secret {name} doesn't have the form that an erasure needs: create it again {form}",
+            again,
+        )
     return RecordKey(value, hmac.new(await _hmac_key(context, erasure.namespace), value, "sha256").hexdigest())
 
 

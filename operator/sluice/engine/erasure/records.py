@@ -107,8 +107,8 @@ class Records:
         if reading.position == before:
             raise WaitingError(
                 Reason.PROGRESSING,
-                f"broker {broker} doesn't give out {place} from offset {before} on: a transaction is open there, or"
-                " the replica is behind. Sluice tries again",
+                f"broker {broker} returns no records of {place} from offset {before} on: a transaction is open there,"
+                " or the replica is behind. Sluice tries again",
                 _STALLED_SECONDS,
             )
 

@@ -7,7 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from sluice.api.erasure import ErasureStatus, FormerSetting
+from sluice.api.erasure import ErasureStatus
+from sluice.api.former_setting import FormerSetting
 from sluice.api.objects import Erasure, key_of
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.bulk import readable
@@ -32,8 +33,8 @@ def former_settings(erasure: Erasure, seen: Seen) -> list[FormerSetting]:
     if is_lowered(seen.config):
         raise WaitingError(
             Reason.PROGRESSING,
-            f"topic {erasure.spec.topic} still has the settings of an earlier erasure. If that stays so, set its"
-            f" {DIRTY_RATIO} and its compaction lags back",
+            f"topic {erasure.spec.topic} still has the settings of an earlier erasure. If that lasts, set its"
+            f" {DIRTY_RATIO} and its compaction lags back to their former values",
             retry_after=5.0,
         )
     return to_remember(seen.config)
@@ -48,7 +49,10 @@ async def refused(admin: KafkaAdmin, name: str, former: Sequence[FormerSetting])
     lowered = wanted(former, compacting=True, rolling=True)
     error = (await admin.alter_topic_configs({name: lowered}, validate_only=True)).get(name)
     if isinstance(error, KafkaRefusedError):
-        return f"Kafka refuses the settings that have it compact topic {name} ({', '.join(lowered)}): {error.message}"
+        return (
+            f"Kafka refuses the settings that force the compaction of topic {name} ({', '.join(lowered)}):"
+            f" {error.message}"
+        )
     if error is not None:
         raise error
     return None

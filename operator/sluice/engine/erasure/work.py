@@ -131,7 +131,10 @@ class Work:
             case Step.START_ROLL:
                 await self._note(state, rolling_since=self._now)
             case Step.AWAIT_ROLL:
-                message = f"the key has tombstones in topic {self._name}. Sluice has Kafka close their segments"
+                message = (
+                    f"the key has tombstones in topic {self._name}. Sluice is making Kafka roll their segments, so"
+                    " that they can be compacted"
+                )
                 await self._say(ErasurePhase.COMPACTING, message)
                 return Outcome(((state.rolling_since or self._now) + ROLL_AFTER - self._now).total_seconds() + 0.1)
             case Step.ROLL:
@@ -171,7 +174,10 @@ class Work:
                 await self._note(state, rolling_since=self._now)
                 return None
         brokers = [str(one) for one in sorted({reading.span.broker or 0 for reading in still})]
-        message = f"{named('broker', brokers, 'have')} records with the key still. Sluice waits for Kafka's log cleaner"
+        message = (
+            f"{named('broker', brokers, 'have')} records with the key that aren't compacted yet. Sluice waits for"
+            " Kafka's log cleaner"
+        )
         await self._say(ErasurePhase.COMPACTING, message)
         return Outcome(pause(state.rolled_at or state.started_at, self._now))
 

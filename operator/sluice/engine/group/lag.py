@@ -1,91 +1,264 @@
-"""Lag of a consumer group: the requests to Kafka that measure it, and the cache that saves requests."""
+"""Measures the lag of a cluster's groups: one Fetch a broker, and more only for positions that nothing tells of."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from dataclasses import dataclass, replace
+import time
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from datetime import datetime
 from typing import Final
 
+from sluice.api.objects import ConsumerGroup, Key
+from sluice.engine.group.runs import read_runs
+from sluice.engine.group.surroundings import Surroundings
+from sluice.engine.runtime.bulk import each, paced
+from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.plan.group.lag import UNKNOWN, BatchTime, Ends, Lag, lag_of
-from sluice.plan.kafka_types import TopicDescription, TopicPartition
+from sluice.kafka.admin.glimpses import ANSWER_BYTES, Glimpse
+from sluice.kafka.errors import KafkaRefusedError
+from sluice.plan.group.lag import UNKNOWN, Ends, Lag
+from sluice.plan.group.start_positions import partitions_of
+from sluice.plan.group.timeline import Timeline
+from sluice.plan.kafka_types import TopicPartition
 
-BATCHES_LOOKED_AT: Final = 200
-"""Partitions of a group of which the time of the next record is looked up in one refresh, the most at once."""
+MORE_ROUNDS: Final = 32
+MORE_SECONDS: Final = 5.0
+"""Limits of further requests in one scan; the next scan continues."""
+BATCHES_READ: Final = 4
+BATCHES_READ_AGAIN: Final = 256
+"""Batches that are read after the wanted one: in a scan's first request, and in further ones."""
+SMALLEST_BYTES: Final = 8 * 1024
+GROWTH: Final = 8
+BLIND_MS: Final = 60_000
+"""Time for which a partition's records aren't requested after Kafka refused them, or returned none that can be read."""
+_ALONE_AT_ONCE: Final = 4
+_REMOTE_WAIT_MS: Final = 2_000
+"""Time that a broker with tiered storage gets to fetch a batch."""
 
-Topics = Mapping[str, TopicDescription]
+Lags = dict[TopicPartition, Lag]
 
 
-@dataclass(frozen=True)
-class _Seen:
-    """Cached time of the next batch at a position, and the refresh that requested it (0: never)."""
+@dataclass(slots=True)
+class _Partition:
+    """A partition that groups consume.
 
-    position: int
-    batch: BatchTime | None
-    asked: int
-
-    def tells(self, position: int) -> bool:
-        return self.batch is not None and self.position <= position <= self.batch.last
-
-
-class LagMemory:
-    """The lag of one group, refreshed from time to time.
-
-    The batch at which a group stands needn't be asked for again while it stands there. Where not all can be asked for
-    in one refresh, it is the turn of those that were asked longest ago; what was known of the others is an upper bound.
+    Attributes:
+        current: whether this scan has read its ends.
+        positions: the groups' committed offsets in this scan; None stands for a group without one.
+        size: bytes to request. Above `ANSWER_BYTES` it gets a request of its own, which always returns a batch.
+        read_at: when it last got batches; those that have waited longest are first in a request.
     """
 
-    def __init__(self) -> None:
-        self._seen: dict[TopicPartition, _Seen] = {}
-        self._refresh = 0
+    topic_id: str
+    timeline: Timeline | None = None
+    current: bool = False
+    positions: set[int | None] = field(default_factory=set)
+    size: int = SMALLEST_BYTES
+    read_at: int = 0
+    blind_until: int = 0
+    strays: frozenset[int] = frozenset()
+    """Positions that were beyond the end in the last scan: a Fetch there fails."""
+
+    def offsets(self, start: int) -> set[int]:
+        """The offsets from which the groups continue."""
+        return {start if at is None or at < start else at for at in self.positions} - self.strays
+
+
+class LagMeter:
+    """The lag of the groups of one cluster."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self._partitions: dict[TopicPartition, _Partition] = {}
 
     async def measure(
         self,
         admin: KafkaAdmin,
-        topics: Topics,
-        positions: Mapping[TopicPartition, int | None],
-        ends: Mapping[TopicPartition, Ends],
-        now_ms: float,
-    ) -> dict[TopicPartition, Lag]:
-        """Lag of each partition, given committed offsets (None: none) and ends (missing: unknown)."""
-        self._refresh += 1
-        stands = {
-            place: max(ends[place].start, position or 0) for place, position in positions.items() if place in ends
-        }
-        self._forget(positions, stands)
-        behind = {place: position for place, position in stands.items() if position < ends[place].end}
-        await self._look(admin, topics, behind)
-        for place, position in stands.items():
-            if position == ends[place].end:  # whatever comes is younger than now
-                passed = BatchTime(position - 1, position - 1, int(now_ms), control=False)
-                self._seen[place] = _Seen(position, passed, self._asked(place))
-        return {
-            place: lag_of(position, ends[place], self._batch(place), now_ms) if place in ends else UNKNOWN
-            for place, position in positions.items()
-        }
+        known: Surroundings,
+        groups: Sequence[ConsumerGroup],
+        committed: Mapping[Key, Mapping[TopicPartition, int]],
+        now: datetime,
+        *,
+        regular: bool,
+        whole: bool,
+    ) -> tuple[dict[TopicPartition, Ends], dict[Key, Lags]]:
+        """Ends of the groups' partitions, and the lag of each group.
 
-    def _forget(self, positions: Mapping[TopicPartition, int | None], stands: Mapping[TopicPartition, int]) -> None:
-        """Drop cached data of partitions that the group no longer has, or in which its position moved back."""
-        self._seen = {place: seen for place, seen in self._seen.items() if place in positions}
-        for place, seen in self._seen.items():
-            if stands.get(place, seen.position) < seen.position:
-                self._seen[place] = replace(seen, batch=None)
+        Args:
+            admin: the cluster's client.
+            known: its topics, which are read again if a leader has changed.
+            groups: the groups.
+            committed: their offsets.
+            now: time at which these were read. Ages are as of then, because the groups may have moved on since.
+            regular: whether this is the scan that comes every 15 seconds.
+            whole: whether these are all groups of the cluster.
+        """
+        now_ms = int(now.timestamp() * 1000)
+        rows = {name: self._row(name, known) for name in {name for group in groups for name in group.spec.topics}}
+        async for group in paced(groups):
+            offsets = committed[group.key]
+            for name in group.spec.topics:
+                for place, partition in rows[name]:
+                    partition.positions.add(offsets.get(place))
+        partitions = {place: partition for name in sorted(rows) for place, partition in rows[name]}
+        await self._read_ends(admin, known, partitions)
+        await self._read_more(admin, known, partitions, all_stand=not regular)
+        ends: dict[TopicPartition, Ends] = {}
+        at: dict[TopicPartition, dict[int | None, Lag]] = {}
+        async for place, partition in paced(partitions.items(), 20):
+            if partition.current and (timeline := partition.timeline) is not None:
+                ends[place] = timeline.ends
+                at[place] = {position: timeline.lag(position, now_ms) for position in partition.positions}
+                partition.strays = frozenset(one for one in partition.positions if one and one > timeline.ends.end)
+                if whole:
+                    timeline.settle(partition.offsets(timeline.ends.start), now_ms)
+            partition.positions = set()
+        if whole:
+            self._partitions = partitions
+        places = {name: partitions_of([name], known.topics) for name in rows}
+        return ends, {group.key: _lags(group, places, committed[group.key], at) async for group in paced(groups)}
 
-    async def _look(self, admin: KafkaAdmin, topics: Topics, behind: Mapping[TopicPartition, int]) -> None:
-        unknown = [place for place, at in behind.items() if place not in self._seen or not self._seen[place].tells(at)]
-        to_fetch = {place: behind[place] for place in sorted(unknown, key=self._asked)[:BATCHES_LOOKED_AT]}
-        if not to_fetch:
+    def _now_ms(self) -> int:
+        return int(self._context.clock().timestamp() * 1000)
+
+    def _row(self, name: str, known: Surroundings) -> list[tuple[TopicPartition, _Partition]]:
+        """The partitions of a topic, prepared for a scan."""
+        row = []
+        for place in partitions_of([name], known.topics):
+            partition = self._partitions.get(place)
+            if partition is None or partition.topic_id != known.topics[name].id:
+                partition = self._partitions[place] = _Partition(known.topics[name].id)
+            partition.current, partition.positions = False, set()
+            row.append((place, partition))
+        return row
+
+    async def _read_ends(
+        self, admin: KafkaAdmin, known: Surroundings, partitions: Mapping[TopicPartition, _Partition]
+    ) -> None:
+        """Read the ends of all partitions: with a Fetch, which also tells records' times, and else by ListOffsets."""
+        await self._list_ends(admin, known, {place: one for place, one in partitions.items() if one.timeline is None})
+        now_ms = self._now_ms()
+        wanted: dict[TopicPartition, tuple[int, int]] = {}
+        async for place, partition in paced(sorted(partitions.items(), key=lambda item: item[1].read_at), 50):
+            if (timeline := partition.timeline) is not None and partition.blind_until <= now_ms:
+                offset = timeline.choice(partition.offsets(timeline.ends.start), now_ms)
+                wanted[place] = (offset, partition.size) if partition.size <= ANSWER_BYTES else (timeline.ends.end, 0)
+        answers = await admin.each_glimpse(wanted, known.topics)
+        now_ms = self._now_ms()
+        async for place, glimpse in paced(answers.found.items(), 100):
+            partition = partitions[place]
+            if partition.timeline is not None:
+                partition.timeline.see(glimpse.ends, glimpse.stable, now_ms)
+                partition.current = True
+                if wanted[place][1] and wanted[place][0] < glimpse.stable:
+                    self._learn(partition, glimpse, wanted[place][0], BATCHES_READ)
+        for place, error in answers.errors.items():
+            if isinstance(error, KafkaRefusedError) and error.code != "OFFSET_OUT_OF_RANGE":
+                partitions[place].blind_until = now_ms + BLIND_MS
+        moved = {place.topic for place, error in answers.errors.items() if error.code != "OFFSET_OUT_OF_RANGE"}
+        await known.read_topics(admin, moved)
+        same = {
+            place
+            for place, one in partitions.items()
+            if getattr(known.topics.get(place.topic), "id", None) == one.topic_id
+        }
+        left = {place: one for place, one in partitions.items() if not one.current and one.timeline and place in same}
+        await self._list_ends(admin, known, left)
+
+    async def _list_ends(
+        self, admin: KafkaAdmin, known: Surroundings, partitions: Mapping[TopicPartition, _Partition]
+    ) -> None:
+        if not partitions:
             return
-        answers = await admin.each_batch_time(to_fetch, topics)
-        for place, position in to_fetch.items():
-            known = self._seen.get(place)
-            if place in answers.errors and known is not None:
-                self._seen[place] = replace(known, asked=self._refresh)
+        starts = await admin.each_earliest_offset(list(partitions), known.topics)
+        latest = await admin.each_latest_offset(list(starts.found), known.topics)
+        now_ms = self._now_ms()
+        for place, end in latest.found.items():
+            partition, ends = partitions[place], Ends(starts.found[place], end)
+            if partition.timeline is None:
+                partition.timeline = Timeline(ends, now_ms)
             else:
-                self._seen[place] = _Seen(position, answers.found.get(place), self._refresh)
+                partition.timeline.see(ends, min(partition.timeline.stable, end), now_ms)
+            partition.current = True
 
-    def _asked(self, place: TopicPartition) -> int:
-        return self._seen[place].asked if place in self._seen else 0
+    async def _read_more(
+        self,
+        admin: KafkaAdmin,
+        known: Surroundings,
+        partitions: Mapping[TopicPartition, _Partition],
+        *,
+        all_stand: bool,
+    ) -> None:
+        """Read at positions that are still unknown, as after the operator's start or a Rewind."""
+        latest = time.monotonic() + MORE_SECONDS
+        for _ in range(MORE_ROUNDS):
+            now_ms = self._now_ms()
+            needs: dict[TopicPartition, int] = {}
+            async for place, one in paced(sorted(partitions.items(), key=lambda item: item[1].read_at), 20):
+                if one.current and one.timeline is not None and one.blind_until <= now_ms:
+                    offset = one.timeline.need(one.offsets(one.timeline.ends.start), now_ms, all_stand=all_stand)
+                    if offset is not None:
+                        needs[place] = offset
+            if not needs:
+                return
+            failed = await self._read_at(admin, known, needs)
+            if time.monotonic() > latest:
+                return
+            partitions = {place: partitions[place] for place in needs if place not in failed}
 
-    def _batch(self, place: TopicPartition) -> BatchTime | None:
-        return self._seen[place].batch if place in self._seen else None
+    async def _read_at(
+        self, admin: KafkaAdmin, known: Surroundings, offsets: Mapping[TopicPartition, int]
+    ) -> set[TopicPartition]:
+        """Read at one offset of each partition; returns the partitions that Kafka didn't return."""
+        failed: set[TopicPartition] = set()
+
+        async def read(request: tuple[Sequence[TopicPartition], bool, int]) -> None:
+            places, committed, wait_ms = request
+            wanted = {place: (offsets[place], min(self._partitions[place].size, ANSWER_BYTES)) for place in places}
+            answers = await admin.each_glimpse(wanted, known.topics, committed=committed, wait_ms=wait_ms)
+            failed.update(answers.errors)
+            async for place, glimpse in paced(answers.found.items(), 10):
+                if offsets[place] < (glimpse.stable if committed else glimpse.ends.end):
+                    self._learn(self._partitions[place], glimpse, offsets[place], BATCHES_READ_AGAIN)
+                elif (timeline := self._partitions[place].timeline) is not None:  # a transaction is open there
+                    timeline.see(glimpse.ends, glimpse.stable, self._now_ms())
+
+        def is_stable(place: TopicPartition) -> bool:
+            timeline = self._partitions[place].timeline
+            return timeline is not None and offsets[place] < timeline.stable
+
+        shared = [place for place in offsets if self._partitions[place].size <= ANSWER_BYTES]
+        alone = [place for place in offsets if self._partitions[place].size > ANSWER_BYTES][:_ALONE_AT_ONCE]
+        requests = [([place for place in shared if is_stable(place) is stable], stable, 0) for stable in (True, False)]
+        requests += [([place], is_stable(place), _REMOTE_WAIT_MS) for place in alone]
+        for error in await each([request for request in requests if request[0]], read):
+            if error is not None:
+                raise error
+        return failed
+
+    def _learn(self, partition: _Partition, glimpse: Glimpse, offset: int, batches: int) -> None:
+        """Take in the batches from an offset that has some, and fit the size of the next request to them."""
+        runs, largest = read_runs(glimpse, offset, batches)
+        if runs and partition.timeline is not None:
+            partition.timeline.learn(runs)
+            partition.read_at = self._now_ms()
+            reaches = any(run.readable for run in runs) or runs[-1].end >= glimpse.stable
+            fitting = max(SMALLEST_BYTES, largest * 3 // 2, partition.size // 2 if reaches else partition.size * GROWTH)
+            partition.size = min(fitting, ANSWER_BYTES)
+        elif glimpse.batches or partition.size > ANSWER_BYTES:
+            partition.blind_until = self._now_ms() + BLIND_MS
+        elif not glimpse.crowded:
+            partition.size *= GROWTH
+
+
+def _lags(
+    group: ConsumerGroup,
+    places: Mapping[str, Sequence[TopicPartition]],
+    committed: Mapping[TopicPartition, int],
+    at: Mapping[TopicPartition, Mapping[int | None, Lag]],
+) -> Lags:
+    return {
+        place: at[place][committed.get(place)] if place in at else UNKNOWN
+        for name in group.spec.topics
+        for place in places[name]
+    }

@@ -8,19 +8,24 @@ from typing import Final
 
 from sluice.api.objects import ConsumerGroup, Key
 from sluice.api.reasons import Reason
+from sluice.engine.group.group_offsets import GroupOffsets
 from sluice.engine.group.start_by_time import starts_by_time
+from sluice.engine.group.surroundings import Surroundings
 from sluice.engine.runtime.bulk import confirm, each
 from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.errors import Answers, KafkaRefusedError
-from sluice.plan.group.start_positions import Begun, StartPlan, group_id, inexact_starts, partitions_of, plan_start
-from sluice.plan.kafka_types import SHARE, GroupDescription, TopicDescription, TopicPartition
+from sluice.kafka.errors import KafkaRefusedError
+from sluice.plan.group.share_groups import wrong_type
+from sluice.plan.group.start_positions import Begun, StartPlan, group_id, inexact_starts, plan_start
+from sluice.plan.kafka_types import GroupDescription, TopicDescription, TopicPartition
 from sluice.plan.replay.planning.observed import milliseconds
 
 logger = logging.getLogger(__name__)
 
-ACTIVE: Final = frozenset({"UNKNOWN_MEMBER_ID", "ILLEGAL_GENERATION", "STALE_MEMBER_EPOCH", "REBALANCE_IN_PROGRESS"})
+ACTIVE: Final = frozenset(
+    {"UNKNOWN_MEMBER_ID", "ILLEGAL_GENERATION", "STALE_MEMBER_EPOCH", "REBALANCE_IN_PROGRESS", "NON_EMPTY_GROUP"}
+)
 """Kafka's error codes for a commit by a non-member while the group has members."""
 
 Committed = Mapping[TopicPartition, int]
@@ -39,33 +44,28 @@ class GroupStarts:
         """Partitions in which a group of a read-only cluster would get a start position."""
 
     async def commit(
-        self, groups: Sequence[ConsumerGroup], committed: Mapping[str, Committed], begun: Mapping[Key, Begun]
+        self,
+        groups: Sequence[ConsumerGroup],
+        committed: Mapping[str, Committed],
+        begun: Mapping[Key, Begun],
+        known: Surroundings,
     ) -> dict[Key, Committed | Exception]:
         """Committed offsets of each group after start positions were committed, or what failed.
 
         Args:
-            groups: the groups.
+            groups: the groups that lack a committed offset in a partition.
             committed: their committed offsets, by group id.
             begun: where they have started before.
+            known: their members. If one has joined since, Kafka refuses the commit.
         """
-        unstarted = [
-            group_id(group)
-            for group in groups
-            if any(place not in committed[group_id(group)] for place in partitions_of(group.spec.topics, self._topics))
-        ]
-        described = await self._admin.each_group(unstarted) if unstarted else Answers[str, GroupDescription]()
 
         async def start(group: ConsumerGroup) -> Committed:
-            if (error := described.errors.get(group_id(group))) is not None:
+            if (error := known.membership_errors.get(group_id(group))) is not None:
                 raise error
-            description = described.found.get(group_id(group))
-            if description is not None and description.protocol_type == SHARE:
-                raise UserError(
-                    Reason.INVALID_SPEC,
-                    f"{description.group_id} is a share group, which has no committed offsets: startPosition and"
-                    " lagObjective don't apply to it. To choose its start, set the group's configuration"
-                    " share.auto.offset.reset in Kafka. Delete this object",
-                )
+            membership = known.memberships.get(group_id(group))
+            description = None if membership is None else membership.description(group_id(group))
+            if membership is not None and (why := wrong_type(group.spec, group_id(group), membership.protocol)):
+                raise UserError(Reason.INVALID_SPEC, why)
             return await self._start(group, committed[group_id(group)], begun[group.key], description)
 
         return dict(zip((group.key for group in groups), await each(groups, start), strict=True))
@@ -85,12 +85,13 @@ class GroupStarts:
         offsets = await self._offsets(group, plan)
         # A short job may have started, committed and ended since its offsets were read: what it committed stays.
         name = group_id(group)
-        committed = (await self._admin.each_group_offsets({name: None})).all()[name]
+        committed = (await GroupOffsets().read(self._admin, [group])).all()[name]
         missing = {place: offsets[place] for place in plan.order if place not in committed}
         if not missing:
             return committed
+        alter = self._admin.alter_share_offsets if group.spec.is_share else self._admin.alter_group_offsets
         try:
-            await self._admin.alter_group_offsets(name, missing)
+            await alter(name, missing)
         except KafkaRefusedError as error:
             if error.code in ACTIVE:  # a member has joined meanwhile: it decides
                 return committed

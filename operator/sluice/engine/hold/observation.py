@@ -78,7 +78,8 @@ async def observe(admin: KafkaAdmin, names: Collection[str], ours: AbstractSet[A
     sight = replace(sight, seen=replace(sight.seen, denied=denied, known=known))
     if not (cluster.may_alter and cluster.may_alter_configs):
         return sight.watched(
-            "it isn't a super user of this Kafka, and rules for all users would bind it, too", bound=True
+            "it isn't a super user of this Kafka, and ACLs that deny something to all users would apply to Sluice, too",
+            bound=True,
         )
     return _without_lockout(sight, names, others) if external else sight
 

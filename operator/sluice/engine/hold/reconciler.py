@@ -145,7 +145,7 @@ class RetentionHoldReconciler:
             await asyncio.sleep(_PAUSE)
         raise WaitingError(
             Reason.KAFKA_UNREACHABLE,
-            "some brokers don't know the rules or settings of holds yet. Sluice looks again soon",
+            "some brokers don't know the ACLs or topic settings of holds yet. Sluice checks again soon",
         )
 
     async def _look(self, cluster: Cluster, admin: KafkaAdmin, holds: Sequence[RetentionHold]) -> Sight:

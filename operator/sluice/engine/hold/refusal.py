@@ -58,7 +58,7 @@ async def on_apply(context: Context, spec: RetentionHoldSpec, namespace: str) ->
     if _undeclared(context.index, cluster, missing):
         await asyncio.sleep(_CATCH_UP_SECONDS)
     if unknown := _undeclared(context.index, cluster, missing):
-        remedy = "spec.topics needs names as Kafka has them. Correct them, or create the topic first"
+        remedy = "set spec.topics to the topics' names in Kafka, or create the topic first"
         return Verdict(f"{absent(unknown, cluster)}: {remedy}", refused=True)
     return Verdict(f"{absent(missing, cluster)} yet: the hold begins when all of its topics exist", refused=False)
 

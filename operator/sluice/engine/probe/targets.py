@@ -31,12 +31,14 @@ class Probing:
 
     def update(self, cluster: Cluster) -> None:
         """A cluster is reachable, or its spec has changed."""
+        if is_read_only(cluster):  # the probe writes; the reconciler stops one that runs, with `forget`
+            return
         running = self._updates.get(cluster.key)
         if running is None or running.done():
             self._updates[cluster.key] = asyncio.create_task(self._update(cluster), name=f"probe {cluster.key}")
 
     def forget(self, key: Key) -> None:
-        """A cluster is gone."""
+        """A cluster is gone, or is read-only."""
         if (running := self._updates.pop(key, None)) is not None:
             running.cancel()
         self._prober.update(key, None, 0.0, ())
@@ -61,7 +63,7 @@ class Probing:
 
     async def _update(self, cluster: Cluster) -> None:
         probe = cluster.spec.probe
-        if not probe.enabled or is_read_only(cluster):  # the probe writes
+        if not probe.enabled:
             self._prober.update(cluster.key, None, 0.0, ())
             return
         try:

@@ -20,7 +20,7 @@ from sluice.engine.runtime import conditions
 from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.kube.errors import ConflictError, ForbiddenError, NotFoundError
-from sluice.plan.replay.worker_pods import LastWords, all_gave_up, failed, is_lost, last_words, outage, steady
+from sluice.plan.replay.worker_pods import WorkerExit, all_gave_up, failed, is_lost, outage, steady, worker_exits
 
 _LOG = logging.getLogger(__name__)
 
@@ -37,12 +37,12 @@ class Outages:
         self._report = report
         self._control = control
         self._looked: dict[Key, datetime] = {}
-        self._words: dict[Key, Sequence[LastWords]] = {}
+        self._exits: dict[Key, Sequence[WorkerExit]] = {}
         self._away: dict[Key, datetime] = {}
 
     def forget(self, key: Key) -> None:
         """The object is gone, or its workers begin again."""
-        for known in (self._looked, self._words, self._away):
+        for known in (self._looked, self._exits, self._away):
             known.pop(key, None)
         self._control.notice(key, None)
 
@@ -57,17 +57,17 @@ class Outages:
         self._looked[job.key] = now
         kube, meta = self._context.kube, found["metadata"]
         pods = await kube.list("v1", "Pod", job.namespace, {"batch.kubernetes.io/job-name": meta["name"]})
-        self._words[job.key] = last_words(pods)
+        self._exits[job.key] = worker_exits(pods)
         self._control.notice(job.key, steady(pods, now))
         for pod in pods:
             if is_lost(pod, now):
-                await self._let_go(job, pod, now)
+                await self._force_delete(job, pod, now)
         if (found.get("spec") or {}).get("suspend") or not all_gave_up(pods, now):
             return True
         await kube.delete("batch/v1", "Job", job.namespace, meta["name"], uid=meta["uid"])
         return False
 
-    async def _let_go(self, job: ReplayJob, pod: Mapping[str, Any], now: datetime) -> None:
+    async def _force_delete(self, job: ReplayJob, pod: Mapping[str, Any], now: datetime) -> None:
         kube, meta = self._context.kube, pod["metadata"]
         machine = pod["spec"].get("nodeName")
         try:
@@ -87,7 +87,7 @@ class Outages:
         self._away.pop(job.key, None)
         last = job.status.progress
         before = last.outage if last is not None and last.positions == measured.positions else None
-        return outage(self._words.get(job.key, ()), before, moved)
+        return outage(self._exits.get(job.key, ()), before, moved)
 
     async def told(self, job: ReplayJob, work: Awaitable[Outcome]) -> Outcome:
         """Do the ``work``; if Kafka doesn't answer, the error says since when, also after the operator has changed."""

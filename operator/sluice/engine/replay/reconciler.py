@@ -25,6 +25,7 @@ from sluice.engine.replay.ledger_entries import Entries
 from sluice.engine.replay.outcomes import Endings
 from sluice.engine.replay.planning.estimate import expected, unestimated
 from sluice.engine.replay.planning.frozen_plan import plan_of, planned_again, taken_up
+from sluice.engine.replay.planning.group_source import freeze_source
 from sluice.engine.replay.planning.residency import leaves_its_regions
 from sluice.engine.replay.read_only import stopped_by_read_only
 from sluice.engine.replay.refused_namespaces import RefusedNamespaces
@@ -123,6 +124,8 @@ class ReplayJobReconciler:
                 raise stopped
         if outside := outside_tenant(self._context, job, "Until then this replay reads and writes nothing"):
             raise outside
+        if not job.spec.sources:
+            return await freeze_source(self._context, self._report, job)
         return await self._control.unless_stopped(job, self._workers.outages.told(job, self._advance(job)))
 
     async def _advance(self, job: ReplayJob) -> Outcome:

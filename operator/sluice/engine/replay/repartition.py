@@ -24,7 +24,7 @@ from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.planning.target import position_topics
 from sluice.plan.replay.planning.topics import written_topics
 from sluice.plan.replay.position.owner import Owner
-from sluice.plan.replay.repartition import shared_anew, to_hand_over
+from sluice.plan.replay.repartition import reassigned, to_hand_over
 
 
 class ReplaySharing:
@@ -43,7 +43,7 @@ class ReplaySharing:
         positions = await positions_of(admin, job)
         if any(p.place not in positions for p in entry.plan.partitions):
             return entry  # which ends it
-        if (plan := shared_anew(entry.plan, job.spec.parallelism, positions)) is not None:
+        if (plan := reassigned(entry.plan, job.spec.parallelism, positions)) is not None:
             entry = replace(entry, plan=plan)
             await ledger.write(entry)
         if not (taken := to_hand_over(entry.plan, positions)):

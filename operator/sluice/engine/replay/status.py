@@ -131,7 +131,7 @@ class ReplayReport:
             message = f"no progress since {since}; the workers keep trying: {outage.message}"
             return conditions.reconciling(job, self._now(), Reason(outage.reason), message, own=own)
         if measured is not None and measured.holding is not None:
-            message = f"the replay holds (spec.pace.holdWhile): {measured.holding}"
+            message = f"the replay is waiting (spec.pace.holdWhile): {measured.holding}"
             return conditions.reconciling(job, self._now(), Reason.HOLDING, message, own=own)
         message = f"records are being copied to {goal(job.spec)}{_loudly(job)}"
         return conditions.reconciling(job, self._now(), Reason.RUNNING, message, own=own)
@@ -305,7 +305,7 @@ def _broken(approval: ReplayApproval) -> str:
 
 
 def _given_up(plan: ReplayPlan | None, measured: ReplayProgress | None) -> str:
-    return f"{_how_far(plan, measured) if plan else 'nothing of it had begun'}. {_NOT_AGAIN}"
+    return f"{_how_far(plan, measured) if plan else 'copying had not begun'}. {_NOT_AGAIN}"
 
 
 def _how_far(plan: ReplayPlan, measured: ReplayProgress | None) -> str:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
 from typing import Any, Final, TypeVar
 
 from sluice.api.base import API_VERSION
@@ -22,6 +22,8 @@ LIST_FROM: Final = 20
 """From this many objects of a namespace on, one LIST may be cheaper than a GET for each."""
 LISTED_PER_GET: Final = 4
 """So many objects are listed with the CPU time of one GET, the API server's and ours."""
+_PIECE: Final = 1_000
+"""Items that `in_pieces` handles in one step of the event loop."""
 
 
 async def each(items: Iterable[T], call: Callable[[T], Awaitable[R]], limit: int = SIDE_BY_SIDE) -> list[R | Exception]:
@@ -42,6 +44,14 @@ async def each(items: Iterable[T], call: Callable[[T], Awaitable[R]], limit: int
                 return error
 
     return await asyncio.gather(*(one(item) for item in items))
+
+
+async def paced(items: Iterable[T], at_once: int = 200) -> AsyncIterator[T]:
+    """The items, for a loop that never waits: after every ``at_once`` of them other tasks get their turn."""
+    for number, item in enumerate(items, 1):
+        yield item
+        if number % at_once == 0:
+            await asyncio.sleep(0)
 
 
 async def confirm(context: Context, resources: Sequence[AnyResource]) -> dict[Key, Exception]:
@@ -100,3 +110,11 @@ def lane_of(cluster: Key, body: Mapping[str, Any] | None) -> str:
     """One lane a cluster, and one for objects that go: what waits for a silent broker must not hold them up."""
     leaving = body is not None and "deletionTimestamp" in body["metadata"]
     return f"{cluster}, leaving" if leaving else str(cluster)
+
+
+def in_pieces(items: Sequence[T], act: Callable[[T], None]) -> None:
+    """Call ``act`` for each item: the first ones now, and the rest in later steps of the event loop."""
+    for item in items[:_PIECE]:
+        act(item)
+    if rest := items[_PIECE:]:
+        asyncio.get_running_loop().call_soon(in_pieces, rest, act)

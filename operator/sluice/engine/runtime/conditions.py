@@ -160,15 +160,38 @@ async def write_seen(context: Context, resource: AnyResource) -> bool:
 
 def not_measured(resource: AnyResource, why: str) -> list[Condition]:
     """Conditions of a kind's own that tell what was measured, for an object that can't be looked at now."""
-    type_ = ConditionType.LAG_WITHIN_OBJECTIVE
-    if all(c.type != type_.value for c in resource.status.conditions):
-        return []
-    return [condition(type_, None, Reason.LAG_UNKNOWN, f"the group's lag isn't known: {why}")]
+    measured = (
+        (ConditionType.LAG_WITHIN_OBJECTIVE, Reason.LAG_UNKNOWN, "lag isn't"),
+        (ConditionType.WITHIN_ERROR_BUDGET, Reason.LAG_UNKNOWN, "use of its error budget isn't"),
+        (ConditionType.STUCK, Reason.LAG_UNKNOWN, "stuck partitions aren't"),
+        (ConditionType.DEAD_LETTERS_WITHIN_LIMIT, Reason.DEAD_LETTERS_UNKNOWN, "dead letters aren't"),
+    )
+    present = {c.type for c in resource.status.conditions}
+    return [
+        condition(type_, None, reason, f"the group's {subject} known: {why}")
+        for type_, reason, subject in measured
+        if type_.value in present
+    ]
+
+
+def not_guarded(resource: AnyResource, reason: Reason, why: str) -> list[Condition]:
+    """Conditions of a ConsumerGroup that say that Sluice acts for it, while it can't be looked at."""
+    meanwhile = {
+        ConditionType.SNAPSHOTS_TAKEN: "no snapshot is taken",
+        ConditionType.OFFSETS_KEPT: "offsets that expire aren't restored",
+        ConditionType.BACKPRESSURE: "limits on Users end at status.backpressure.until, and no new limits are set",
+    }
+    claimed = {c.type for c in resource.status.conditions if c.status != "False"}
+    return [
+        condition(type_, None, reason, f"{effect} while Sluice can't look at the group: {why}")
+        for type_, effect in meanwhile.items()
+        if type_.value in claimed
+    ]
 
 
 def not_watched(resource: AnyResource) -> list[Condition]:
     """Conditions of a Topic that say that records are kept, once Sluice no longer looks at its topic."""
-    types = (ConditionType.KEPT_UNTIL_CONSUMED, ConditionType.FLOOR_KEPT)
+    types = (ConditionType.KEPT_UNTIL_CONSUMED, ConditionType.FLOOR_KEPT, ConditionType.CEILING_KEPT)
     holding = {c.type for c in resource.status.conditions if c.status == "True"}
     why = "Sluice doesn't look at the topic's records while the Topic uses names outside of spec.tenants"
     return [condition(type_, None, Reason.OUTSIDE_TENANT, why) for type_ in types if type_.value in holding]

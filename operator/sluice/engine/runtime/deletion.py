@@ -21,6 +21,7 @@ Errors = dict[Key, Exception]
 _KEPT: Final = {
     "Topic": "TopicKept",
     "DeletedTopic": "TopicKept",
+    "ConsumerGroup": "GroupKept",
     "User": "PrincipalKept",
     "RetentionHold": "TopicsStayHeld",
     "Erasure": "SettingsKept",
@@ -40,6 +41,7 @@ async def leave(
     take: Sequence[ResourceT],
     undo: Callable[[list[ResourceT]], Awaitable[Errors]],
     unhurried: Collection[Key] = (),
+    instead: Callable[[list[ResourceT]], Awaitable[Errors]] | None = None,
 ) -> Errors:
     """Remove the objects' finalizers; first call ``undo`` for those of ``take`` that still have something to undo.
 
@@ -48,6 +50,7 @@ async def leave(
     Args:
         undo: removes what the objects have in Kafka; the errors of those where that failed.
         unhurried: those for which a namespace waits however long it takes, as ``undo`` writes to the API server.
+        instead: is called in place of ``undo`` where the cluster is gone or read-only.
     """
     spaces = sorted({resource.namespace for resource in take})
     duties = dict(zip(spaces, await each(spaces, lambda space: duty_of(context, cluster, space)), strict=True))
@@ -56,6 +59,8 @@ async def leave(
     tried = [r for r in take if duties[r.namespace] is Duty.TRY]
     errors |= await last_try([r for r in tried if r.key in unhurried], undo, hurried=False)
     errors |= await last_try([r for r in tried if r.key not in unhurried], undo)
+    if instead is not None:
+        errors |= await _undone([r for r in take if duties[r.namespace] in (Duty.NONE, Duty.TELL, Duty.KEEP)], instead)
     free = [resource for resource in resources if resource.key not in errors]
     for resource, answer in zip(
         free, await each(free, lambda resource: remove_finalizer(context, resource)), strict=True
@@ -78,9 +83,9 @@ def _tell_left(context: Context, cluster: Key, resource: ResourceT, *, read_only
         )
     else:
         message = (
-            f"{cluster} was deleted before this {resource.key.kind}, so nothing was removed in Kafka: if that Kafka"
-            f" still runs, or comes back with its volumes, what {resource.name} had there is still there. To remove"
-            f" it, apply both objects again, and delete the {resource.key.kind} first"
+            f"{cluster} was deleted before this {resource.key.kind}, so nothing was removed in Kafka. If that Kafka"
+            f" still runs, or comes back with its volumes, it still has everything that belonged to {resource.name}. To"
+            f" remove that, apply both objects again, and delete the {resource.key.kind} first"
         )
     logger.warning("%s: %s", resource.key, message)
     context.events.publish(resource, "Warning", _KEPT[resource.key.kind], message)

@@ -14,6 +14,8 @@ SLOW_SECONDS: Final = 0.015
 """CPU time of a full collection from which later ones skip its survivors."""
 FREEZES: Final = 200
 """Survivors that become cycles of garbage stay in memory, so one collection in this many slow ones skips nothing."""
+THRESHOLDS: Final = (700, 10, 4)
+"""With Python's last threshold of 10, so many objects come between two full collections that the next one is slow."""
 _FULL: Final = 2
 
 

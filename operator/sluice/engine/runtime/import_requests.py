@@ -23,7 +23,14 @@ from sluice.plan.importing.inventory import (
     RETENTION_ONLY,
     inventory_name,
 )
-from sluice.plan.topic.retention_report import with_holds, with_trimming, with_window_ends, without_extras
+from sluice.plan.importing.temporary import with_own_settings
+from sluice.plan.topic.retention_report import (
+    with_broken_ceilings,
+    with_holds,
+    with_trimming,
+    with_window_ends,
+    without_extras,
+)
 from sluice.plan.window.windows import catch_up_extras, ends
 
 logger = logging.getLogger(__name__)
@@ -40,7 +47,12 @@ class Inventories:
         self._answered: dict[Key, str | None] = {}
         """The annotation of each cluster when its ConfigMap was last brought to it."""
 
-    async def answer(self, cluster: Cluster) -> None:
+    async def refuse(self, cluster: Cluster, why: str) -> None:
+        """Tell somebody who asks why the cluster can't be read, so that they don't wait for an inventory."""
+        if cluster.annotations.get(IMPORT_ANNOTATION) or self._answered.get(cluster.key):
+            await self.answer(cluster, why)
+
+    async def answer(self, cluster: Cluster, refusal: str | None = None) -> None:
         """Write the inventory if somebody asks for it. What goes wrong is told in its place."""
         token, place = cluster.annotations.get(IMPORT_ANNOTATION) or None, inventory_name(cluster.name)
         if cluster.key in self._answered and self._answered[cluster.key] == token:
@@ -60,7 +72,7 @@ class Inventories:
                         "annotations": {IMPORT_ANNOTATION: token},
                         "ownerReferences": [cluster.owner_reference()],
                     },
-                    **await self._content(cluster, token),
+                    **({"data": {ERROR_KEY: refusal}} if refusal else await self._content(cluster, token)),
                 }
             )
         elif present is not None:
@@ -75,11 +87,15 @@ class Inventories:
         except (KafkaError, WaitingError) as error:
             return {"data": {ERROR_KEY: error.message}}
         if inventory.retention is not None:  # here, as people who ask may not see the objects of all namespaces
-            facts = with_trimming(inventory.retention, self._context.index.of_cluster(cluster.key, "Topic"))
+            topics = self._context.index.of_cluster(cluster.key, "Topic")
+            facts = with_broken_ceilings(with_trimming(inventory.retention, topics), topics)
             windows = self._context.index.of_cluster(cluster.key, "DeletedTopic")
             facts = without_extras(with_window_ends(facts, ends(windows)), catch_up_extras(windows))
             held = with_holds(facts, cluster.key, self._context.index.list("RetentionHold"))
             inventory = inventory.model_copy(update={"retention": held})
+        else:
+            index = self._context.index
+            inventory = with_own_settings(inventory, cluster.key, index.list("Erasure"), index.list("DeletedTopic"))
         packed = base64.b64encode(gzip.compress(inventory.model_dump_json().encode(), mtime=0)).decode()
         if len(packed) > _LARGEST:
             logger.warning("%s: its inventory has %d bytes, too many for a ConfigMap", cluster.key, len(packed))

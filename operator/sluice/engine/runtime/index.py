@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import sys
 import time
 from collections.abc import Callable, Iterable, Mapping
 from enum import Enum
 from typing import Any, Final
 
+from sluice.api.base import slim
 from sluice.api.objects import KINDS, Key, Resource, key_of, parse
 from sluice.engine.runtime.references import References
 from sluice.kube.client import version_of
@@ -16,6 +18,8 @@ Body = dict[str, Any]
 Bodies = list[Body]
 Keys = list[Key]
 
+_KEPT_PARSED: Final = frozenset({"MessagingCluster", "ConsumerGroup"})
+"""Kinds that are read often: a cluster for each object that refers to it, and a group every 15 seconds."""
 _REMEMBERED: Final = 300.0
 """Seconds for which an object is known to be gone: longer than any answer that still shows it may be under way."""
 
@@ -46,8 +50,8 @@ class Index:
     def __init__(self, *, monotonic: Callable[[], float] = time.monotonic) -> None:
         self._bodies: dict[str, dict[Key, Body]] = {kind: {} for kind in KINDS}
         self._references = References()
-        self._clusters: dict[Key, tuple[Body, Resource[Any, Any]]] = {}
-        """MessagingClusters as they were read last: few, long, and wanted for each object that refers to them."""
+        self._parsed: dict[Key, tuple[Body, Resource[Any, Any]]] = {}
+        """Objects of `_KEPT_PARSED` as they were read last."""
         self._gone: dict[str, float] = {}  # UIDs, and since when; oldest first
         self._listeners: list[Listener] = []
         self._monotonic = monotonic
@@ -67,11 +71,12 @@ class Index:
             InvalidSpecError: its spec can't be read.
         """
         body = self.get(key)
-        if body is None or key.kind != "MessagingCluster":
+        if body is None or key.kind not in _KEPT_PARSED:
             return None if body is None else parse(body)
-        known = self._clusters.get(key)
+        known = self._parsed.get(key)
         if known is None or known[0] is not body:
-            known = self._clusters[key] = body, parse(body)
+            known = self._parsed[key] = body, parse(body)
+            slim([known[1].spec, known[1].status])
         return known[1]
 
     def list(self, kind: str) -> Bodies:
@@ -113,6 +118,8 @@ class Index:
             return change
         if old is not None and _uid(old) != _uid(new):
             self._bury(_uid(old))
+        if key.kind in _KEPT_PARSED:
+            new = _interned(new)
         self._bodies[key.kind][key] = new
         self._references.change(key, old, new)
         if not quietly:
@@ -126,7 +133,7 @@ class Index:
         if old is None or _uid(old) != uid:
             return False
         del self._bodies[key.kind][key]
-        self._clusters.pop(key, None)
+        self._parsed.pop(key, None)
         self._references.change(key, old, None)
         self._tell(key, Change.OBJECT, old, None)
         return True
@@ -209,6 +216,15 @@ def strip(body: Mapping[str, Any]) -> Body:
             k: v for k, v in annotations.items() if k != "kubectl.kubernetes.io/last-applied-configuration"
         }
     return {**body, "metadata": metadata}
+
+
+def _interned(part: Any) -> Any:
+    """A copy that shares its strings with other bodies: most names and values are the same in thousands of them."""
+    if isinstance(part, dict):
+        return {_interned(name): _interned(value) for name, value in part.items()}
+    if isinstance(part, list):
+        return [_interned(item) for item in part]
+    return sys.intern(part) if type(part) is str else part
 
 
 def _essence(body: Body) -> tuple[Any, ...]:

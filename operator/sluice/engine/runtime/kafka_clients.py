@@ -7,7 +7,7 @@ import base64
 import logging
 import math
 from collections import deque
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, replace
 from typing import Final
@@ -38,6 +38,7 @@ _TRUST_FOR: Final = 60.0
 _HELD_FOR: Final = 1000.0
 """Seconds after which no reconciliation still has a client that it was given: each is ended before."""
 _REPLICATION_PORT: Final = 9091
+_FOR_QUORUM: Final = ("quorum-ca.crt", "quorum.crt", "quorum.key")
 _NEED_TLS: Final = (ExternalAuthenticationType.TLS, ExternalAuthenticationType.PLAIN)
 """Credentials that mean nothing, or that everybody can read, without encryption."""
 
@@ -202,7 +203,7 @@ class Clusters:
         if now - connection.identified >= _TRUST_FOR:
             cluster_id = (await admin.describe_cluster()).cluster_id
             if cluster_id != known:
-                why = f"spec.external now leads to Kafka cluster {cluster_id}; before, it led to {known}"
+                why = f"spec.external now points to Kafka cluster {cluster_id}; before, it pointed to {known}"
                 raise ClusterNotReadyError(cluster.namespace, cluster.name, why)
             connection.identified = now
         return admin
@@ -240,10 +241,14 @@ class Clusters:
         )
         if not addresses:
             raise ClusterNotReadyError(namespace, name, "its nodes aren't created yet")
-        own = await self._secret(cluster, f"{name}-operator", "tls.crt", "tls.key", "ca.crt")
-        return ConnectionSettings(
+        own = await self._secret(cluster, f"{name}-operator", "tls.crt", "tls.key", "ca.crt", optional=_FOR_QUORUM)
+        settings = ConnectionSettings(
             addresses, tls=True, ca_pem=own["ca.crt"], cert_pem=own["tls.crt"], key_pem=own["tls.key"]
         )
+        if not own.keys() >= set(_FOR_QUORUM):
+            return settings
+        ca, cert, key = (own[name] for name in _FOR_QUORUM)
+        return replace(settings, for_controllers=replace(settings, ca_pem=ca, cert_pem=cert, key_pem=key))
 
     async def _external(self, cluster: Cluster, external: ExternalCluster) -> ConnectionSettings:
         servers = tuple(external.bootstrap_servers)
@@ -275,7 +280,7 @@ class Clusters:
             read_only=external.read_only,
         )
 
-    async def _secret(self, cluster: Cluster, name: str, *keys: str) -> dict[str, str]:
+    async def _secret(self, cluster: Cluster, name: str, *keys: str, optional: Sequence[str] = ()) -> dict[str, str]:
         """Values of a Secret in the cluster's namespace."""
         secret = await self._kube.get("v1", "Secret", cluster.namespace, name)
         data = with_strimzi_login((secret or {}).get("data") or {})
@@ -284,7 +289,7 @@ class Clusters:
             what = f"Secret {name} has no {' and no '.join(missing)}" if secret else f"Secret {name} doesn't exist"
             raise ClusterNotReadyError(cluster.namespace, cluster.name, what)
         try:
-            return {key: base64.b64decode(data[key]).decode().strip("\n") for key in keys}
+            return {key: base64.b64decode(data[key]).decode().strip("\n") for key in (*keys, *optional) if key in data}
         except UnicodeDecodeError as error:
             raise WaitingError(
                 Reason.CLUSTER_NOT_READY,

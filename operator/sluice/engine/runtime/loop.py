@@ -6,6 +6,7 @@ import asyncio
 import itertools
 import logging
 import random
+from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime
 from typing import Any, Final
@@ -13,7 +14,7 @@ from typing import Any, Final
 from sluice.api.objects import InvalidSpecError, Key, Resource, parse
 from sluice.api.reasons import Reason
 from sluice.engine.runtime import conditions as status
-from sluice.engine.runtime.bulk import each
+from sluice.engine.runtime.bulk import each, in_pieces, paced
 from sluice.engine.runtime.errors import NotLeaderError, UserError, WaitingError
 from sluice.engine.runtime.finalizers import remove_finalizer
 from sluice.engine.runtime.queue import Batch, Lane, Schedule
@@ -32,9 +33,10 @@ _DEADLINE: Final = 900.0
 """Seconds after which a reconciliation counts as stuck and is ended (the next one continues)."""
 _TOLD: Final = (UserError, WaitingError, KafkaRefusedError, NotLeaderError)
 """Errors that aren't logged here: the object's condition reports them, or they are no failure."""
-_PAUSED_BY_THEMSELVES: Final = frozenset({"MessagingCluster", "ReplayJob", "User"})
+_PAUSED_BY_THEMSELVES: Final = frozenset({"MessagingCluster", "ReplayJob", "User", "ConsumerGroup"})
 """Kinds whose reconcilers see paused objects, too: workers of replays run on unless they are stopped, a cluster's
-finalizer follows its ``deletionPolicy``, and a User in a namespace that is no longer allowed loses its rights."""
+finalizer follows its ``deletionPolicy``, a User in a namespace that is no longer allowed loses its rights, and steps of
+a ConsumerGroup clean up."""
 _STOPPED_THOUGH_UNREAD: Final = "ReplayJob"
 """Kind whose reconciler sees objects with specs that can't be read, too: their workers may run, and be to stop."""
 _WAITS_AFTER: Final = 0.2
@@ -85,25 +87,20 @@ class Workers:
 
     def enqueue(self, key: Key, delay: float = 0.0) -> None:
         """Have a look at this object soon, or in ``delay`` seconds."""
-        if not self._leads or key.kind not in self._reconcilers:
-            return
-        now = asyncio.get_running_loop().time()
-        self._schedule.add(key, self._lane(key), now + delay, now)
-        self._wake.set()
+        self._enqueue_at(key, asyncio.get_running_loop().time() + delay)
 
     def enqueue_all(self, spread: float = 0.0) -> None:
         """Have a look at every object that is known, within ``spread`` seconds; keys of a lane stay together."""
-        if not self._leads:
-            return
-        now = asyncio.get_running_loop().time()
-        for kind in self._reconcilers:
-            delays: dict[Lane, float] = {}
-            for key in self.context.index.keys(kind):
-                lane = self._lane(key)
-                if lane not in delays:
-                    delays[lane] = self._chance.uniform(0.0, spread)
-                self._schedule.add(key, lane, now + delays[lane], now)
-        self._wake.set()
+        if self._leads:
+            keys = [key for kind in self._reconcilers for key in self.context.index.keys(kind)]
+            begun = asyncio.get_running_loop().time()
+            due_at: Mapping[Lane, float] = defaultdict(lambda: begun + self._chance.uniform(0.0, spread))
+            in_pieces(keys, lambda key: self._enqueue_at(key, due_at[self._lane(key)]))
+
+    def _enqueue_at(self, key: Key, due: float) -> None:
+        if self._leads and key.kind in self._reconcilers:
+            self._schedule.add(key, self._lane(key), due, asyncio.get_running_loop().time())
+            self._wake.set()
 
     async def room(self) -> None:
         """Wait while too much is due: a full queue slows whoever fills it."""
@@ -183,7 +180,7 @@ class Workers:
         started = loop.time()
         results: dict[Key, Outcome | Exception] = {}
         try:
-            keys = [key for key in batch.keys if await self._passes(key, results)]
+            keys = [key async for key in paced(batch.keys) if await self._passes(key, results)]
             if keys:
                 results.update(await self._reconcile(batch.lane.kind, keys))
             self._log(results)
@@ -208,7 +205,7 @@ class Workers:
             self.context.metrics.reconciles.labels(key.kind, outcome).inc()
             self._show(key)
 
-        for key, result in results.items():
+        async for key, result in paced(results.items()):
             if isinstance(result, Outcome):
                 await settle(key)
         # Conditions of thousands whose cluster is away are written side by side.
@@ -229,8 +226,8 @@ class Workers:
         if body is None:
             return True
         try:
-            resource = parse(body)
-            if not resource.paused or resource.deleting or key.kind in _PAUSED_BY_THEMSELVES:
+            resource = self.context.index.resource(key)
+            if resource is None or not resource.paused or resource.deleting or key.kind in _PAUSED_BY_THEMSELVES:
                 return True
             await status.write_paused(self.context, resource)
         except InvalidSpecError as error:
@@ -252,9 +249,9 @@ class Workers:
         if isinstance(result, Exception):
             self.context.metrics.lag_unknown(key)
         match result:
-            case Outcome(requeue_after=after):
+            case Outcome(requeue_after=after, in_step=in_step):
                 self._date(key)
-                self._calm(key, after)
+                self._calm(key, after, in_step=in_step)
                 return "success"
             case WaitingError(retry_after=after):
                 await self._tell(key, result.reason, result.message, stalled=False)
@@ -270,7 +267,7 @@ class Workers:
             case _:
                 outcome = "error"
                 if self._is_worth_telling(key) and not _terminating(result):
-                    await self._tell(key, *_explain(result), stalled=False)
+                    await self._tell(key, *explain(result), stalled=False)
         self._schedule.failed(key, self._lane(key), asyncio.get_running_loop().time())
         return outcome
 
@@ -280,12 +277,12 @@ class Workers:
         ready = resource is not None and status.is_ready(resource)
         return not ready or self._schedule.failures(key) + 1 >= FAILURES_TOLD
 
-    def _calm(self, key: Key, after: float | None) -> None:
+    def _calm(self, key: Key, after: float | None, *, in_step: bool = False) -> None:
         """Forget the key's failures; look at it again in ``after`` seconds, or when something happens."""
         self._schedule.succeeded(key)
         if after is not None:
             now = asyncio.get_running_loop().time()
-            self._schedule.add(key, self._lane(key), now + after, now)
+            self._schedule.add(key, self._lane(key), (now // after + 1) * after if in_step else now + after, now)
 
     def _date(self, key: Key) -> None:
         """Measure when the object was last reconciled well, as long as there is one."""
@@ -318,6 +315,7 @@ class Workers:
         build = status.stalled if stalled else status.reconciling
         before = {(c.type, c.status, c.reason) for c in resource.status.conditions}
         own = status.not_measured(resource, message)
+        own += status.not_guarded(resource, reason, message)
         own += status.not_watched(resource) if reason is Reason.OUTSIDE_TENANT else []
         conditions = build(resource, self.context.clock(), reason, message, own=own)
         await status.write_conditions(self.context, resource, conditions)
@@ -368,7 +366,7 @@ def refused_retry(resource: Resource[Any, Any] | None, now: datetime) -> float:
     return min(most, max(fewest, passed))
 
 
-def _explain(error: Exception) -> tuple[Reason, str]:
+def explain(error: Exception) -> tuple[Reason, str]:
     """Reason and sentence of an error of the world's."""
     if isinstance(error, KafkaUnreachableError):
         return Reason.KAFKA_UNREACHABLE, error.message

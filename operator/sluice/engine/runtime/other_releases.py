@@ -67,8 +67,8 @@ class OtherReleases:
 
     def _tell(self, body: Mapping[str, Any], other: str) -> None:
         message = (
-            f"two releases of Sluice manage this cluster, {self._name} and {other} (namespace and Lease), and undo"
-            " each other's work: set watchNamespaces of their charts so that no namespace is in both, or uninstall one"
+            f"two releases of Sluice manage this cluster, and undo each other's work. Their Leases are {self._name} and"
+            f" {other}. Set watchNamespaces of their charts so that no namespace is in both, or uninstall one release"
         )
         if self._context.events.publish(conditions.without_spec(body), "Warning", Reason.CONFLICT, message):
             _LOG.warning("%s: %s", key_of(body), message)

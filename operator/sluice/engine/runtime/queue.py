@@ -20,6 +20,8 @@ FIRST_BACKOFF: Final = 1.0
 LONGEST_BACKOFF: Final = 300.0
 LARGEST_BATCH: Final = 200
 """Keys that are handed out together: what is thought about all of them at once must not hold up everybody else."""
+UNDIVIDED: Final = frozenset({"ConsumerGroup"})
+"""Kinds of which all due keys of a lane are handed out together, because they share each request to Kafka."""
 
 
 class Lane(NamedTuple):
@@ -90,7 +92,8 @@ class Schedule:
         if lane is None:
             return None
         del self._turn[lane]
-        keys = self._running[lane] = tuple(itertools.islice(self._due[lane], LARGEST_BATCH))
+        most = None if lane.kind in UNDIVIDED else LARGEST_BATCH
+        keys = self._running[lane] = tuple(itertools.islice(self._due[lane], most))
         for key in keys:
             del self._due[lane][key], self._due_in[key]
             self._runs_in[key] = lane

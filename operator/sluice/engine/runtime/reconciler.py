@@ -24,9 +24,11 @@ class Outcome:
 
     Attributes:
         requeue_after: seconds until the next look; None: only on the next event or resync.
+        in_step: the next look is at the next multiple of that time instead, so that all such objects are due together.
     """
 
     requeue_after: float | None = None
+    in_step: bool = False
 
 
 class Reconciler(Protocol):
@@ -35,7 +37,7 @@ class Reconciler(Protocol):
     It sees keys, reads the objects from the index, and is called again whenever something may have changed: it
     must not care why it is called. Deleted objects are called for too (the index has no object for the key then).
     Objects whose spec can't be read aren't passed on to it, and paused ones only if they are
-    ReplayJobs, MessagingClusters or Users.
+    ReplayJobs, MessagingClusters, Users or ConsumerGroups.
     """
 
     @property

@@ -10,11 +10,12 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Final
 
 from sluice.api.base import API_VERSION
-from sluice.api.objects import KINDS, Key
+from sluice.api.objects import KINDS, Key, key_of
+from sluice.engine.runtime.bulk import paced
 from sluice.engine.runtime.index import Index
 from sluice.engine.runtime.loop import Workers
 from sluice.engine.runtime.queue import backoff
-from sluice.kube.client import Kube, Listing, version_of
+from sluice.kube.client import Body, Kube, Listing, version_of
 from sluice.kube.errors import ForbiddenError, KubeError
 from sluice.kube.namespaces import Absence, absence
 
@@ -145,6 +146,7 @@ class Resync:
             if namespace in (None, body["metadata"]["namespace"])
         }
         listing = await self._kube.listing(API_VERSION, kind, namespace, keep=self._index.shared)
+        await asyncio.sleep(0)  # each of these steps goes through all objects
         if goes_back(known, listing):
             _LOG.warning(
                 "the API server lists older versions of %s than it has shown before, as after a restore of etcd from a"
@@ -152,8 +154,16 @@ class Resync:
                 kind,
             )
             self._on_restored()
+        # After a burst, the list may be thousands of changes ahead of the events.
+        bodies = [self._learned(body) async for body in paced(listing.bodies)]
         within = None if namespace is None else [namespace]
-        return len(self._index.replace(kind, listing.bodies, within, listing.version))
+        return len(self._index.replace(kind, bodies, within, listing.version))
+
+    def _learned(self, body: Body) -> Body:
+        """Take in a listed object; returns the index's own copy of it, which `Index.replace` passes over."""
+        if self._index.get(key_of(body)) is not body:
+            self._index.put(body)
+        return self._index.shared(body)
 
     async def _why_absent(self, namespace: str | None, refused: ForbiddenError) -> Absence:
         """The reason that this namespace was refused.

@@ -16,7 +16,7 @@ from sluice.engine.runtime.deletion import Errors
 from sluice.engine.runtime.errors import ClusterRefusesNamespaceError, WaitingError
 from sluice.engine.runtime.holds import all_held
 from sluice.engine.runtime.reconciler import Context
-from sluice.engine.topic.window_opening import open_windows
+from sluice.engine.topic.window_opening import open_windows, remember_floors
 from sluice.engine.topic.windows import with_restored
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.hold.held_topics import Held, not_deleted
@@ -43,7 +43,13 @@ async def leave(context: Context, cluster: Key, topics: Sequence[Topic]) -> Erro
     take = [topic for topic in known if topic.spec.deletion_policy is DeletionPolicy.DELETE or topic.status.floors]
     promised = {topic.key for topic in take if topic.status.floors or topic.status.deletion_window}
     return await deletion.leave(
-        context, cluster, topics, take=take, undo=lambda wanted: _undo(context, cluster, wanted), unhurried=promised
+        context,
+        cluster,
+        topics,
+        take=take,
+        undo=partial(_undo, context, cluster),
+        unhurried=promised,
+        instead=partial(remember_floors, context, cluster),
     )
 
 

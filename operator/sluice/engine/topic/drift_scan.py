@@ -7,7 +7,7 @@ import hashlib
 from collections.abc import Mapping
 from typing import Any, Final
 
-from sluice.api.objects import Key
+from sluice.api.objects import Key, is_paused
 from sluice.engine.runtime.bulk import readable
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.reconciler import Context
@@ -87,8 +87,9 @@ class Scan:
     def _somebody(self) -> Key | None:
         """A topic whose turn can be the scan's."""
         for body in self._context.index.of_cluster(self._cluster, "Topic"):
-            topic = readable(self._context, key_of_topic(body))
-            if topic is None or topic.deleting or topic.paused:
+            if "deletionTimestamp" in body["metadata"] or is_paused(body):
+                continue  # before it is read into types, which costs if there are thousands
+            if (topic := readable(self._context, key_of_topic(body))) is None:
                 continue
             try:
                 self._context.clusters.resolve(topic.spec.cluster_ref, topic.namespace)

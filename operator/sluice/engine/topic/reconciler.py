@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+import asyncio
+from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 
 from sluice.api.objects import Cluster, Key, Topic, cluster_key
 from sluice.engine.runtime.bulk import each, readable
@@ -18,6 +19,7 @@ from sluice.engine.topic.classes import BrokerTimes, with_classes
 from sluice.engine.topic.configs import ConfigRefusedError
 from sluice.engine.topic.deletion import key_of_topic, leave
 from sluice.engine.topic.drift_scan import Scan
+from sluice.engine.topic.future_records import broken_ceilings
 from sluice.engine.topic.replication_factor import slots, takers
 from sluice.engine.topic.retention_effect import with_effects
 from sluice.engine.topic.retention_watch import Watch, Watched
@@ -77,7 +79,7 @@ class TopicReconciler:
         suspicious = await scan.suspicious(admin) if scan.due else None
         brought, idle = await self._bring(admin, [topic for topic in live if not self._verified(scan, topic)])
         if suspicious is not None:
-            for others in self._others(cluster, live):
+            async for others in self._others(cluster, live):
                 allowed, _, _ = await self._connect(others)
                 outcomes, also_idle = await self._bring(admin, allowed)
                 brought |= outcomes
@@ -127,7 +129,7 @@ class TopicReconciler:
                 allowed.append(topic)
         return allowed, admin, refused
 
-    def _others(self, cluster: Key, topics: Iterable[Topic]) -> Iterator[list[Topic]]:
+    async def _others(self, cluster: Key, topics: Iterable[Topic]) -> AsyncIterator[list[Topic]]:
         """All other topics of the cluster that can be read, and are neither paused nor being deleted, some at a time.
 
         To read thousands of them at once would hold up everybody else.
@@ -135,6 +137,7 @@ class TopicReconciler:
         known = {topic.key for topic in topics}
         keys = [key_of_topic(body) for body in self._context.index.of_cluster(cluster, self.kind)]
         for some in chunks([key for key in keys if key not in known], LARGEST_BATCH):
+            await asyncio.sleep(0)  # if all of them are being deleted, the caller waits for nothing
             others = [readable(self._context, key) for key in some]
             yield [topic for topic in others if topic is not None and not topic.deleting and not topic.paused]
 
@@ -178,6 +181,9 @@ class TopicReconciler:
             (topic, with_error(plans[topic.key], errors.get(topic.key)), descriptions[topic.key]) for topic in owned
         ]
         watched = await self._watch.look(admin, cluster, done)
+        for key, verdict in (await broken_ceilings(admin, done, self._context.clock())).items():
+            rest = watched.get(key, Watched())
+            watched[key] = Watched([*rest.verdicts, verdict], rest.look)
 
         async def tell(topic: Topic) -> Outcome:
             error = errors.get(topic.key)

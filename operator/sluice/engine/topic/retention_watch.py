@@ -77,9 +77,8 @@ class _Look:
 
     def fail(self, type_: ConditionType, error: KafkaError) -> None:
         """Say that a condition isn't known."""
-        reason = error.reason if isinstance(error, KafkaRefusedError) else Reason.KAFKA_UNREACHABLE
         message = f"Sluice can't look at the topic's records, and deletes none: {error.message}"
-        self.verdicts[type_] = Verdict(type_, None, reason, message)
+        self.verdicts[type_] = Verdict(type_, None, reason_of(error), message)
 
 
 Looks = Mapping[str, _Look]
@@ -149,7 +148,10 @@ class Watch:
         before = {place: offset for offsets in due.values() for place, offset in offsets.items()}
         errors = await admin.trim(before, _described(looks)) if before else {}
         for place, error in errors.items():
-            notes[place.topic] = f"Sluice can't delete records, so they stay until atMost: {error.message}"
+            notes[place.topic] = (
+                "Sluice can't delete records, so Kafka keeps them for the class's `keep` plus untilConsumedBy.atMost:"
+                f" {error.message}"
+            )
         for name, backlog in backlogs.items():
             look = looks[name]
             deleted = {place: offset for place, offset in due.get(name, {}).items() if place not in errors}
@@ -228,6 +230,11 @@ class Watch:
             elif look.waits or current != cluster.generation:
                 notes[name] = "Sluice deletes no records until the change of the retention is applied or undone"
         return notes
+
+
+def reason_of(error: KafkaError) -> Reason:
+    """The reason of a condition that isn't known because of an error."""
+    return error.reason if isinstance(error, KafkaRefusedError) else Reason.KAFKA_UNREACHABLE
 
 
 async def _late(admin: KafkaAdmin, looks: Looks, now: datetime) -> None:

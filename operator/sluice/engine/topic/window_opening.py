@@ -10,6 +10,7 @@ import logging
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
+from sluice.api.cluster import MessagingClusterSpec
 from sluice.api.floor import Floor
 from sluice.api.objects import Cluster, Key, Topic
 from sluice.api.reasons import Reason
@@ -89,7 +90,9 @@ async def open_windows(
         if why:
             tell(topic, why, description)
         if why is None or floors:
-            await _create(context, cluster, _having(topic, description), floors, retained=why is not None)
+            await _create(
+                context, cluster.key, cluster.spec, _having(topic, description), floors, retained=why is not None
+            )
 
     for topic, answer in zip(concerned, await each(concerned, leave_behind), strict=True):
         if isinstance(answer, Exception):
@@ -101,8 +104,24 @@ async def pass_floors_on(context: Context, cluster: Cluster, keys: Sequence[Key]
     """Have DeletedTopics remember the floors of Topics that lose their topics to others; returns what failed."""
     topics: list[Topic | None] = [readable(context, key) for key in keys]
     having = [topic for topic in topics if topic is not None and topic.status.floors]
-    answers = await each(having, lambda topic: _create(context, cluster, topic, topic.status.floors, retained=True))
-    return {topic.key: answer for topic, answer in zip(having, answers, strict=True) if isinstance(answer, Exception)}
+    return await _retain(context, cluster.key, cluster.spec, having)
+
+
+async def remember_floors(context: Context, cluster: Key, topics: Sequence[Topic]) -> Errors:
+    """Have DeletedTopics remember the floors of Topics whose cluster is gone or read-only; returns what failed.
+
+    The cluster may come back with its topics. Only if its namespace goes too, there is no place for the floors.
+    """
+    having = [topic for topic in topics if topic.status.floors and topic.status.topic_id]
+    space = await context.kube.get("v1", "Namespace", None, cluster.namespace) if having else None
+    if space is None or "deletionTimestamp" in space["metadata"]:
+        return {}
+    return await _retain(context, cluster, None, having)
+
+
+async def _retain(context: Context, cluster: Key, spec: MessagingClusterSpec | None, topics: Sequence[Topic]) -> Errors:
+    answers = await each(topics, lambda one: _create(context, cluster, spec, one, one.status.floors, retained=True))
+    return {topic.key: answer for topic, answer in zip(topics, answers, strict=True) if isinstance(answer, Exception)}
 
 
 def _is_anothers(context: Context, cluster: Cluster, topic: Topic) -> bool:
@@ -145,9 +164,18 @@ def _having(topic: Topic, found: TopicDescription) -> Topic:
     return dataclasses.replace(topic, status=status)
 
 
-async def _create(context: Context, cluster: Cluster, topic: Topic, floors: Sequence[Floor], *, retained: bool) -> None:
+async def _create(
+    context: Context,
+    cluster: Key,
+    spec: MessagingClusterSpec | None,
+    topic: Topic,
+    floors: Sequence[Floor],
+    *,
+    retained: bool,
+) -> None:
     stored = (context.index.get(topic.key) or {}).get("spec") or topic.spec.manifest()
-    body = deleted_topic(topic, stored, cluster, floors, context.clock().replace(microsecond=0), retained=retained)
+    now = context.clock().replace(microsecond=0)
+    body = deleted_topic(topic, stored, cluster, floors, now, cluster_spec=spec, retained=retained)
     if not retained:
         body["metadata"]["finalizers"] = [finalizer_of(KIND)]
     try:
@@ -156,8 +184,8 @@ async def _create(context: Context, cluster: Cluster, topic: Topic, floors: Sequ
         return
     if not retained:
         message = (
-            f"topic {kafka_name(topic)} isn't deleted yet: {KIND} {name_for(topic)} has the countdown. To undo the"
-            f" deletion: kubectl sluice topic restore {topic.name} -n {topic.namespace}"
+            f"topic {kafka_name(topic)} isn't deleted yet: {KIND} {name_for(topic)} shows when its deletion window"
+            f" ends. To undo the deletion: kubectl sluice topic restore {topic.name} -n {topic.namespace}"
         )
         logger.warning("%s: %s", topic.key, message)
         context.events.publish(topic, "Normal", Reason.IN_DELETION_WINDOW, message)

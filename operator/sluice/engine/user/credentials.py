@@ -24,7 +24,9 @@ from sluice.kube.compare import differs
 from sluice.kube.pki import AuthorityError, KeyPair, inspect, issue, start_of
 from sluice.manifests import labels, names
 from sluice.manifests.client_config import ClientAccess, belongs_to, secret_data, user_secret
+from sluice.manifests.client_files import file_configurations
 from sluice.manifests.metadata import decode
+from sluice.manifests.tokens import token_file
 from sluice.plan.certificates import CertificateFacts, renew_at, why_renew
 from sluice.plan.cluster.listeners import listener_at, listener_for
 from sluice.plan.user.changes import user_name
@@ -108,8 +110,8 @@ async def held(context: Context, user: User) -> Held:
     if secret is not None and not belongs_to(secret, user.namespace, user.name):
         raise UserError(
             Reason.CONFLICT,
-            f"Secret {name} exists and isn't this User's, so Sluice doesn't change it. Delete it, or set "
-            "another name in spec.secretName",
+            f"Secret {name} exists and isn't this User's, so Sluice doesn't change it. Set another name in "
+            "spec.secretName. Delete the Secret only if no other User or application needs it",
         )
     if secret is None and former and former != name:  # renamed: the credentials stay the same
         secret = await own(context, user, former)
@@ -154,7 +156,7 @@ async def store(
         namespace=user.namespace,
         user=user.name,
         cluster=cluster.name,
-        data=secret_data(access),
+        data=secret_data(access) | file_configurations(access, user.spec.secret_mount_path),
         annotations={key: value for key, value in notes.items() if value},
     )
     if secret.body is None or differs(desired, secret.body, FIELD_MANAGER):  # it has just been read
@@ -188,6 +190,8 @@ async def access_of(
     """
     name, data = login or user_name(user), {} if renewed else secret.data
     where = replace(await _where(context, cluster, user, secret), user_name=name)
+    if user.spec.authentication.by_token:
+        return replace(where, token_file=token_file(user.name)), None
     if user.spec.authentication is AuthenticationType.SCRAM_SHA_512:
         return replace(where, password=data.get("password") or new_password()), None
     authority = await clients_authority(context, cluster)
@@ -195,7 +199,7 @@ async def access_of(
     pair = KeyPair(data.get("user.crt", ""), data.get("user.key", ""))
     certificate = inspect(pair, authority.cert_pem)
     if why := why_renew(certificate, name, (), now):
-        logger.info("%s: a new certificate is made: %s", user.key, why)
+        logger.info("%s: a new certificate is made: %s", user.key, "its login is replaced" if renewed else why)
         pair = issue(authority, name, (), now)
         certificate = inspect(pair, authority.cert_pem)
     if certificate is None:

@@ -15,12 +15,14 @@ from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.kafka_id import kafka_id
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.user.credentials import Held, own, remove, secret_name
+from sluice.engine.user.last_release import release_leaving
 from sluice.engine.user.origin import created_by_sluice
-from sluice.engine.user.rights import observe, take
+from sluice.engine.user.rights import observe, restore_quota, take
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.own_names import own_names
 from sluice.plan.ownership import allows_namespace
 from sluice.plan.user.changes import ObservedUser, principal, user_name
+from sluice.plan.user.login_names import is_login_of
 
 logger = logging.getLogger(__name__)
 
@@ -33,7 +35,14 @@ async def leave(context: Context, users: Sequence[User]) -> Errors:
     if not users:
         return {}
     cluster = cluster_key(users[0].spec.cluster_ref, users[0].namespace)
-    return await deletion.leave(context, cluster, users, take=users, undo=lambda going: _take_all(context, going))
+
+    async def release(going: Sequence[User]) -> Errors:
+        answers = zip(going, await each(going, lambda user: release_leaving(context, user)), strict=True)
+        return {user.key: error for user, error in answers if error is not None}
+
+    return await deletion.leave(
+        context, cluster, users, take=users, undo=lambda going: _take_all(context, going), instead=release
+    )
 
 
 async def _take_all(context: Context, users: Sequence[User]) -> Errors:
@@ -60,6 +69,7 @@ async def _take(context: Context, cluster: Cluster, admin: KafkaAdmin, user: Use
     # (Consent to taking a principal over is often removed from the spec once that is done.)
     adopted = user.spec.adopt_existing or user.status.origin is UserOrigin.ADOPTED
     if adopted and user.spec.authentication is AuthenticationType.EXTERNAL:
+        await restore_quota(cluster, admin, user)
         _tell_of_kept(context, user, observed, "since this User had taken it over and clients still log in as it")
     else:
         await take_back(context, cluster, admin, user, observed, held)
@@ -81,14 +91,15 @@ async def take_back(
     Returns whether they were the User's, so that Sluice may delete them.
     """
     name, cluster_id = user_name(user), await kafka_id(cluster, admin)
-    if name in own_names(admin.settings):
+    if any(is_login_of(name, own) for own in own_names(admin.settings)):
         return False
     if (other := _had_by_another(context, cluster.key, cluster_id, user)) is not None:
         logger.info("%s: %s keeps everything in Kafka, since %s has it by now", user.key, principal(name), other)
         return False
     if not allows_namespace(cluster, user.namespace) and user.status.user_name != name:
         return False  # Secrets there are others' to write, so they don't count alone
-    if not await created_by_sluice(context, cluster, user, held, cluster_id):
+    proofs = [secret for secret in held if secret.origin.user_name not in observed.lookalikes]
+    if not await created_by_sluice(context, cluster, user, proofs, cluster_id):
         _tell_of_kept(
             context, user, observed, "since neither status nor Secret of this User show that Sluice created them"
         )

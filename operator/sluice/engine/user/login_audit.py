@@ -27,13 +27,17 @@ _SECONDS: Final = 3.0
 
 
 async def audit(
-    context: Context, admin: KafkaAdmin, user: User, acts: Sequence[Act], ending: Sequence[Verdict]
+    context: Context, admin: KafkaAdmin, user: User, acts: Sequence[Act], ending: Sequence[Verdict], *, own: bool = True
 ) -> str | None:
-    """Record acts, and logins that are about to end. Returns why that isn't possible now; None if it is done."""
+    """Record acts, and logins that are about to end. Returns why that isn't possible now; None if it is done.
+
+    ``own``: Sluice runs the cluster, and keeps others from writing to the audit log.
+    """
     records = [_of_act(user, act) for act in acts] + [_of_end(user, one, context.clock()) for one in ending]
     try:
         async with asyncio.timeout(_SECONDS):
-            await keep_others_out(admin, (AUDIT, LEDGER))
+            if own:
+                await keep_others_out(admin, (AUDIT, LEDGER))
             lost = await Audit(admin, context.fence).write(records)
     except (KafkaError, TimeoutError) as error:
         return str(error) or f"no answer within {_SECONDS:g} s"
@@ -47,7 +51,9 @@ async def audit(
 
 def _of_act(user: User, act: Act) -> AuditRecord:
     whose, requested_by = principal(user_name(user)), f" at the request of {act.by}" if act.by else ""
-    if act.cause is Cause.REVOCATION:
+    if act.cause is Cause.REVOCATION and user.spec.authentication.by_token:
+        fact, what = Fact.LOGINS_REVOKED, f"all tokens and logins of {whose} were revoked{requested_by}"
+    elif act.cause is Cause.REVOCATION:
         fact, what = (
             Fact.LOGINS_REVOKED,
             f"all logins of {whose} were revoked{requested_by}, and it got the login {act.login}",

@@ -39,11 +39,18 @@ class LoginBrokers:
     async def behind(self, user: str, login: str, *, alone: bool, password: bool) -> list[int]:
         """Wait until brokers that serve accept a login (``alone``: and no other); those that don't soon."""
 
+        async def accepts(node: int) -> bool:
+            return _accepts(await self._uses(user, node), login, alone=alone) and (
+                not password or bool(await self._admin.describe_passwords([login], node=node))
+            )
+
+        return await self.unconfirmed(accepts)
+
+    async def unconfirmed(self, holds: Callable[[int], Awaitable[bool]]) -> list[int]:
+        """Wait until something holds on every broker that serves; those on which it doesn't soon."""
+
         async def caught_up(node: int) -> bool:
-            while not (  # noqa: ASYNC110 - Kafka has no watch for this
-                _accepts(await self._uses(user, node), login, alone=alone)
-                and (not password or await self._admin.describe_passwords([login], node=node))
-            ):
+            while not await holds(node):  # noqa: ASYNC110 - Kafka has no watch for this
                 await asyncio.sleep(_PAUSE)
             return True
 

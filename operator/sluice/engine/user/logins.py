@@ -39,7 +39,7 @@ from sluice.plan.certificates import why_renew
 from sluice.plan.text import named
 from sluice.plan.times import in_words
 from sluice.plan.user import former_logins, rotation
-from sluice.plan.user.changes import PASSWORD_ITERATIONS, SCRAM, ObservedUser, user_name
+from sluice.plan.user.changes import SCRAM, ObservedUser, set_by_sluice, user_name
 from sluice.plan.user.login_names import ID_BYTES, is_login_of, login_acl, login_name, revocation_acl
 from sluice.plan.user.rotation import Found, Issued, Replacement
 
@@ -94,7 +94,7 @@ class UserLogins:
         """
         user, name = self.user, user_name(self.user)
         adopting = bool(self.observed.traces) and not ours
-        login_state = Found(await self._issued(), self.observed.logins.keys(), ours, adopting, self.observed.revoked)
+        login_state = Found(await self.issued(), self.observed.logins.keys(), ours, adopting, self.observed.revoked)
         replacement = rotation.forced(user, login_state)
         if replacement is None and login_state.issued is not None:
             replacement = await self._due(login_state.issued)
@@ -155,10 +155,12 @@ class UserLogins:
     def _now(self) -> datetime:
         return self.context.clock().replace(microsecond=0)
 
-    async def _issued(self) -> Issued | None:
+    async def issued(self) -> Issued | None:
         """The Secret's login. Others may write the Secret, so only a name that belongs to this principal counts."""
         login, body = self.secret.data.get("username"), self.secret.body
         if body is None or login is None or not is_login_of(user_name(self.user), login):
+            return None
+        if login in self.observed.lookalikes:
             return None
         try:
             issued = Issued.model_validate_json(self.secret.annotation(LOGIN_ANNOTATION) or "")
@@ -175,6 +177,8 @@ class UserLogins:
             certificate = await certificate_of(self.context, self.cluster, self.secret)
             if flaw := why_renew(certificate, issued.login, (), now):
                 why = f"a new certificate was needed, as {flaw}"
+        elif self.user.spec.authentication.by_token:
+            why = "it logs in with tokens now" if self.secret.data.keys() & {"password", "user.crt"} else None
         elif not self.secret.data.get("password"):
             why = "the Secret had no password"
         due = rotation.rotate_at(self.user, self.cluster, issued.since, now)
@@ -187,7 +191,7 @@ class UserLogins:
         login, name = issued.login, user_name(self.user)
         access, times = await access_of(self.context, self.cluster, self.user, self.secret, login)
         passwords = self.observed.scram if login == name else self.observed.logins.get(login, {})
-        known = passwords.get(SCRAM) == PASSWORD_ITERATIONS and self.secret.kafka_has_password(access, self.cluster_id)
+        known = set_by_sluice(login, passwords) and self.secret.kafka_has_password(access, self.cluster_id)
         unknown = bool(access.password) and not known
         unwanted = passwords.keys() - ({SCRAM} if access.password else set())
         # A password for the principal's own name, though that login has ended.
@@ -224,7 +228,7 @@ class UserLogins:
         alone = replacement.ends_others
         if behind := await self.brokers.behind(user_name(self.user), login, alone=alone, password=password):
             brokers = named("broker", [str(broker) for broker in behind], "don't")
-            risk = ", and may still accept the revoked ones" if replacement.cause is Cause.REVOCATION else ""
+            risk = ", and may still accept the revoked credentials" if replacement.cause is Cause.REVOCATION else ""
             raise WaitingError(
                 Reason.PROGRESSING,
                 f"{brokers} confirm the new login {login} yet{risk}. The Secret gets it when all brokers that serve"

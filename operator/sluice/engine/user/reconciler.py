@@ -13,14 +13,15 @@ from sluice.api.reasons import Reason
 from sluice.api.user import AuthenticationType, UserOrigin, UserStatus
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.bulk import confirm, each, readable
-from sluice.engine.runtime.claims import Claims, check_owner
-from sluice.engine.runtime.errors import ClusterNotReadyError, ClusterRefusesNamespaceError, UserError, WaitingError
+from sluice.engine.runtime.claims import Claims
+from sluice.engine.runtime.errors import ClusterRefusesNamespaceError, UserError, WaitingError
 from sluice.engine.runtime.finalizers import finalizer_of, fresh, hold
 from sluice.engine.runtime.kafka_id import kafka_id
 from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.engine.user.acl_propagation import Hearing
+from sluice.engine.user.backpressure import Slowing
+from sluice.engine.user.checks import check_no_login, check_not_own, check_spec
 from sluice.engine.user.credentials import (
-    NO_LISTENER_SECONDS,
     Held,
     access_of,
     digest_of,
@@ -35,35 +36,33 @@ from sluice.engine.user.login_brokers import LoginBrokers
 from sluice.engine.user.logins import UserLogins
 from sluice.engine.user.open_access import OpenAccess
 from sluice.engine.user.origin import created_by_sluice, note_principal
+from sluice.engine.user.principals import UserPrincipals
+from sluice.engine.user.restarts import note_clients, restart_clients
 from sluice.engine.user.rights import all_acls, grant, observe
-from sluice.engine.user.tenant_rights import allowed_acls, applied_conditions, check_name, confine
+from sluice.engine.user.tenant_rights import allowed_acls, applied_conditions, confine, wanted_acls
+from sluice.engine.user.tokens import Prepared, TokenSubjects, release_withdrawn
 from sluice.engine.user.withdrawal import refusal, withdraw
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.errors import KafkaRefusedError
-from sluice.kafka.own_names import own_names
 from sluice.manifests.client_config import ClientAccess
-from sluice.plan.cluster.listeners import listener_problem
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.ownership import owners
 from sluice.plan.read_only import is_read_only, pending, user_changes
 from sluice.plan.user.acl_names import problems_of
 from sluice.plan.user.changes import (
-    PASSWORD_ITERATIONS,
     SCRAM,
     AclChanges,
     ObservedUser,
     acl_changes,
     desired_acls,
-    name_refused,
     principal,
     quota_changes,
-    refused_from_elsewhere,
     scram_mechanisms,
+    set_by_sluice,
     user_name,
 )
-from sluice.plan.user.login_names import is_login_of
 from sluice.plan.user.open_access import Existing
-from sluice.plan.user.origin import SecretOrigin, recorded_origin
+from sluice.plan.user.origin import recorded_origin
+from sluice.plan.user.principals import left_unmanaged, rotates_by_principals
 from sluice.plan.user.rotation import not_done, without_logins
 
 logger = logging.getLogger(__name__)
@@ -85,6 +84,7 @@ class Kafka:
         hearing: waits until its brokers know of new ACLs.
         brokers: asks them about logins.
         existing: ACLs that it has, as far as they matter for others.
+        subjects: gives Users the subjects of their tokens.
     """
 
     admin: KafkaAdmin
@@ -92,6 +92,7 @@ class Kafka:
     hearing: Hearing
     brokers: LoginBrokers
     existing: Existing
+    subjects: TokenSubjects
 
 
 class UserReconciler:
@@ -103,6 +104,7 @@ class UserReconciler:
         self._context = context
         self._open_access = OpenAccess(context)
         self._claims = Claims(context, self.kind)
+        self._slowing = Slowing(context)
 
     def lane(self, key: Key) -> str:
         """See `Claims.lane`."""
@@ -111,7 +113,8 @@ class UserReconciler:
     async def reconcile(self, keys: Sequence[Key]) -> Mapping[Key, Outcome | Exception]:
         """See `sluice.engine.runtime.reconciler.Reconciler`."""
         results = await self._reconcile(keys)
-        return results | await confine(self._context, results)
+        results |= await release_withdrawn(self._context, results) | await confine(self._context, results)
+        return results | await self._slowing.finish(results)
 
     async def _reconcile(self, keys: Sequence[Key]) -> Results:
         results: Results = {key: Outcome() for key in keys}
@@ -134,7 +137,9 @@ class UserReconciler:
         cluster = self._context.clusters.resolve(live[0].spec.cluster_ref, live[0].namespace)
         observed = await observe(admin, live, cluster)
         existing = await self._acls_of_others(admin, live)
-        kafka = Kafka(admin, await kafka_id(cluster, admin), Hearing(admin), LoginBrokers(admin), existing)
+        kafka = Kafka(
+            admin, await kafka_id(cluster, admin), Hearing(admin), LoginBrokers(admin), existing, TokenSubjects(admin)
+        )
         with reading_once():
             outcomes = await each(live, lambda user: self._bring(kafka, cluster, user, observed[user.key]))
         results.update(zip((user.key for user in live), outcomes, strict=True))
@@ -169,9 +174,9 @@ class UserReconciler:
                 if owner_of is None:
                     bodies = self._context.index.claiming(cluster.key, self.kind, map(user_name, users))
                     owner_of = owners(bodies, cluster)
-                _check(user, cluster, owner_of.get(user_name(user), user.key))
+                check_spec(user, cluster, owner_of.get(user_name(user), user.key))
                 client = await self._context.clusters.connect(user.spec.cluster_ref, user.namespace)
-                _check_login(user, client)
+                check_not_own(user, client)
             except ClusterRefusesNamespaceError:
                 shut_out.append(user)
             except (UserError, WaitingError) as error:
@@ -197,7 +202,8 @@ class UserReconciler:
         self._context.clusters.resolve(user.spec.cluster_ref, user.namespace)  # the namespace may be refused by now
         external = user.spec.authentication is AuthenticationType.EXTERNAL
         secret = Held("", None) if external else await held(self._context, user)
-        ours = await created_by_sluice(self._context, cluster, user, [secret], cluster_id) if observed.traces else False
+        proofs = [] if secret.origin.user_name in observed.lookalikes else [secret]
+        ours = await created_by_sluice(self._context, cluster, user, proofs, cluster_id) if observed.traces else False
         if observed.traces and not ours and not user.spec.adopt_existing:
             raise UserError(
                 Reason.CONFLICT,
@@ -207,25 +213,27 @@ class UserReconciler:
                 " spec says)",
             )
         origin = recorded_origin(user, cluster, cluster_id, found=bool(observed.traces) and not ours)
+        user = await self._slowing.limited(admin, user, cluster, cluster_id)
+        by_principals = rotates_by_principals(user, cluster)
+        user = await note_clients(self._context, user, secret, logins=by_principals or bool(cluster.status.logins))
+        if by_principals:
+            return await self._bring_principals(kafka, cluster, user, secret, observed, origin, ours=ours)
+        if (why := left_unmanaged(user, observed)) is not None:
+            raise UserError(Reason.INVALID_SPEC, why)
+        logins = UserLogins(self._context, admin, kafka.brokers, cluster, cluster_id, user, secret, observed)
+        subject = await kafka.subjects.end_former(logins)
         if cluster.status.logins and not external:
-            logins = UserLogins(self._context, admin, kafka.brokers, cluster, cluster_id, user, secret, observed)
-            return await self._bring_with_logins(kafka, logins, origin, ours=ours)
-        _check_no_login(cluster, cluster_id, name, secret.origin)
+            return await self._bring_with_logins(kafka, logins, subject, origin, ours=ours)
+        check_no_login(cluster, cluster_id, name, secret.origin)
         if external:
             access, times = ClientAccess(name, ""), None
         else:
             access, times = await access_of(self._context, cluster, user, secret)
-        acls = allowed_acls(cluster, user)
-        if observed.acls is None and acls:
-            raise KafkaRefusedError(
-                Reason.KAFKA_REFUSED,
-                "the cluster has no authorizer, so it knows no ACLs: remove spec.acls, or configure an authorizer",
-                code="SECURITY_DISABLED",
-            )
+        acls = wanted_acls(cluster, user, observed)
         rights = acl_changes(acls, set(observed.acls or ()))
         quotas = quota_changes(user.spec, observed.quotas)
         known = ours and SCRAM in observed.scram and secret.kafka_has_password(access, cluster_id)
-        if known and observed.scram[SCRAM] != PASSWORD_ITERATIONS:
+        if known and not set_by_sluice(name, observed.scram):
             known = False
             logger.warning("%s: somebody has changed the password in Kafka: it is set to that of the Secret", user.key)
         login = bool(access.password) and not known
@@ -260,7 +268,7 @@ class UserReconciler:
         return await self._report(user, status, times, message)
 
     async def _bring_with_logins(
-        self, kafka: Kafka, logins: UserLogins, origin: UserOrigin | None, *, ours: bool
+        self, kafka: Kafka, logins: UserLogins, subject: Prepared, origin: UserOrigin | None, *, ours: bool
     ) -> Outcome:
         """The login comes first: a revocation waits for nothing else, and a former holder never meets new rights."""
         user, observed, name = logins.user, logins.observed, user_name(logins.user)
@@ -279,9 +287,40 @@ class UserReconciler:
             origin=origin,
             secret_name=logins.secret.name,
             certificate_not_after=present.times[1] if present.times else None,
+            tokens=await kafka.subjects.give(logins, subject),
             **login_report.fields,
         )
         return await self._report(user, status, present.times, ". ".join(filter(None, notes)), login_report.look_at)
+
+    async def _bring_principals(
+        self,
+        kafka: Kafka,
+        cluster: Cluster,
+        user: User,
+        secret: Held,
+        observed: ObservedUser,
+        origin: UserOrigin | None,
+        *,
+        ours: bool,
+    ) -> Outcome:
+        """On an external cluster, each login is a principal with the User's rights."""
+        acls = wanted_acls(cluster, user, observed)
+        logins = self._context, kafka.admin, kafka.brokers, cluster, kafka.cluster_id, user, secret, observed
+        access, told = await UserPrincipals(*logins, kafka.hearing, acls, kafka.existing.acls).bring(origin, ours=ours)
+        notes = [
+            *told.notes,
+            not_done(user, cluster),
+            await self._lockout_warning(cluster, access, acls, kafka.existing),
+        ]
+        message = ". ".join(filter(None, [*notes, *problems_of(user.spec.acls)]))
+        status = UserStatus(
+            user_name=user_name(user),
+            cluster_id=kafka.cluster_id,
+            origin=origin,
+            secret_name=secret.name,
+            **told.fields,
+        )
+        return await self._report(user, status, None, message, told.look_at)
 
     async def _lockout_warning(
         self, cluster: Cluster, access: ClientAccess, acls: set[AclBinding], existing: Existing
@@ -306,17 +345,19 @@ class UserReconciler:
         look_at: datetime | None = None,
     ) -> Outcome:
         now = self._context.clock()
-        written = status.model_copy(update={"conditions": applied_conditions(self._context, user, message)})
+        clients = await restart_clients(self._context, user, status)
+        ready = applied_conditions(self._context, user, ". ".join(filter(None, [clients.note, message])))
+        written = status.model_copy(update={"conditions": [*ready, *clients.conditions], "restarts": clients.records})
         former, secret = user.status.secret_name, status.secret_name or ""
         if former and secret and former != secret:
             await remove(self._context, user, former)
-        await conditions.write_status(self._context, user, written)
+        await conditions.write_status(self._context, user, self._slowing.told(user, written))
         metrics = self._context.metrics
         ends: dict[tuple[str, ...], float] = {}
         if times is not None:
             ends[user.key.kind, user.namespace, user.name, secret] = times[1].timestamp()
         metrics.replace(user.key, metrics.certificate_end, ends)
-        if (again := look_at or (times and times[0])) is None:
+        if (again := min(filter(None, [look_at or (times and times[0]), clients.look_at]), default=None)) is None:
             return Outcome()
         return Outcome(requeue_after=min(LONGEST_SLEEP, max(1.0, (again - now).total_seconds())))
 
@@ -330,50 +371,3 @@ async def _change_rights(kafka: Kafka, user: User, rights: AclChanges, quotas: M
         logger.info("%s: %d ACLs made, %d removed, %d quotas changed", user.key, *counts)
     if rights.create:  # who is told that a user is ready may log in at once
         await kafka.hearing.wait(rights.create[-1])
-
-
-def _check(user: User, cluster: Cluster, owner: Key) -> None:
-    """Check the parts of the spec that need no request to Kafka.
-
-    Raises:
-        UserError: another object has this name, or the credentials can't be made.
-        WaitingError: the cluster doesn't have the listener that the spec names.
-    """
-    name = user_name(user)
-    if (why := name_refused(user.spec, name)) is not None:
-        raise UserError(Reason.INVALID_SPEC, why)
-    if user.namespace != cluster.namespace and (why := refused_from_elsewhere(user.spec)) is not None:
-        raise UserError(Reason.INVALID_SPEC, why)
-    check_name(cluster, user)
-    check_owner(user.key, name, owner)
-    listener = user.spec.listener
-    if listener is not None and (why := listener_problem(cluster, listener, user.spec.authentication)) is not None:
-        if cluster.spec.external is not None:
-            raise UserError(Reason.INVALID_SPEC, why)
-        raise WaitingError(Reason.CLUSTER_NOT_READY, why, NO_LISTENER_SECONDS)
-    if cluster.spec.external is not None and user.spec.authentication is AuthenticationType.TLS:
-        raise UserError(
-            Reason.INVALID_SPEC,
-            f"MessagingCluster {cluster.name} is external, so Sluice can't sign certificates that it trusts: use"
-            f" authentication: {SCRAM}",
-        )
-
-
-def _check_login(user: User, admin: KafkaAdmin) -> None:
-    if user_name(user) in own_names(admin.settings):
-        raise UserError(
-            Reason.INVALID_SPEC,
-            f"{user_name(user)} is the name by which Sluice itself logs in to this cluster: another password or other"
-            " ACLs would lock it out. Make a User with another userName",
-        )
-
-
-def _check_no_login(cluster: Cluster, cluster_id: str, name: str, secret: SecretOrigin) -> None:
-    """Brokers would refuse the credentials that replace a login, while the cluster's status is merely lost.
-
-    A new Kafka with ``spec.keys`` is about to understand the login, so clients can keep it.
-    """
-    stays = secret.cluster_id == cluster_id or cluster.spec.keys is not None
-    if stays and secret.user_name != name and is_login_of(name, secret.user_name):
-        why = f"this User has the login {secret.user_name}, which needs nodes that Sluice runs with spec.keys"
-        raise ClusterNotReadyError(cluster.namespace, cluster.name, why)

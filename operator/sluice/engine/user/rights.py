@@ -5,13 +5,34 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Collection, Mapping, Sequence
+from dataclasses import replace
 
 from sluice.api.objects import Cluster, Key, User
+from sluice.engine.runtime.kafka_id import kafka_id
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
+from sluice.plan.backpressure.quota import PRODUCER_RATE, with_quotas
 from sluice.plan.kafka_types import AclBinding
-from sluice.plan.user.changes import AclChanges, ObservedUser, acl_changes, by_permission, principal, user_name
-from sluice.plan.user.login_names import login_acl, logins_in, logins_principal, revocation_acl
+from sluice.plan.user.changes import (
+    AclChanges,
+    ObservedUser,
+    acl_changes,
+    by_permission,
+    principal,
+    set_by_sluice,
+    user_name,
+)
+from sluice.plan.user.login_names import (
+    ID_BYTES,
+    login_acl,
+    login_name,
+    logins_in,
+    logins_principal,
+    revocation_acl,
+    stem_of,
+)
+from sluice.plan.user.principals import allowances, may_have_principals, named_in_status
+from sluice.plan.user.token_acls import cutoff_acl, holder_acl, holder_principal, subjects_in
 
 logger = logging.getLogger(__name__)
 
@@ -25,10 +46,9 @@ async def observe(admin: KafkaAdmin, users: Sequence[User], cluster: Cluster) ->
         admin.describe_user_quotas(who),
     )
     if cluster.status.logins and acls is not None and len(who) == 1:
-        acls = acls | await admin.describe_acls(logins_principal(who[0]))
-    by_principal: dict[str, set[AclBinding]] = {}
-    for acl in acls or ():
-        by_principal.setdefault(acl.principal, set()).add(acl)
+        marks = [admin.describe_acls(of(who[0])) for of in (logins_principal, holder_principal)]
+        acls = acls.union(*await asyncio.gather(*marks))
+    by_principal = _by_principal(acls)
     logins = {name: logins_in(name, by_principal.get(logins_principal(name), ())) for name in who}
     if further := sorted({login for name in who for login in logins[name] if login != name}):
         scram = scram | await admin.describe_passwords(further)
@@ -39,10 +59,51 @@ async def observe(admin: KafkaAdmin, users: Sequence[User], cluster: Cluster) ->
             quotas=quotas.get(name, {}),
             logins={login: scram.get(login, {}) for login in logins[name]},
             revoked=revocation_acl(name) in (acls or ()),
+            subjects=subjects_in(name, by_principal.get(holder_principal(name), ())),
         )
         for name in who
     }
+    if rotating := [user for user in users if may_have_principals(user, cluster)]:
+        by_name |= await _with_principals(admin, rotating, by_name)
     return {user.key: by_name[user_name(user)] for user in users}
+
+
+async def _with_principals(
+    admin: KafkaAdmin, users: Sequence[User], observed: Mapping[str, ObservedUser]
+) -> dict[str, ObservedUser]:
+    """Users with their further principals: those that a status names, and those whose password Sluice has set.
+
+    A User may be restored without its status, so the password counts too. A name alone may be anybody's.
+    """
+    passwords, named = await admin.all_passwords(), {name for user in users for name in named_in_status(user)}
+    by_stem: dict[str | None, set[str]] = {}
+    for login in {*passwords, *named}:
+        by_stem.setdefault(stem_of(login), set()).add(login)
+    of = {name: sorted(by_stem.get(stem_of(login_name(name, bytes(ID_BYTES))), ())) for name in map(user_name, users)}
+    if not (logins := sorted({login for names in of.values() for login in names})):
+        return {}
+    ours = named | {login for login in logins if set_by_sluice(login, passwords.get(login, {}))}
+    quotas, acls = await admin.describe_user_quotas(logins), _by_principal(await all_acls(admin))
+
+    def state(name: str, login: str) -> ObservedUser:
+        rights = None if observed[name].acls is None else frozenset(acls.get(principal(login), ()))
+        return ObservedUser(rights, passwords.get(login, {}), quotas.get(login, {}))
+
+    return {
+        name: replace(
+            observed[name],
+            principals={login: state(name, login) for login in names if login in ours},
+            lookalikes=[login for login in names if login not in ours],
+        )
+        for name, names in of.items()
+    }
+
+
+def _by_principal(acls: Collection[AclBinding] | None) -> dict[str, set[AclBinding]]:
+    by_principal: dict[str, set[AclBinding]] = {}
+    for acl in acls or ():
+        by_principal.setdefault(acl.principal, set()).add(acl)
+    return by_principal
 
 
 async def all_acls(admin: KafkaAdmin, user: str | None = None) -> set[AclBinding] | None:
@@ -69,7 +130,7 @@ async def grant(admin: KafkaAdmin, rights: AclChanges) -> None:
     except KafkaRefusedError as error:
         if not rights.delete:
             raise
-        kept = "Until it does, the former ACLs that spec.acls no longer lists stay as well"
+        kept = "Until Kafka accepts the new ACLs, the former ACLs that spec.acls no longer lists stay as well"
         raise KafkaRefusedError(error.reason, f"{error.message}. {kept}", code=error.code) from error
     for acls in by_permission(rights.delete):
         await admin.delete_acls(acls)
@@ -84,10 +145,41 @@ async def end_logins(
     await admin.delete_acls([login_acl(name, login) for login in ending])
 
 
+async def release_subjects(admin: KafkaAdmin, name: str, subjects: Sequence[str]) -> None:
+    """Take subjects of tokens from a user. Kafka first records that they had a holder, for the next one."""
+    await admin.create_acls([cutoff_acl(subject, 0) for subject in subjects])
+    await admin.delete_acls([holder_acl(subject, name) for subject in subjects])
+
+
+async def restore_quota(cluster: Cluster, admin: KafkaAdmin, user: User) -> None:
+    """Give a user that was slowed in this Kafka the limit on producers that it had before."""
+    status = user.status
+    if status.slowed is None or status.cluster_id != await kafka_id(cluster, admin):
+        return
+    own = status.slowed.own_bytes_per_second
+    for name, quotas in (await admin.describe_user_quotas(with_quotas(user))).items():
+        if quotas.get(PRODUCER_RATE, own) != own:
+            await admin.alter_user_quotas(name, {PRODUCER_RATE: own})
+
+
+async def end_principal(admin: KafkaAdmin, login: str, observed: ObservedUser, *, denials_stay: bool = False) -> None:
+    """End a login on an external cluster. Its password goes last: that tells that something is left."""
+    await grant(admin, acl_changes(set(), allowances(observed) if denials_stay else set(observed.acls or ())))
+    if observed.quotas:
+        await admin.alter_user_quotas(login, dict.fromkeys(observed.quotas))
+    of_clients = await admin.describe_client_quotas(login)
+    await admin.alter_client_quotas(login, {client: dict.fromkeys(keys) for client, keys in of_clients.items()})
+    await admin.delete_scram(login, sorted(observed.scram))
+
+
 async def take(admin: KafkaAdmin, name: str, observed: ObservedUser) -> None:
     """Take every right first, then the means to log in."""
+    for login, of_login in observed.principals.items():
+        await end_principal(admin, login, of_login)
     await grant(admin, acl_changes(set(), set(observed.acls or ())))
     await admin.delete_scram(name, sorted(observed.scram))
+    if observed.subjects:
+        await release_subjects(admin, name, observed.subjects)
     if observed.logins:
         await end_logins(admin, name, observed.logins)
     if observed.quotas:

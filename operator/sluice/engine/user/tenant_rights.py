@@ -16,7 +16,7 @@ from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.engine.runtime.tenants import body_of
 from sluice.engine.user.rights import grant, observe
 from sluice.engine.user.withdrawal import AGAIN_SECONDS
-from sluice.kafka.errors import KafkaError
+from sluice.kafka.errors import KafkaError, KafkaRefusedError
 from sluice.kafka.own_names import own_names
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.ownership import owners
@@ -24,8 +24,9 @@ from sluice.plan.read_only import is_read_only
 from sluice.plan.tenant.acls import narrowed
 from sluice.plan.tenant.limits import Tenancy
 from sluice.plan.tenant.names import Noun
-from sluice.plan.user.changes import acl_changes, desired_acls, principal, user_name
+from sluice.plan.user.changes import ObservedUser, acl_changes, desired_acls, principal, user_name
 from sluice.plan.user.origin import Origin, origin_by_status
+from sluice.plan.user.principals import all_of
 
 logger = logging.getLogger(__name__)
 
@@ -45,6 +46,18 @@ def check_name(cluster: Cluster, user: User) -> None:
 def allowed_acls(cluster: Cluster, user: User) -> set[AclBinding]:
     """ACLs of the spec, as far as they are about names of the User's namespace."""
     return narrowed(desired_acls(user.spec, user_name(user)), Tenancy(cluster).of(user.namespace))
+
+
+def wanted_acls(cluster: Cluster, user: User, observed: ObservedUser) -> set[AclBinding]:
+    """As `allowed_acls`. Raises a `KafkaRefusedError` if there are some, and the cluster has no authorizer."""
+    acls = allowed_acls(cluster, user)
+    if observed.acls is None and acls:
+        raise KafkaRefusedError(
+            Reason.KAFKA_REFUSED,
+            "the cluster has no authorizer, so it doesn't support ACLs: remove spec.acls, or configure an authorizer",
+            code="SECURITY_DISABLED",
+        )
+    return acls
 
 
 def applied_conditions(context: Context, user: User, message: str) -> list[Condition]:
@@ -101,7 +114,7 @@ async def _confine(context: Context, cluster: Cluster, users: Sequence[User]) ->
             admin.settings
         ):
             return
-        present = set(observed[user.key].acls or ())
+        present = {acl for has in all_of(user, observed[user.key]).values() for acl in has.acls or ()}
         changes = acl_changes(narrowed(present, tenancy.of(user.namespace)), present)
         if changes.create or changes.delete:
             await grant(admin, changes)

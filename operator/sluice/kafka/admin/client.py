@@ -5,13 +5,23 @@ from __future__ import annotations
 from sluice.kafka.admin.cluster import ClusterAdmin
 from sluice.kafka.admin.configs import ConfigAdmin
 from sluice.kafka.admin.features import FeatureAdmin
-from sluice.kafka.admin.groups import GroupAdmin
+from sluice.kafka.admin.glimpses import GlimpseAdmin
+from sluice.kafka.admin.memberships import MembershipAdmin
 from sluice.kafka.admin.security import SecurityAdmin
 from sluice.kafka.admin.transactions import TransactionAdmin
 from sluice.kafka.admin.trimming import TrimmingAdmin
 
 
-class KafkaAdmin(ClusterAdmin, TransactionAdmin, TrimmingAdmin, ConfigAdmin, SecurityAdmin, GroupAdmin, FeatureAdmin):
+class KafkaAdmin(
+    ClusterAdmin,
+    TransactionAdmin,
+    TrimmingAdmin,
+    GlimpseAdmin,
+    ConfigAdmin,
+    SecurityAdmin,
+    MembershipAdmin,
+    FeatureAdmin,
+):
     """Asynchronous administration of one cluster; `sluice.kafka.admin.requests.Channel` says how requests travel.
 
     Methods take and return the values of `sluice.plan.kafka_types`, put up to a thousand things in one request, and

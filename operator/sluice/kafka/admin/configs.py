@@ -1,4 +1,4 @@
-"""Configuration of topics and brokers."""
+"""Configuration of topics, brokers and groups."""
 
 from __future__ import annotations
 
@@ -17,6 +17,7 @@ from sluice.plan.kafka_types import ConfigValue
 
 TOPIC: Final = 2
 BROKER: Final = 4
+GROUP: Final = 32
 SET: Final = 0
 DELETE: Final = 1
 TOPIC_SOURCE: Final = 1
@@ -24,6 +25,7 @@ TOPIC_SOURCE: Final = 1
 BROKER_SOURCES: Final = frozenset({2, 3})
 """``ConfigSource`` of a value set dynamically on a broker, or as default of all."""
 BROKER_DEFAULT_SOURCE: Final = 3
+GROUP_SOURCE: Final = 8
 ALL_BROKERS: Final = ""
 """Name of the resource that holds the cluster-wide default of dynamic broker configuration."""
 
@@ -84,6 +86,42 @@ class ConfigAdmin(Channel):
                 check(result.error_code, f"configuration of broker {broker}", result.error_message)
                 configs[broker] = _values(result, BROKER_SOURCES)
         return configs
+
+    async def describe_broker_value(self, key: str) -> str | None:
+        """The value of one key on the first broker; None if the broker doesn't have the key."""
+        broker, *_ = await self.broker_ids()
+        what = f"configuration of broker {broker}"
+        (result,) = (
+            await self.read(describe_configs_request([(BROKER, str(broker), [key])]), what, node=broker)
+        ).results
+        check(result.error_code, what, result.error_message)
+        return next((config.value for config in result.configs if config.name == key), None)
+
+    async def each_group_config(self, keys: Mapping[str, Sequence[str]]) -> Answers[str, dict[str, ConfigValue]]:
+        """Values of those named keys of each group that Kafka has, whether or not the group exists (Kafka 4.0)."""
+        answers: Answers[str, dict[str, ConfigValue]] = Answers()
+        for chunk in chunks(list(keys.items())):
+            request = describe_configs_request([(GROUP, name, wanted) for name, wanted in chunk])
+            for result in (await self.read(request, "group configurations")).results:
+                name = result.resource_name
+                if result.error_code:
+                    what = f"configuration of group {name}"
+                    answers.errors[name] = from_code(result.error_code, what, result.error_message)
+                else:
+                    answers.found[name] = _values(result, {GROUP_SOURCE})
+        return answers
+
+    async def alter_group_config(
+        self, group: str, changes: Mapping[str, str | None], *, validate_only: bool = False
+    ) -> None:
+        """Set keys of a group, or reset them to the brokers' default (None).
+
+        Raises:
+            KafkaRefusedError: Kafka doesn't accept a value; no key was changed.
+        """
+        results = await self._alter(GROUP, {group: changes}, "group", node=None, validate_only=validate_only)
+        if (error := results[group]) is not None:
+            raise error
 
     async def describe_broker_defaults(self) -> dict[str, ConfigValue]:
         """Dynamic configuration that is set as default of all brokers."""

@@ -5,16 +5,17 @@ from __future__ import annotations
 import asyncio
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Mapping, Sequence
+from operator import attrgetter
 from typing import Any, Final, TypeVar
 
-from kafka.protocol.admin import DescribeGroupsRequest, ListGroupsRequest
+from kafka.protocol.admin import DeleteGroupsRequest, DescribeGroupsRequest, ListGroupsRequest
 from kafka.protocol.consumer import OffsetFetchRequest
 
 from sluice.kafka.admin.group_offsets import OffsetAndMetadata, in_parts, offset_commit, offset_fetch
 from sluice.kafka.admin.requests import ATTEMPT_PAUSE_SECONDS, COORDINATOR_ATTEMPTS, MOVING, Channel
 from sluice.kafka.errors import Answers, KafkaError, KafkaUnreachableError, check, code_name, from_code
 from sluice.kafka.protocol_messages import ConsumerGroupDescribeRequest
-from sluice.plan.kafka_types import SHARE, STREAMS, GroupDescription, GroupMember, TopicPartition
+from sluice.plan.kafka_types import SHARE, STREAMS, GroupDescription, GroupMember, TopicPartition, shared_partition
 
 NO_OFFSET: Final = -1
 CONSUMER: Final = "consumer"
@@ -119,25 +120,29 @@ class GroupAdmin(Channel):
         self, groups: Mapping[str, Sequence[TopicPartition] | None], *, require_stable: bool = False
     ) -> Answers[str, dict[TopicPartition, int]]:
         """As `list_group_offsets`, each group with its own error."""
-        answers = await self.each_group_position(groups, require_stable=require_stable)
-        offsets = {group: {place: at.offset for place, at in places.items()} for group, places in answers.found.items()}
-        return Answers(offsets, answers.errors)
+        return await self._each_commit(groups, attrgetter("committed_offset"), require_stable=require_stable)
 
     async def each_group_position(
         self, groups: Mapping[str, Sequence[TopicPartition] | None], *, require_stable: bool = False
     ) -> Answers[str, Positions]:
         """As `each_group_offsets`, with the metadata that was committed."""
+        return await self._each_commit(groups, _position, require_stable=require_stable)
 
-        async def fetch(coordinator: int, names: Sequence[str]) -> Answers[str, Positions]:
+    async def _each_commit(
+        self, groups: Mapping[str, Sequence[TopicPartition] | None], read: Callable[[Any], T], *, require_stable: bool
+    ) -> Answers[str, dict[TopicPartition, T]]:
+        """The commits of each group; ``read`` takes what is wanted from a partition in Kafka's answer."""
+
+        async def fetch(coordinator: int, names: Sequence[str]) -> Answers[str, dict[TopicPartition, T]]:
             batched = await self.version_of(OffsetFetchRequest) >= 8  # KIP-709
-            answers: Answers[str, Positions] = Answers()
+            answers: Answers[str, dict[TopicPartition, T]] = Answers()
             for chunk in [names] if batched else [[name] for name in names]:
                 wanted = {name: groups[name] for name in chunk}
                 request = offset_fetch(wanted, require_stable=require_stable, batched=batched)
                 response = await self.read(request, "committed offsets", node=coordinator)
                 for name, group in [(g.group_id, g) for g in response.groups] if batched else [(chunk[0], response)]:
                     try:
-                        answers.found[name] = _positions(group, name)
+                        answers.found[name] = _commits(group, name, read)
                     except KafkaError as error:
                         answers.errors[name] = error
             return answers
@@ -152,6 +157,22 @@ class GroupAdmin(Channel):
         """
         for part in in_parts({place: OffsetAndMetadata(offset) for place, offset in offsets.items()}):
             await self._commit(group, part)
+
+    async def delete_group(self, group: str) -> None:
+        """Delete a group with its offsets, if it exists.
+
+        Raises:
+            KafkaRefusedError: the group has members (code ``NON_EMPTY_GROUP``), or we may not delete it.
+        """
+
+        async def delete(coordinator: int, _: Sequence[str]) -> Answers[str, None]:
+            response = await self.write(DeleteGroupsRequest(groups_names=[group]), f"group {group}", node=coordinator)
+            for result in response.results:
+                if result.error_code and code_name(result.error_code) != "GROUP_ID_NOT_FOUND":
+                    check(result.error_code, f"deleting group {group}")
+            return Answers({group: None})
+
+        (await self._at_coordinators([group], delete)).all()
 
     async def _commit(self, group: str, offsets: Mapping[TopicPartition, OffsetAndMetadata]) -> None:
         request = offset_commit(group, offsets)
@@ -204,18 +225,20 @@ class GroupAdmin(Channel):
         return answers
 
 
-def _positions(group: Any, name: str) -> Positions:
+def _commits(group: Any, name: str, read: Callable[[Any], T]) -> dict[TopicPartition, T]:
     if group.error_code and code_name(group.error_code) == "GROUP_ID_NOT_FOUND":
         return {}
     check(group.error_code, f"committed offsets of group {name}")
-    positions: Positions = {}
+    commits: dict[TopicPartition, T] = {}
     for topic in group.topics:
         for partition in topic.partitions:
-            if partition.error_code and code_name(partition.error_code) == "UNKNOWN_TOPIC_OR_PARTITION":
-                continue
-            check(partition.error_code, f"committed offset of group {name} in {topic.name}")
-            if partition.committed_offset != NO_OFFSET:
-                positions[TopicPartition(topic.name, partition.partition_index)] = OffsetAndMetadata(
-                    partition.committed_offset, partition.metadata or "", partition.committed_leader_epoch
-                )
-    return positions
+            if partition.error_code:
+                if code_name(partition.error_code) != "UNKNOWN_TOPIC_OR_PARTITION":
+                    raise from_code(partition.error_code, f"committed offset of group {name} in {topic.name}")
+            elif partition.committed_offset != NO_OFFSET:
+                commits[shared_partition(topic.name, partition.partition_index)] = read(partition)
+    return commits
+
+
+def _position(partition: Any) -> OffsetAndMetadata:
+    return OffsetAndMetadata(partition.committed_offset, partition.metadata or "", partition.committed_leader_epoch)

@@ -176,7 +176,7 @@ class Channel:
             if (node := self._coordinators.get((int(kind), key))) is not None:
                 answers.found[key] = node
             elif key not in errors:  # another task has found out meanwhile that it has moved
-                errors[key] = KafkaUnreachableError(f"the coordinator of {key} is on the move")
+                errors[key] = KafkaUnreachableError(f"the coordinator of {key} is moving to another broker")
         return answers
 
     async def _find_coordinators(self, keys: Sequence[str], kind: CoordinatorType) -> dict[str, KafkaError]:

@@ -22,7 +22,7 @@ from sluice.kafka.admin.requests import Channel
 from sluice.kafka.errors import check, code_name, error_of
 from sluice.kafka.request_batching import RequestBatcher
 from sluice.plan.kafka_types import AclBinding
-from sluice.plan.user.changes import PASSWORD_ITERATIONS
+from sluice.plan.user.changes import iterations_for
 
 ANY: Final = 1
 """``ANY`` in each enumeration of an ACL filter."""
@@ -45,26 +45,32 @@ OPERATIONS: Final = {
     "TwoPhaseCommit": 15,
 }
 PERMISSIONS: Final = {"Deny": 2, "Allow": 3}
+_RESOURCE_WORDS, _PATTERN_WORDS, _OPERATION_WORDS, _PERMISSION_WORDS = (
+    {number: word for word, number in numbers.items()} for numbers in (RESOURCES, PATTERNS, OPERATIONS, PERMISSIONS)
+)
 
 SCRAM_MECHANISMS: Final = {"SCRAM-SHA-256": 1, "SCRAM-SHA-512": 2}
 MATCH_EXACT: Final = 0
+MATCH_DEFAULT: Final = 1
 MATCH_ANY_NAMED: Final = 2
 
 
 class SecurityAdmin(Channel):
     """ACLs, password credentials and quotas of principals."""
 
-    async def describe_acls(self, principal: str | None = None, *, node: int | None = None) -> set[AclBinding]:
+    async def describe_acls(
+        self, principal: str | None = None, *, node: int | None = None, name: str | None = None
+    ) -> set[AclBinding]:
         """ACLs of a principal (``User:alice``), or all; kinds that have no word here yet use Kafka's numbers.
 
-        ``node``: the broker by whose knowledge; any one unless said.
+        ``node``: the broker to ask; by default, any. ``name``: only the ACLs of resources with that name.
 
         Raises:
             KafkaRefusedError: code ``SECURITY_DISABLED``: the cluster has no authorizer.
         """
         request = DescribeAclsRequest(
             resource_type_filter=ANY,
-            resource_name_filter=None,
+            resource_name_filter=name,
             pattern_type_filter=ANY,
             principal_filter=principal,
             host_filter=None,
@@ -170,14 +176,14 @@ class SecurityAdmin(Channel):
 
     async def upsert_scram(self, user: str, password: str, mechanism: str = "SCRAM-SHA-512") -> None:
         """Set a user's password. Only the salted hash (RFC 5802) leaves this process."""
-        salt = os.urandom(24)
+        salt, iterations = os.urandom(24), iterations_for(user)
         digest = {"SCRAM-SHA-256": "sha256", "SCRAM-SHA-512": "sha512"}[mechanism]
         # In a thread: it takes milliseconds, and many users may get a password at the same moment.
-        salted = await asyncio.to_thread(hashlib.pbkdf2_hmac, digest, password.encode(), salt, PASSWORD_ITERATIONS)
+        salted = await asyncio.to_thread(hashlib.pbkdf2_hmac, digest, password.encode(), salt, iterations)
         upsertion = AlterUserScramCredentialsRequest.ScramCredentialUpsertion(
             name=user,
             mechanism=SCRAM_MECHANISMS[mechanism],
-            iterations=PASSWORD_ITERATIONS,
+            iterations=iterations,
             salt=salt,
             salted_password=salted,
         )
@@ -229,30 +235,44 @@ class SecurityAdmin(Channel):
         }
         return {user: quotas[user] for user in users if user in quotas}
 
+    async def describe_default_quotas(self) -> dict[str, float]:
+        """Quotas of users that have none of their own."""
+        default = DescribeClientQuotasRequest.ComponentData(entity_type="user", match_type=MATCH_DEFAULT, match=None)
+        response = await self.read(DescribeClientQuotasRequest(components=[default], strict=True), "default quotas")
+        check(response.error_code, "default quotas", response.error_message)
+        return {value.key: value.value for entry in response.entries or () for value in entry.values}
+
     async def alter_user_quotas(self, user: str, changes: Mapping[str, float | None]) -> None:
         """Set quotas of a user, or remove them (None)."""
         await self._quotas([(user, changes)])
+
+    async def describe_client_quotas(self, user: str) -> dict[str | None, dict[str, float]]:
+        """Quotas of a user with single client ids, by client id; None is the default one."""
+        component = DescribeClientQuotasRequest.ComponentData(entity_type="user", match_type=MATCH_EXACT, match=user)
+        response = await self.read(DescribeClientQuotasRequest(components=[component], strict=False), "quotas")
+        check(response.error_code, "quotas", response.error_message)
+        return {
+            part.entity_name: {value.key: value.value for value in entry.values}
+            for entry in response.entries or ()
+            for part in entry.entity
+            if part.entity_type == "client-id"
+        }
+
+    async def alter_client_quotas(self, user: str, changes: Mapping[str | None, Mapping[str, float | None]]) -> None:
+        """Set or remove quotas of a user with single client ids."""
+        if changes:
+            entries = [_quota_entry({"user": user, "client-id": client}, of) for client, of in changes.items()]
+            response = await self.write(AlterClientQuotasRequest(entries=entries, validate_only=False), "quotas")
+            for result in response.entries:
+                check(result.error_code, f"quotas of {user}", result.error_message)
 
     @cached_property
     def _quotas(self) -> RequestBatcher[tuple[str, Mapping[str, float | None]]]:
         return RequestBatcher(self._alter_quotas, about=lambda change: change[0])
 
     async def _alter_quotas(self, changes: Sequence[tuple[str, Mapping[str, float | None]]]) -> list[Exception | None]:
-        entry = AlterClientQuotasRequest.EntryData
-        request = AlterClientQuotasRequest(
-            entries=[
-                entry(
-                    entity=[entry.EntityData(entity_type="user", entity_name=user)],
-                    ops=[
-                        entry.OpData(key=key, value=float(value or 0), remove=value is None)
-                        for key, value in wanted.items()
-                    ],
-                )
-                for user, wanted in changes
-            ],
-            validate_only=False,
-        )
-        response = await self.write(request, "quotas")
+        entries = [_quota_entry({"user": user}, wanted) for user, wanted in changes]
+        response = await self.write(AlterClientQuotasRequest(entries=entries, validate_only=False), "quotas")
         errors = {
             (user := result.entity[0].entity_name): error_of(
                 result.error_code, f"quotas of {user}", result.error_message
@@ -260,6 +280,14 @@ class SecurityAdmin(Channel):
             for result in response.entries
         }
         return [errors.get(user) for user, _ in changes]
+
+
+def _quota_entry(entity: Mapping[str, str | None], changes: Mapping[str, float | None]) -> Any:
+    entry = AlterClientQuotasRequest.EntryData
+    return entry(
+        entity=[entry.EntityData(entity_type=type_, entity_name=name) for type_, name in entity.items()],
+        ops=[entry.OpData(key=key, value=float(value or 0), remove=value is None) for key, value in changes.items()],
+    )
 
 
 def _filter(which: AclBinding | str) -> Any:
@@ -292,18 +320,18 @@ def describe_acl(acl: AclBinding) -> str:
 
 def _binding(resource: Any, acl: Any) -> AclBinding:
     return AclBinding(
-        _word(RESOURCES, resource.resource_type),
+        _word(_RESOURCE_WORDS, resource.resource_type),
         resource.resource_name,
-        _word(PATTERNS, resource.pattern_type),
+        _word(_PATTERN_WORDS, resource.pattern_type),
         acl.principal,
         acl.host,
-        _word(OPERATIONS, acl.operation),
-        _word(PERMISSIONS, acl.permission_type),
+        _word(_OPERATION_WORDS, acl.operation),
+        _word(_PERMISSION_WORDS, acl.permission_type),
     )
 
 
-def _word(words: Mapping[str, int], number: int) -> str:
-    return next((word for word, value in words.items() if value == number), str(number))
+def _word(words: Mapping[int, str], number: int) -> str:
+    return words.get(number) or str(number)
 
 
 def _number(words: Mapping[str, int], word: str) -> int:

@@ -64,3 +64,27 @@ class UnregisterControllerRequest(ApiMessage, load_json=_HERE):  # type: ignore[
 
 class UnregisterControllerResponse(ApiMessage, load_json=_HERE):  # type: ignore[misc,call-arg] # the library ships no types
     """The answer."""
+
+
+class ShareGroupDescribeRequest(ApiMessage, load_json=_HERE):  # type: ignore[misc,call-arg] # the library ships no types
+    """Share groups, with their members (KIP-932)."""
+
+
+class ShareGroupDescribeResponse(ApiMessage, load_json=_HERE):  # type: ignore[misc,call-arg] # the library ships no types
+    """The answer."""
+
+
+class DescribeShareGroupOffsetsRequest(ApiMessage, load_json=_HERE):  # type: ignore[misc,call-arg] # the library ships no types
+    """Start offsets of share groups, with their lag (KIP-1226)."""
+
+
+class DescribeShareGroupOffsetsResponse(ApiMessage, load_json=_HERE):  # type: ignore[misc,call-arg] # the library ships no types
+    """The answer."""
+
+
+class AlterShareGroupOffsetsRequest(ApiMessage, load_json=_HERE):  # type: ignore[misc,call-arg] # the library ships no types
+    """New start offsets of a share group without members (KIP-932)."""
+
+
+class AlterShareGroupOffsetsResponse(ApiMessage, load_json=_HERE):  # type: ignore[misc,call-arg] # the library ships no types
+    """The answer."""

@@ -32,8 +32,8 @@ ALERTS: Final = Panel(
     "Firing alerts of Sluice and its clusters. A click opens the runbook. Prometheus needs the chart's rules.",
     (
         Query(
-            "sum by (severity, alertname, namespace, exported_namespace, cluster, broker, kind, name, group, topic)"
-            ' (ALERTS{alertname=~"Sluice.*",alertstate="firing"})'
+            "sum by (severity, alertname, namespace, exported_namespace, cluster, cluster_namespace, broker, kind,"
+            ' name, group, topic) (ALERTS{alertname=~"Sluice.*",alertstate="firing"})'
         ),
     ),
     Show.TABLE,
@@ -58,10 +58,16 @@ def not_ready(title: str, kinds: str, namespaces: str = "") -> Panel:
     )
 
 
+def of_groups(metric: str, more: str = "") -> str:
+    """Series of the cluster's groups. Their ``namespace`` is the ConsumerGroup's, which needn't be the cluster's."""
+    beside = f'{metric}{{{OF_CLUSTER},cluster_namespace=""{more}}}'
+    elsewhere = f'{metric}{{cluster_namespace="$kafka_namespace",cluster="$cluster"{more}}}'
+    return f"({beside} or {elsewhere})"
+
+
 def behind(width: int, groups: str = "") -> Panel:
     """Groups that are behind, the last one first."""
-    selected = OF_CLUSTER + groups
-    query = f"sort_desc(topk(10, max by (group) (sluice_consumer_group_lag_seconds{{{selected}}})))"
+    query = f"sort_desc(topk(10, max by (group) {of_groups('sluice_consumer_group_lag_seconds', groups)}))"
     return Panel(
         "Groups behind",
         "Age of the oldest record that a group hasn't consumed, of groups with a ConsumerGroup object.",

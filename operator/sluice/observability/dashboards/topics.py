@@ -12,20 +12,31 @@ from sluice.observability.dashboards.shared import (
     SECONDS_BEHIND,
     behind,
     not_ready,
+    of_groups,
 )
 
+_MAYBE_OURS: Final = 'cluster="$cluster",cluster_namespace=~"|$kafka_namespace"'
+"""A variable has only one selector, so it also offers groups of other clusters of the same name. Panels show none."""
 _VARIABLES: Final = (
     *CLUSTER,
-    Variable("group", "Group", f"label_values(sluice_consumer_group_lag_records{{{OF_CLUSTER}}}, group)", every=True),
+    Variable("group", "Group", f"label_values(sluice_consumer_group_lag_records{{{_MAYBE_OURS}}}, group)", every=True),
     Variable("topic", "Topic", f"label_values(kafka_log_log_size{{{OF_CLUSTER}}}, topic)", every=True),
 )
-_GROUPS: Final = f'{OF_CLUSTER},group=~"$group",topic=~"$topic"'
+_GROUPS: Final = ',group=~"$group",topic=~"$topic"'
+_RECORDS: Final = of_groups("sluice_consumer_group_lag_records", _GROUPS)
+_SECONDS: Final = of_groups("sluice_consumer_group_lag_seconds", _GROUPS)
+_BUDGET_LEFT: Final = of_groups("sluice_consumer_group_error_budget_left_ratio", ',group=~"$group"')
+_BURN_RATE: Final = of_groups("sluice_consumer_group_error_budget_burn_rate", ',group=~"$group",window="1h"')
 _TOPICS: Final = f'{OF_CLUSTER},topic=~"$topic",topic!=""'
 """Kafka has a sum of all topics, too, which is that without a name."""
 
 
 def _by_topic(title: str, says: str, query: str, unit: str) -> Panel:
     return Panel(title, says, (Query(f"topk(10, {query})", "{{topic}}"),), unit=unit, none="Nothing yet")
+
+
+def _budget(title: str, says: str, query: str, unit: str) -> Panel:
+    return Panel(title, says, (Query(query, "{{group}}"),), unit=unit, none="No group has a targetPercent", width=12)
 
 
 def _traffic(title: str, says: str, metric: str, unit: str) -> Panel:
@@ -42,14 +53,13 @@ DASHBOARD: Final = Dashboard(
         (
             "Who waits?",
             (
-                behind(8, ',group=~"$group",topic=~"$topic"'),
+                behind(8, _GROUPS),
                 Panel(
                     "Partitions that are behind most",
                     "Records between a group's committed offset and the end of the partition.",
                     (
                         Query(
-                            "sort_desc(topk(20, max by (group, topic, partition)"
-                            f" (sluice_consumer_group_lag_records{{{_GROUPS}}}) > 0))",
+                            f"sort_desc(topk(20, max by (group, topic, partition) {_RECORDS} > 0))",
                             "records",
                         ),
                     ),
@@ -69,7 +79,7 @@ DASHBOARD: Final = Dashboard(
                     "Age of the oldest record that isn't consumed. In gaps, it isn't known.",
                     (
                         Query(
-                            f"max by (group, topic) (sluice_consumer_group_lag_seconds{{{_GROUPS}}})",
+                            f"max by (group, topic) {_SECONDS}",
                             "{{group}}: {{topic}}",
                         ),
                     ),
@@ -82,11 +92,23 @@ DASHBOARD: Final = Dashboard(
                     "If it keeps growing, the group needs more consumers, or faster ones.",
                     (
                         Query(
-                            f"sum by (group, topic) (sluice_consumer_group_lag_records{{{_GROUPS}}})",
+                            f"sum by (group, topic) {_RECORDS}",
                             "{{group}}: {{topic}}",
                         ),
                     ),
                     width=12,
+                ),
+                _budget(
+                    "Error budget left",
+                    "Share of the last 30 days' budget; the ten groups with least.",
+                    f"bottomk(10, min by (group) {_BUDGET_LEFT})",
+                    "percentunit",
+                ),
+                _budget(
+                    "Burn rate",
+                    "Over one hour; the ten fastest. At 1 the budget lasts exactly 30 days.",
+                    f"topk(10, max by (group) {_BURN_RATE})",
+                    "short",
                 ),
             ),
         ),

@@ -147,7 +147,8 @@ def address_problem(missing: Sequence[str], listeners: Iterable[Listener]) -> Pr
     return Problem(
         Reason.WAITING_FOR_ADDRESS,
         f"Kubernetes has assigned no address to Service {', '.join(missing[:5])} yet. Brokers without an address"
-        f" aren't created or changed, because brokers tell clients their addresses; listeners for outside: {outside}",
+        " aren't created or changed, because brokers tell clients their addresses. Listeners that need an address:"
+        f" {outside}",
         waiting=True,
     )
 

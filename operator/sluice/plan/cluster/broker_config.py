@@ -1,9 +1,4 @@
-"""Configuration of nodes: which keys are dynamic (changed in a running cluster), and ``server.properties`` of the rest.
-
-Whether a key is dynamic is decided by a table and not by asking a broker: the answer must be the same before the first
-broker runs and after, or a new cluster would be restarted once it has started. A test compares the table with what
-brokers of each version say (``isReadOnly``).
-"""
+"""Configuration of nodes: dynamic settings, which change in a running cluster, and ``server.properties``."""
 
 from __future__ import annotations
 
@@ -17,80 +12,15 @@ from sluice.api.listener import Listener
 from sluice.api.user import AuthenticationType
 from sluice.manifests import names
 from sluice.manifests.node import Node
+from sluice.plan.cluster.dynamic_keys import DYNAMIC_KEYS
 from sluice.plan.kafka_types import ConfigValue
 from sluice.plan.text import count
 from sluice.plan.topic.default_retention import DEFAULTS, in_milliseconds
 
-CONFIG_FOLDER: Final = "/etc/kafka/config"
 TLS_FOLDER: Final = "/etc/kafka/tls"
+LISTENERS_FOLDER: Final = "/etc/kafka/listeners"
+"""Files that the kubelet updates while a broker runs; only with ``spec.keys``."""
 DATA_FOLDER: Final = "/var/lib/kafka/data"
-
-DYNAMIC_KEYS: Final[frozenset[str]] = frozenset(
-    {
-        "background.threads",
-        "compression.gzip.level",
-        "compression.lz4.level",
-        "compression.type",
-        "compression.zstd.level",
-        "follower.fetch.last.tiered.offset.enable",
-        "group.consumer.assignment.interval.ms",
-        "group.coordinator.cached.buffer.max.bytes",
-        "group.share.assignment.interval.ms",
-        "group.streams.assignment.interval.ms",
-        "log.cleaner.backoff.ms",
-        "log.cleaner.dedupe.buffer.size",
-        "log.cleaner.delete.retention.ms",
-        "log.cleaner.io.buffer.load.factor",
-        "log.cleaner.io.buffer.size",
-        "log.cleaner.io.max.bytes.per.second",
-        "log.cleaner.max.compaction.lag.ms",
-        "log.cleaner.min.cleanable.ratio",
-        "log.cleaner.min.compaction.lag.ms",
-        "log.cleaner.threads",
-        "log.cleanup.policy",
-        "log.flush.interval.messages",
-        "log.flush.interval.ms",
-        "log.index.interval.bytes",
-        "log.index.size.max.bytes",
-        "log.local.retention.bytes",
-        "log.local.retention.ms",
-        "log.message.timestamp.after.max.ms",
-        "log.message.timestamp.before.max.ms",
-        "log.message.timestamp.type",
-        "log.preallocate",
-        "log.retention.bytes",
-        "log.retention.ms",
-        "log.roll.jitter.ms",
-        "log.roll.ms",
-        "log.segment.bytes",
-        "log.segment.delete.delay.ms",
-        "max.connection.creation.rate",
-        "max.connections",
-        "max.connections.per.ip",
-        "max.connections.per.ip.overrides",
-        "message.max.bytes",
-        "min.insync.replicas",
-        "num.io.threads",
-        "num.network.threads",
-        "num.recovery.threads.per.data.dir",
-        "num.replica.fetchers",
-        "producer.id.expiration.ms",
-        "remote.fetch.max.wait.ms",
-        "remote.list.offsets.request.timeout.ms",
-        "remote.log.index.file.cache.total.size.bytes",
-        "remote.log.manager.copier.thread.pool.size",
-        "remote.log.manager.copy.max.bytes.per.second",
-        "remote.log.manager.expiration.thread.pool.size",
-        "remote.log.manager.fetch.max.bytes.per.second",
-        "remote.log.manager.follower.thread.pool.size",
-        "remote.log.reader.threads",
-        "share.coordinator.cached.buffer.max.bytes",
-        "transaction.partition.verification.enable",
-    }
-)
-"""Keys that every version of Kafka that Sluice runs takes as default of all brokers while they run.
-
-Those that only a later version takes so need a restart: what an upgrade does must not depend on where it has got to."""
 
 COPIES: Final[Mapping[str, str]] = {
     "default.replication.factor": "min.insync.replicas",
@@ -143,6 +73,7 @@ class Layout:
     tls_folder: str = TLS_FOLDER
     data_folder: str = DATA_FOLDER
     metrics_port: int = names.METRICS_PORT
+    listeners_folder: str = LISTENERS_FOLDER
 
 
 @dataclass(frozen=True)
@@ -154,12 +85,16 @@ class ClusterConfig:
         brokers: number of brokers.
         config: the user's configuration; only its static keys are used here.
         logins: whether nodes have `LOGIN_CLASSES`.
+        tokens: brokers' settings for listeners that take tokens.
+        reloads: whether brokers have their listeners' keys in `LISTENERS_FOLDER`.
     """
 
     controllers: Sequence[str]
     brokers: int
     config: Mapping[str, str] = field(default_factory=dict)
     logins: bool = False
+    tokens: Mapping[str, str] = field(default_factory=dict)
+    reloads: bool = False
 
 
 def endpoints(node: Node, listeners: Sequence[Listener], advertised: Mapping[str, str]) -> list[Endpoint]:
@@ -234,7 +169,7 @@ def min_insync(brokers: int) -> int:
 def copies_refused(config: Mapping[str, str], brokers: int) -> Iterator[str]:
     """Reasons to refuse a cluster's replication settings with this number of brokers.
 
-    Kafka would start with them, and fail only later: to create an internal topic, or to reach a quorum for a write.
+    Kafka would start with them, and later fail to create an internal topic, or require fewer in-sync replicas.
     """
     for copies_key, in_sync_key in COPIES.items():
         settings = {key: config[key].strip() for key in (copies_key, in_sync_key) if key in config}
@@ -249,21 +184,21 @@ def copies_refused(config: Mapping[str, str], brokers: int) -> Iterator[str]:
             )
         elif int(settings.get(in_sync_key, "1")) > copies:
             yield (
-                f"spec.config {in_sync_key} {settings[in_sync_key]} is above {copies_key} {copies}, so that writes "
-                "would always fail: lower the first, or raise the second"
+                f"spec.config {in_sync_key} {settings[in_sync_key]} is above {copies_key} {copies}, but no more "
+                "replicas can be in sync than there are: lower the first, or raise the second"
             )
 
 
-def unwritable(config: Mapping[str, str], brokers: int) -> Iterator[str]:
-    """Numbers of copies below what has to be in sync by a default: such topics take no record that needs all copies."""
+def too_few_copies(config: Mapping[str, str], brokers: int) -> Iterator[str]:
+    """Replication factors below the minimum of in-sync replicas, which Kafka 4 then lowers without a word."""
     ours = {**defaults(brokers), "min.insync.replicas": str(min_insync(brokers))}
     for copies_key, in_sync_key in COPIES.items():
         in_sync_key = in_sync_key or "min.insync.replicas"
         copies, in_sync = config.get(copies_key, "").strip(), config.get(in_sync_key, ours[in_sync_key]).strip()
         if WHOLE.fullmatch(copies) and WHOLE.fullmatch(in_sync) and int(copies) < int(in_sync):
             yield (
-                f"spec.config {copies_key} {copies} is below {in_sync_key} {in_sync}, so that Kafka refuses "
-                f"writes to topics that it creates with these defaults. Raise {copies_key}, or set {in_sync_key} "
+                f"spec.config {copies_key} {copies} is below {in_sync_key} {in_sync}, so Kafka would "
+                f"acknowledge writes with fewer replicas than that. Raise {copies_key}, or set {in_sync_key} "
                 f"to {copies}"
             )
 
@@ -347,10 +282,17 @@ def server_properties(
         settings["controller.quorum.fetch.timeout.ms"] = str(_silence_borne(node.id))
     if node.pool.rack is not None and node.is_broker:
         settings["broker.rack"] = node.pool.rack
+    reloads = cluster.reloads and node.is_broker
     for endpoint in keyed:
-        settings |= _security(endpoint, layout)
+        # The quorum's client never reloads its files.
+        settings |= _security(endpoint, layout, reloaded=reloads and endpoint.name != names.CONTROLLER_LISTENER)
+    if reloads:
+        # Otherwise Kafka refuses a certificate with another subject or fewer names, and says so only in its log.
+        settings |= {"ssl.allow.dn.changes": "true", "ssl.allow.san.changes": "true"}
     if cluster.logins:
         settings |= LOGIN_CLASSES
+    if node.is_broker:
+        settings |= cluster.tokens
     settings |= defaults(cluster.brokers)
     settings |= static(cluster.config)
     return "".join(f"{key}={_escape(value)}\n" for key, value in sorted(settings.items()))
@@ -359,6 +301,18 @@ def server_properties(
 def has_logins(properties: str) -> bool:
     """Whether a node with this ``server.properties`` understands logins."""
     return {f"{key}={value}" for key, value in LOGIN_CLASSES.items()} <= set(properties.splitlines())
+
+
+def keystore_file(listener: str) -> str:
+    """Name of a listener's keystore in `LISTENERS_FOLDER`."""
+    return f"keystore-{listener.lower()}.pem"
+
+
+def broker_ports(properties: str) -> dict[str, int]:
+    """Ports by listener name in a node's ``server.properties``, without the controller's."""
+    line = next((line for line in properties.splitlines() if line.startswith("listeners=")), "")
+    ports = {name: int(port) for name, port in re.findall(r"([^=,]+)://[^,]*:([0-9]+)", line)}
+    return {name: port for name, port in ports.items() if name != names.CONTROLLER_LISTENER}
 
 
 def _silence_borne(controller: int) -> int:
@@ -377,17 +331,19 @@ def static(config: Mapping[str, str]) -> dict[str, str]:
     return {key: value for key, value in in_milliseconds(config).items() if key not in DYNAMIC_KEYS and may_set(key)}
 
 
-def _security(endpoint: Endpoint, layout: Layout) -> dict[str, str]:
+def _security(endpoint: Endpoint, layout: Layout, *, reloaded: bool) -> dict[str, str]:
+    folder = layout.listeners_folder if reloaded else layout.tls_folder
+    keystore = keystore_file(endpoint.name) if reloaded else "keystore.pem"
     prefix = f"listener.name.{endpoint.name.lower()}"
     settings = {
         f"{prefix}.ssl.keystore.type": "PEM",
-        f"{prefix}.ssl.keystore.location": f"{layout.tls_folder}/keystore.pem",
+        f"{prefix}.ssl.keystore.location": f"{folder}/{keystore}",
     }
     if endpoint.truststore is not None:
         settings |= {
             f"{prefix}.ssl.client.auth": "required",
             f"{prefix}.ssl.truststore.type": "PEM",
-            f"{prefix}.ssl.truststore.location": f"{layout.tls_folder}/{endpoint.truststore}",
+            f"{prefix}.ssl.truststore.location": f"{folder}/{endpoint.truststore}",
         }
     if endpoint.authentication is AuthenticationType.SCRAM_SHA_512:
         mechanism = endpoint.authentication.value

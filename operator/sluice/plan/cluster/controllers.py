@@ -53,7 +53,9 @@ def next_step(
     if not (absent or former or emptied):
         return None
     if len(quorum.caught_up) < quorum.majority:
-        return Wait("controllers get or lose a vote only while most of them are caught up")
+        return Wait(
+            "voters are added to or removed from the quorum only while a majority of the controllers is caught up"
+        )
     if emptied:
         return Remove(emptied[0].id, emptied[0].directory_id)
     ready = [controller for controller in absent if controller in following]
@@ -106,7 +108,8 @@ class Departure:
             )
         if not self.forgets:
             return (
-                "controllers can be removed from metadata version 4.4 on: upgrade Kafka, and raise its feature levels"
+                "controllers can be removed only with metadata version 4.4 or later: upgrade Kafka, and raise its"
+                " feature levels"
             )
         if self.draining:
             return "brokers that are being removed still have replicas"

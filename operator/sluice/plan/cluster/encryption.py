@@ -151,7 +151,7 @@ def _class_doubt(body: Body) -> str | None:
     # Rook puts its namespace before the name of Ceph's driver.
     parameter = PARAMETERS.get(_CEPH if provisioner.endswith(f".{_CEPH}") else provisioner)
     if parameter is None:
-        return f"Sluice doesn't know whether provisioner {provisioner} does"
+        return f"Sluice doesn't know whether provisioner {provisioner} encrypts volumes"
     values = {
         value
         for key, value in (body.get("parameters") or {}).items()

@@ -129,8 +129,8 @@ def begun_otherwise(identity: Identity, pools: Sequence[NodePool]) -> Problem | 
         return None
     return Problem(
         Reason.CREATING_NODES,
-        f"{named('controller', missing, 'are')} still needed: the cluster has begun with all controllers of its first "
-        "spec, and they have never been complete. Restore the former spec.nodePools until the cluster is ready. If it "
-        "holds no data yet, you can start again instead: delete the MessagingCluster, its PersistentVolumeClaims and "
-        "its identity Secret, and create it again",
+        f"{named('controller', missing, 'are')} still needed: the first quorum consists of all controllers of the"
+        " cluster's first spec, and it has never been complete. Restore the former spec.nodePools until the cluster"
+        " is ready. If it holds no data yet, you can start again instead: delete the MessagingCluster, its"
+        " PersistentVolumeClaims and its identity Secret, and create it again",
     )

@@ -16,7 +16,7 @@ from pydantic import ValidationError
 from sluice.api.cluster import MessagingClusterSpec, NodePool, Role
 from sluice.api.listener import Listener, ListenerType
 from sluice.api.reading import read
-from sluice.plan.cluster.broker_config import unwritable
+from sluice.plan.cluster.broker_config import too_few_copies
 from sluice.plan.cluster.volumes import quantity
 from sluice.plan.tenant.overlaps import overlaps
 
@@ -39,7 +39,7 @@ def conflicts(spec: MessagingClusterSpec) -> list[str]:
         *(sentence for pool in pools for sentence in (*_quantities(pool), *_heap(pool))),
         *(sentence for listener in spec.listeners for sentence in _listener(listener, brokers)),
         *_shared_hosts(spec.listeners),
-        *unwritable(spec.config, brokers),
+        *too_few_copies(spec.config, brokers),
     ]
 
 
@@ -59,8 +59,9 @@ def _namespaces(spec: MessagingClusterSpec) -> Iterator[str]:
     for name in spec.allowed_namespaces:
         if name != "*" and not _NAMESPACE.fullmatch(name):
             yield (
-                f"allowedNamespaces has {name}, which can't be the name of a namespace, so it allows none, and Users "
-                "there lose their rights. Write the name of each namespace, or * alone for all"
+                f"allowedNamespaces has {name}, which can't be the name of a namespace, so this entry allows no"
+                " namespace, and Users in the namespace that you meant lose their rights. Write the name of each"
+                " namespace, or * alone for all"
             )
 
 
@@ -96,8 +97,8 @@ def _listener(listener: Listener, brokers: int) -> Iterator[str]:
         return
     if not _is_host(host.replace("{nodeId}", "0")):
         yield (
-            f"listener {listener.name} has advertisedHost {host}, which is neither a host name nor an IP address: "
-            "clients can't connect to it. Leave out the port and everything else"
+            f"listener {listener.name} has advertisedHost {host}, which is neither a host name nor an IP address:"
+            " clients can't connect to it. Write only the host, without a port or anything else"
         )
     elif listener.type is ListenerType.LOAD_BALANCER and "{nodeId}" not in host and brokers > 1:
         yield (

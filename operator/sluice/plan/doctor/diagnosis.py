@@ -139,7 +139,7 @@ def _pods(seen: Seen, now: datetime) -> Iterator[Finding]:
     for pod in seen.pods:
         marks = pod["metadata"].get("labels") or {}
         if labels.REPLAY_JOB in marks:
-            blocks = f"its share of ReplayJob {marks[labels.REPLAY_JOB]}"
+            blocks = f"this worker's share of ReplayJob {marks[labels.REPLAY_JOB]}"
         else:
             blocks = "partitions with no other replica in sync, and restarts of other nodes"
         yield from (of_sidecars(pod, now) if lacks_sidecars(pod) else of_pod(pod, blocks, now))

@@ -8,7 +8,7 @@ from datetime import datetime
 from typing import Any, Final
 
 from sluice.api.base import PAUSED_ANNOTATION
-from sluice.api.objects import key_of
+from sluice.api.objects import is_paused, key_of
 from sluice.api.reasons import Reason
 from sluice.manifests import labels
 from sluice.plan.cluster.spec_conflicts import known_conflicts
@@ -42,7 +42,7 @@ def most_down(cluster: Mapping[str, Any]) -> Iterator[Finding]:
 
 def is_stopped(cluster: Mapping[str, Any] | None, pods: Iterable[Mapping[str, Any]]) -> bool:
     """Whether somebody has paused a cluster and stopped all of its nodes, as for the night."""
-    if cluster is None or (cluster["metadata"].get("annotations") or {}).get(PAUSED_ANNOTATION) != "true":
+    if cluster is None or not is_paused(cluster):
         return False
     running = {pod["metadata"]["name"] for pod in pods if "deletionTimestamp" not in pod["metadata"]}
     nodes = (cluster.get("status") or {}).get("nodes") or ()

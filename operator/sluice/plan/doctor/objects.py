@@ -3,17 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from typing import Any, Final
 
 from sluice.api.base import PAUSED_ANNOTATION
-from sluice.api.objects import KINDS, Key, key_of
+from sluice.api.objects import KINDS, Key, is_paused, key_of
 from sluice.api.reading import read
 from sluice.api.reasons import Reason
 from sluice.api.storage_status import BrokerStorage, Room
 from sluice.plan.cluster.disk_forecast import warning
 from sluice.plan.doctor.finding import Finding, Gravity, moment
+from sluice.plan.user.restarts import TROUBLE
 
 Body = Mapping[str, Any]
 
@@ -64,6 +65,9 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
     Reason.INTERNAL_ERROR: Advice(Gravity.ERROR, _UNDER_WAY),
     Reason.CREATING_NODES: Advice(Gravity.ERROR, "clients, because the cluster isn't ready yet", _PODS, passing=True),
     Reason.WAITING_FOR_NODES: Advice(Gravity.ERROR, "rolling restarts, upgrades, and partitions on these nodes", _PODS),
+    Reason.CERTIFICATES_NOT_LOADED: Advice(Gravity.ERROR, "the renewal of certificates and CAs", _PODS),
+    Reason.CERTIFICATE_REFUSED: Advice(Gravity.ERROR, "the new certificate or CA; the present one stays in force"),
+    Reason.WAITING_FOR_CERTIFICATE: Advice(Gravity.WARNING, "the new certificate or CA", passing=True),
     Reason.MACHINE_LOST: Advice(Gravity.ERROR, "rolling restarts, upgrades, and partitions on these nodes"),
     Reason.DISK_FAILED: Advice(Gravity.ERROR, "rolling restarts, upgrades, and partitions on these nodes", _PODS),
     Reason.UNCLEAN_ELECTION: Advice(Gravity.WARNING, "reads and writes of the partition", _PODS),
@@ -75,6 +79,7 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
         passing=True,
     ),
     Reason.NOT_ENCRYPTED: Advice(Gravity.ERROR, "encryption at rest, and new volumes", "kubectl get storageclasses"),
+    Reason.TOKEN_KEYS_MISSING: Advice(Gravity.ERROR, "clients that log in with tokens"),
     Reason.WAITING_FOR_ADDRESS: Advice(
         Gravity.WARNING,
         "clients outside of Kubernetes",
@@ -103,7 +108,9 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
     ),
     Reason.VERSION_NOT_REACHABLE: Advice(Gravity.ERROR, "the new version"),
     Reason.SCALE_DOWN_REFUSED: Advice(Gravity.WARNING, "the removal of nodes"),
-    Reason.REASSIGNMENT_BLOCKED: Advice(Gravity.WARNING, "the removal of brokers, until others have their replicas"),
+    Reason.REASSIGNMENT_BLOCKED: Advice(
+        Gravity.WARNING, "the removal of brokers, until other brokers have taken over their replicas"
+    ),
     Reason.PARTITION_DECREASE: Advice(Gravity.ERROR, _SPEC),
     Reason.PARTITION_INCREASE_REFUSED: Advice(Gravity.ERROR, _SPEC),
     Reason.SHORTER_RETENTION_REFUSED: Advice(Gravity.ERROR, _SPEC),
@@ -119,29 +126,50 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
     ),
     Reason.IN_DELETION_WINDOW: Advice(
         Gravity.ERROR,
-        "the Topic, until it restores the deleted topic, or the window of that ends",
+        "use of the topic's name, until you restore the deleted topic or its deletion window ends",
         "kubectl -n {namespace} get deletedtopics.sluice.dev",
     ),
     Reason.BELOW_FLOOR: Advice(Gravity.ERROR, _SPEC),
     Reason.HOLD_BROKEN: Advice(Gravity.CRITICAL, "nothing else, but records that were to be kept are lost"),
     Reason.UNCONSUMED_AT_RISK: Advice(Gravity.WARNING, "nothing yet, but unconsumed records may be deleted soon"),
     Reason.UNCONSUMED_DELETED: Advice(Gravity.ERROR, "the group: it has missed records"),
+    Reason.FUTURE_RECORDS: Advice(
+        Gravity.WARNING, "records dated far ahead: Kafka keeps the records after them too long"
+    ),
     Reason.LATE_RECORDS: Advice(Gravity.WARNING, "records with old timestamps: Kafka deletes them early"),
+    Reason.BUDGET_BURNING: Advice(Gravity.WARNING, "nothing yet, but the group's error budget won't last"),
+    Reason.BUDGET_SPENT: Advice(Gravity.WARNING, _NOTHING),
+    Reason.NO_COMMITS: Advice(Gravity.WARNING, "the group, in the partitions in which it commits nothing"),
+    Reason.CANNOT_SLOW: Advice(Gravity.WARNING, "backpressure: producers may outrun the group, or fill a disk"),
+    Reason.SLOWED: Advice(Gravity.WARNING, "this User's producers, which Kafka slows"),
+    Reason.TOO_MANY_DEAD_LETTERS: Advice(Gravity.WARNING, "records that the group has failed to process"),
+    Reason.DEAD_LETTERS_UNKNOWN: Advice(Gravity.WARNING, "the limits of the group's dead letters"),
+    Reason.DEAD_LETTERS_DROPPED: Advice(
+        Gravity.ERROR, "dead letters: records that the group fails to process leave no trace"
+    ),
+    Reason.UNSUPPORTED: Advice(Gravity.ERROR, "the share group, or one of its settings"),
     Reason.SEARCHING: Advice(Gravity.WARNING, _ERASURE, passing=True),
     Reason.COMPACTING: Advice(Gravity.WARNING, _ERASURE, passing=True),
     Reason.EXPIRING: Advice(Gravity.NOTE, _ERASURE),
     Reason.KEY_NOT_FOUND: Advice(Gravity.WARNING, "the erasure, if the topic has the key in another spelling"),
     Reason.WRITTEN_AGAIN: Advice(Gravity.ERROR, _ERASURE),
     Reason.NOT_ERASED: Advice(Gravity.ERROR, _ERASURE),
+    Reason.RIGHTS_DIFFER: Advice(Gravity.ERROR, "the rotation of the User's password"),
+    Reason.ROLLOUT_STUCK: Advice(Gravity.ERROR, "the restarts of the User's other clients"),
+    Reason.WORKLOAD_NOT_FOUND: Advice(Gravity.WARNING, "the restart of that client after a rotation"),
+    Reason.MANUAL_RESTART_NEEDED: Advice(Gravity.ERROR, "that client, once its former credentials have ended"),
     Reason.LAGGING: Advice(Gravity.WARNING, _NOTHING),
     Reason.LAG_UNKNOWN: Advice(Gravity.WARNING, "nothing, but the group's lag isn't known", passing=True),
     Reason.POSITION_OUT_OF_RANGE: Advice(Gravity.ERROR, "the group: it may skip records, or stop"),
+    Reason.OFFSETS_LOST: Advice(Gravity.ERROR, "the group: it may skip or repeat records"),
     Reason.TOPIC_NOT_FOUND: Advice(
         Gravity.WARNING, "the object, until that topic exists", "kubectl -n {namespace} get topics.sluice.dev"
     ),
     Reason.PLANNED: Advice(Gravity.WARNING, _REST, passing=True),
     Reason.AWAITING_APPROVAL: Advice(
-        Gravity.WARNING, "the replay, until others approve its plan", "kubectl sluice replay plan {name} -n {namespace}"
+        Gravity.WARNING,
+        "the replay, until other users approve its plan",
+        "kubectl sluice replay plan {name} -n {namespace}",
     ),
     Reason.HOLDING: Advice(Gravity.WARNING, _REST, passing=True),
     Reason.SUSPENDED: Advice(Gravity.NOTE, _REST, "kubectl sluice replay resume {name} -n {namespace}"),
@@ -179,13 +207,18 @@ def of_object(body: Body, now: datetime) -> Iterator[Finding]:
     lag = conditions.get("LagWithinObjective")
     if lag is not None and lag["status"] == "False" and lag["reason"] != ready["reason"]:
         yield from _unready(key, lag, now)
-    for promise in filter(None, map(conditions.get, ("KeptUntilConsumed", "FloorKept"))):
+    if (letters := conditions.get("DeadLettersWithinLimit")) is not None and letters["status"] == "False":
+        yield from _unready(key, letters, now)
+    if (clients := conditions.get("ClientsRestarted")) is not None and clients["reason"] in TROUBLE:
+        yield from _unready(key, clients, now)
+    for promise in filter(None, map(conditions.get, ("KeptUntilConsumed", "FloorKept", "CeilingKept", "OffsetsKept"))):
         if promise["reason"] not in (Reason.KEPT, ready["reason"]):
             yield from _unready(key, promise, now)
     if key.kind == "MessagingCluster" and ready["status"] == "True":
         yield from _postponed(body, key, ready)
         yield from _relocated(body, key, ready, conditions.get("Reconciling"), now)
     yield from _filling(body, key)
+    yield from _safeguards(key, conditions, now)
 
 
 def command(template: str, key: Key) -> str:
@@ -214,8 +247,26 @@ def _unready(key: Key, condition: Body, now: datetime, ended: str | None = None)
     yield Finding(gravity, key, word, what, advice.blocks, command(advice.next, key), since)
 
 
+def _safeguards(key: Key, conditions: Mapping[str, Body], now: datetime) -> Iterator[Finding]:
+    """A slowed User, and a group with trouble in its budget, commits, backpressure or snapshots. Both may be ready."""
+    if (slowed := conditions.get("Slowed")) is not None:
+        yield from _unready(key, {**slowed, "reason": Reason.SLOWED.value}, now)
+    for other in conditions.values():
+        if (
+            other.get("reason") in (Reason.BUDGET_BURNING, Reason.BUDGET_SPENT, Reason.NO_COMMITS)
+            and other["type"] != "Ready"
+        ):
+            yield from _unready(key, other, now)
+    if (backpressure := conditions.get("Backpressure")) is not None and backpressure["reason"] == Reason.CANNOT_SLOW:
+        yield from _unready(key, backpressure, now)
+    if (snapshots := conditions.get("SnapshotsTaken")) is not None and snapshots["status"] != "True":
+        if snapshots["reason"] == conditions["Ready"]["reason"]:
+            return
+        yield from (replace(one, blocks="new snapshots of the group") for one in _unready(key, snapshots, now))
+
+
 def _paused(body: Body, key: Key) -> Iterator[Finding]:
-    if (body["metadata"].get("annotations") or {}).get(PAUSED_ANNOTATION) == "true":
+    if is_paused(body):
         blocks = "every change of the object, and the renewal of its certificates"
         yield Finding(
             Gravity.WARNING,

@@ -10,7 +10,7 @@ from typing import Any, Final
 from sluice.api.objects import Key
 from sluice.manifests import labels
 from sluice.plan.cluster.failover.lost_machines import homes, lost
-from sluice.plan.cluster.failover.termination_message import DiskTrouble, last_words
+from sluice.plan.cluster.failover.termination_message import DiskTrouble, termination_message
 from sluice.plan.doctor.finding import Finding, Gravity, moment
 from sluice.plan.doctor.storage import no_volume
 from sluice.plan.text import times
@@ -82,7 +82,7 @@ def of_pod(pod: Body, blocks: str, now: datetime) -> Iterator[Finding]:
 
 def of_sidecars(pod: Body, now: datetime) -> Iterator[Finding]:
     """Findings about unready sidecars, in a pod in which Kafka itself is ready."""
-    for finding in of_pod(pod, "what this container does; Kafka serves without it", now):
+    for finding in of_pod(pod, "only this sidecar's own work; Kafka keeps running without it", now):
         yield replace(finding, gravity=max(finding.gravity, Gravity.WARNING))
 
 
@@ -109,7 +109,9 @@ def of_volume(claim: Body, classes: Sequence[Body], now: datetime) -> Iterator[F
     then = f"kubectl -n {key.namespace} describe persistentvolumeclaim {key.name}"
     if (since := moment(meta.get("deletionTimestamp"))) is not None:
         what = "it is being deleted: its data will be gone as soon as no pod uses it"
-        yield _finding(Gravity.ERROR, key, "Terminating", what, "nothing yet; soon the data of its node", then, since)
+        yield _finding(
+            Gravity.ERROR, key, "Terminating", what, "nothing yet, but its node will soon lose its data", then, since
+        )
         return
     created = moment(meta.get("creationTimestamp"))
     if status.get("phase") == "Lost":
@@ -166,7 +168,7 @@ def of_machine(node: Body, pods: Sequence[Body]) -> Iterator[Finding]:
 
 def _disk(key: Key, meta: Body, container: Body, blocks: str) -> list[Finding]:
     """A node that runs, and waits for a disk that Kafka can work with."""
-    words = last_words(container)
+    words = termination_message(container)
     if words.disk is None:
         return []
     at = moment(((container.get("lastState") or {}).get("terminated") or {}).get("finishedAt"))
@@ -191,8 +193,8 @@ def _stuck(key: Key, container: Body, blocks: str) -> Iterator[Finding]:
         yield _finding(Gravity.ERROR, key, reason, what, blocks, _describe(key), at)
     elif reason == "CrashLoopBackOff":
         word = "OOMKilled" if ended.get("reason") == "OOMKilled" else reason
-        what = f"it has crashed {times(container.get('restartCount', 0))}; the latest end: {_how(ended)}"
-        words = last_words(container)
+        what = f"it has crashed {times(container.get('restartCount', 0))}; last termination: {_how(ended)}"
+        words = termination_message(container)
         what += f": {detail}" if (detail := words.error or words.said) else ""
         yield _finding(Gravity.ERROR, key, word, what, blocks, _logs(key, previous=True), at)
     elif reason.endswith("Error"):
@@ -207,7 +209,7 @@ def _died(key: Key, containers: Sequence[Body], blocks: str, now: datetime) -> I
         if at is None or now - at > _RECENT or not container.get("restartCount"):
             continue
         word = "OOMKilled" if ended.get("reason") == "OOMKilled" else "Restarted"
-        how = f"it was restarted {times(container['restartCount'])}; the latest end: {_how(ended)}"
+        how = f"it was restarted {times(container['restartCount'])}; last termination: {_how(ended)}"
         yield _finding(Gravity.WARNING, key, word, how, blocks, _logs(key, previous=True), at)
 
 

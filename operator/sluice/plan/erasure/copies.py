@@ -59,7 +59,7 @@ def copies(start: Where, replays: Sequence[Replay], key: bytes | None) -> list[C
         feeds = (id(replay), source) in feeding
         if feeds and source not in reached and replay.begun:
             if target == start:
-                places[_named(source, start), f"by ReplayJob {replay.job}, {start.topic} has records from there"] = None
+                places[_named(source, start), f"it is a source of {start.topic}, through ReplayJob {replay.job}"] = None
             else:  # its dead letters, or the target of a replay whose dead letters these are
                 places[_named(target, start), why] = None
         if feeds or source in reached:
@@ -98,9 +98,13 @@ def _ways(replay: Replay) -> Iterator[tuple[Where, Where, str]]:
         for to in targets:
             yield here, Where(replay.target, to), f"{job} {did} records of {name} there"
         if dead is not None:
-            yield here, Where(replay.target, dead), f"{job} has it for dead letters of {name}"
+            yield here, Where(replay.target, dead), f"{job} uses it for dead letters of {name}"
         for one in redriven:
-            yield Where(replay.source, one["origin"]), here, f"it has dead letters of {one['origin']}, by {job}"
+            yield (
+                Where(replay.source, one["origin"]),
+                here,
+                (f"it has dead letters of {one['origin']}, which {job} redrives"),
+            )
 
 
 def _in_sluice(replay: Replay, key: bytes | None) -> Iterator[tuple[str, str]]:

@@ -51,7 +51,7 @@ class Seen:
         """In words, that this isn't the Kafka that was searched; None if it is."""
         if plan.cluster_id in (None, self.kafka):
             return None
-        return f"{self.cluster.key} now leads to another Kafka, and the key may still be in cluster {plan.cluster_id}"
+        return f"{self.cluster.key} now points to another Kafka, and the key may still be in cluster {plan.cluster_id}"
 
     @property
     def young(self) -> str | None:
@@ -135,6 +135,6 @@ def _too_early(erasure: Erasure, seen: Seen) -> str | None:
         return None
     return (
         f"topic {erasure.spec.topic} keeps superseded records for {long} ({MIN_LAG}), and an erasure would have Kafka"
-        " remove those of all keys now. To accept that, erase the key with spec.allowEarlyCompaction"
+        " remove the superseded records of all keys now. To accept that, erase the key with spec.allowEarlyCompaction"
         " (--allow-early-compaction)"
     )

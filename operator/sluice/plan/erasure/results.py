@@ -59,8 +59,8 @@ def not_found(name: str, key: bytes, now: datetime) -> ErasureResult:
     space = " The key begins or ends with a space or a line break." if key != key.strip() else ""
     message = (
         f"no record of topic {name} has this key, so nothing was erased.{space} Keys are compared byte for byte: check"
-        " its spelling, and how producers encode it (quotes of JSON, Avro, a schema's id). Or its records are gone"
-        " already"
+        " its spelling, and how producers encode it (quotes of JSON, Avro, a schema's id). It is also possible that"
+        " the key's records are gone already"
     )
     return ErasureResult(phase=ErasurePhase.KEY_NOT_FOUND, at=now, message=message)
 
@@ -82,7 +82,7 @@ def by_retention(
     )
     expression = " (status.result.rewrite is its select.value.cel)" if rewrite else ""
     way = (
-        f"They can't go earlier, because {promise(name, seen.floors[0])}"
+        f"They can't be removed earlier, because {promise(name, seen.floors[0])}"
         if seen.floors
         else f"To be rid of them{' earlier' if gone_by else ''}, copy the other records to a new topic with a"
         f" ReplayJob{expression}, and delete this topic"
@@ -120,7 +120,8 @@ def proved(
         kept = in_words(timedelta(milliseconds=min(int(seen.values.get(TOMBSTONES_KEPT) or 0), 10**14)))
         message += (
             f". Tombstones still have the key, without a value. Kafka keeps them for {kept} ({TOMBSTONES_KEPT}) after"
-            " it has compacted their segment, which takes later records in the partition. Then the phase becomes Erased"
+            " it has compacted their segment, which happens only after more records are written to the partition. Then"
+            " the phase becomes Erased"
         )
     phase = ErasurePhase.VALUES_ERASED if left else ErasurePhase.ERASED
     return ErasureResult(phase=phase, at=now, message=message, left=left, brokers=brokers)
@@ -130,7 +131,7 @@ def all_gone(
     name: str, plan: ErasurePlan, before: ErasureResult, now: datetime, *, topic_deleted: bool
 ) -> ErasureResult:
     """The result once the records that an earlier result had left are gone, too."""
-    how = "the topic was deleted" if topic_deleted else "no replica has them, nor a tombstone"
+    how = "the topic was deleted" if topic_deleted else "no replica has these records or a tombstone for the key"
     message = (
         f"all records that had the key in topic {name} at {stamp(plan.searched_at)} are gone: {how}. Sluice hasn't"
         " searched later records, since it no longer has the key"
@@ -155,7 +156,7 @@ def delayed(result: ErasureResult, seen: Seen, now: datetime) -> str | None:
     if seen.hold is not None:
         return f"{seen.hold} now keeps all records of the topic, so those with the key stay until its end"
     if result.gone_by is not None and now > result.gone_by:
-        return "the key's records are overdue: check whether the topic's retention was raised"
+        return "the key's records should be gone by now: check whether the topic's retention was raised"
     return None
 
 
@@ -174,8 +175,8 @@ def stopped(status: ErasureStatus, why: str, now: datetime) -> ErasureResult:
     if status.compaction is None:
         return ErasureResult(phase=ErasurePhase.REFUSED, at=now, message=f"nothing was erased: {why}")
     message = (
-        f"the erasure stopped before its proof: {why}. Tombstones that Sluice has written stay, so consumers take the"
-        " key for deleted, and a later compaction removes its records"
+        f"the erasure stopped before Sluice had verified that the records are gone: {why}. Tombstones that Sluice has"
+        " written stay, so consumers treat the key as deleted, and a later compaction removes its records"
     )
     return ErasureResult(phase=ErasurePhase.NOT_ERASED, at=now, message=message)
 
@@ -184,6 +185,7 @@ def given_up(status: ErasureStatus, now: datetime) -> ErasureResult:
     """Kafka hasn't removed the records in time."""
     why = (
         f"Sluice couldn't show within {in_words(PATIENCE)} that all replicas have lost the key's records. Check that"
-        " all brokers of the topic run, their log cleaners, and open transactions. Then erase the key again"
+        " all brokers of the topic and their log cleaners run, and that no transaction stays open. Then erase the key"
+        " again"
     )
     return stopped(status, why, now)

@@ -7,13 +7,12 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
-from sluice.api.erasure import FormerSetting
+from sluice.api.former_setting import FormerSetting
 from sluice.api.objects import Key, key_of
 from sluice.api.reasons import Reason
 from sluice.api.topic import TopicSpec
 from sluice.plan.kafka_types import ConfigValue
-from sluice.plan.problem import Problem
-from sluice.plan.topic.changes import ObservedTopic, TopicPlan
+from sluice.plan.topic.changes import ObservedTopic, TopicPlan, deferred
 from sluice.plan.topic.config import config_changes, holds
 
 MIN_LAG: Final = "min.compaction.lag.ms"
@@ -92,5 +91,4 @@ def after_erasure(name: str, plan: TopicPlan, keys: frozenset[str], lowered: Low
         f"{', '.join(sorted(keys))} of topic {name} can't be changed now, because {lowered.by} has Kafka compact the"
         " topic. Sluice applies the change afterwards"
     )
-    problem = plan.problem or Problem(Reason.PROGRESSING, message, waiting=True)
-    return dataclasses.replace(plan, refused=plan.refused | keys, problem=problem)
+    return deferred(plan, keys, Reason.PROGRESSING, message)

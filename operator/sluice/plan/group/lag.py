@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
+import math
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Container, Mapping, Sequence
 from dataclasses import dataclass
+from datetime import datetime
 from typing import Final, NamedTuple
 
+from sluice.api.base import Condition, ConditionType
 from sluice.api.group import LagObjective
+from sluice.api.objects import ConsumerGroup
 from sluice.api.reasons import Reason
 from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.text import count
 
 RECOVERY: Final = 0.9
 """Share of an objective below which lag counts as recovered, so that a group near it doesn't flap."""
@@ -37,42 +42,24 @@ class Ends(NamedTuple):
     end: int
 
 
-@dataclass(frozen=True, slots=True)
-class Lag:
+class Lag(NamedTuple):
     """Lag of a partition.
 
     Attributes:
-        records: records not consumed; None if that isn't known.
-        seconds: age of the oldest of them; None if that isn't known.
+        records: offsets from the next record that can be read to the end; None if that isn't known.
+        seconds: age of that record; None if that isn't known.
         in_range: whether the group stands somewhere in what the partition has.
+        doubt: seconds by which the age may be too high, where it comes from the records around.
     """
 
     records: int | None
     seconds: float | None
     in_range: bool = True
+    doubt: float = 0.0
 
 
 UNKNOWN: Final = Lag(None, None)
-
-
-def lag_of(position: int | None, ends: Ends, batch: BatchTime | None, now_ms: float) -> Lag:
-    """Lag at ``position`` (at the start, where nothing was committed), given the first batch there with records.
-
-    The age is that of the batch's first record, so it is exact to the time that a producer took to fill the batch. A
-    batch that was passed since it was looked up tells how old the next record is at most.
-    """
-    if position is not None and position > ends.end:
-        return Lag(None, None, in_range=False)
-    in_range = position is None or position >= ends.start
-    stands = max(ends.start, position or 0)
-    if batch is not None and batch.last >= stands:
-        stands = batch.last + 1 if batch.control else max(stands, batch.first)
-    records = max(0, ends.end - stands)
-    if records == 0:
-        return Lag(0, 0.0, in_range)
-    if batch is None or batch.control:
-        return Lag(records, None, in_range)
-    return Lag(records, max(0.0, (now_ms - batch.timestamp_ms) / 1000), in_range)
+Lags = Mapping[TopicPartition, Lag]
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,69 +71,101 @@ class Verdict:
     message: str
 
 
-def judge(
-    objective: LagObjective, lags: Mapping[TopicPartition, Lag], *, was_within: bool | None, before: str = ""
-) -> Verdict:
-    """Compare lag with an objective: total records, seconds of the worst partition. Recovery needs a margin.
+_WITHIN: Final = Verdict(True, Reason.WITHIN_OBJECTIVE, "the group is within its lag objective")
 
-    ``before`` is the former verdict's message: it stays until a number in it has doubled or halved.
+
+def condition_of(group: ConsumerGroup, type_: ConditionType) -> Condition | None:
+    """The group's condition of this type, if it has one."""
+    for condition in group.status.conditions:
+        if condition.type == type_:
+            return condition
+    return None
+
+
+def unknown_since(group: ConsumerGroup) -> datetime | None:
+    """The time since which the group's status says that its lag isn't known; None if it doesn't say so."""
+    said = condition_of(group, ConditionType.LAG_WITHIN_OBJECTIVE)
+    return datetime.fromisoformat(said.last_transition_time) if said is not None and said.status == "Unknown" else None
+
+
+def verdict_on(group: ConsumerGroup, lags: Lags, topics: Container[str]) -> Verdict | None:
+    """The verdict that follows the one in a group's status; None without an objective. ``topics``: those that exist."""
+    objective = group.spec.lag_objective
+    if objective is None or (objective.max_records is None and objective.max_seconds is None):
+        return None
+    if missing := [name for name in group.spec.topics if name not in topics]:
+        lags = {**lags, **{TopicPartition(name, 0): UNKNOWN for name in missing}}
+    former = condition_of(group, ConditionType.LAG_WITHIN_OBJECTIVE)
+    return judge(objective, lags, former.message if former is not None and former.status == "False" else "")
+
+
+def judge(objective: LagObjective, lags: Lags, before: str = "") -> Verdict:
+    """Compare lag with an objective: total records, seconds of the worst partition.
+
+    ``before`` is the message of a former verdict that the group lags. A limit that it names needs a margin to recover,
+    and its sentence stays until the number has doubled or halved, or another partition is twice as far behind.
     """
-    margin = RECOVERY if was_within is False else 1.0
-    limits = []
-    missed = unknown = False
-    if objective.max_records is not None:
-        limits.append(f"{objective.max_records} record{'' if objective.max_records == 1 else 's'}")
-        missed |= sum(lag.records or 0 for lag in lags.values()) > objective.max_records * margin
-        unknown |= any(lag.records is None for lag in lags.values())
-    if objective.max_seconds is not None:
-        limits.append(f"{objective.max_seconds} second{'' if objective.max_seconds == 1 else 's'}")
-        missed |= any((lag.seconds or 0.0) > objective.max_seconds * margin for lag in lags.values())
-        unknown |= any(lag.seconds is None for lag in lags.values())
-    if missed:
-        missing = f"the group is further behind than {' or '.join(limits)}: "
-        same = before.startswith(missing) and _still_tells(before.removeprefix(missing), objective, lags)
-        return Verdict(False, Reason.LAGGING, before if same else f"{missing}{_extent(lags)}")
-    if strays := sorted({place.topic for place, lag in lags.items() if not lag.in_range}):
+    records, seconds = objective.max_records, objective.max_seconds
+    sentences = (
+        None if records is None else _too_many(records, lags, before),
+        None if seconds is None else _too_old(seconds, lags, before),
+    )
+    if any(sentences):
+        return Verdict(False, Reason.LAGGING, "; ".join(filter(None, sentences)))
+    doubtful = [place for place, lag in lags.items() if lag.records is None or lag.seconds is None or not lag.in_range]
+    if strays := sorted({place.topic for place in doubtful if not lags[place].in_range}):
         return Verdict(None, Reason.POSITION_OUT_OF_RANGE, astray(strays))
-    if unknown:
-        return Verdict(
-            None,
-            Reason.LAG_UNKNOWN,
-            "the group's lag isn't known in every partition: some don't exist, have no leader that answers, "
-            "or the age of their next record hasn't been read yet",
-        )
-    return Verdict(True, Reason.WITHIN_OBJECTIVE, "the group is within its lag objective")
+    for place in sorted(doubtful):
+        if lags[place].records is None and (records is not None or lags[place].seconds is None):
+            message = f"the lag in {place} isn't known: the partition doesn't exist, or has no leader that answers"
+            return Verdict(None, Reason.LAG_UNKNOWN, message)
+        if lags[place].seconds is None and seconds is not None:
+            message = (
+                f"the age of the next record in {place} isn't known yet. If that lasts, give Sluice's user the right"
+                " Read on the topic"
+            )
+            return Verdict(None, Reason.LAG_UNKNOWN, message)
+    return _WITHIN
 
 
-def _extent(lags: Mapping[TopicPartition, Lag]) -> str:
-    """A group's lag and its worst partitions, in words."""
-    records, most, seconds, oldest = _worst(lags)
-    message = f"about {records} records are not consumed yet"
-    if len(lags) > 1:
-        message += f", most of them in {most} ({lags[most].records or 0})"
-    return message + (f"; the next one in {oldest} is about {round(seconds)} seconds old" if seconds else "")
+def _too_many(limit: int, lags: Lags, before: str) -> str | None:
+    total = sum([lag.records or 0 for lag in lags.values()])
+    if total <= limit * RECOVERY:
+        return None
+    by_place = {place: float(lag.records or 0) for place, lag in lags.items()}
+    worst = max(sorted(by_place), key=by_place.__getitem__)
+    extent = f"about {count(total, 'record', 'are')} not consumed, {lags[worst].records:,} of them in {worst}"
+    return _sentence(f"maxRecords ({limit:,})", extent, total, by_place, before, above=total > limit)
 
 
-def _worst(lags: Mapping[TopicPartition, Lag]) -> tuple[int, TopicPartition, float, TopicPartition]:
-    """Records in all partitions, where most of them are, the greatest age, and where that is."""
-    most = max(sorted(lags), key=lambda place: lags[place].records or 0)
-    oldest = max(sorted(lags), key=lambda place: lags[place].seconds or 0.0)
-    return sum(lag.records or 0 for lag in lags.values()), most, lags[oldest].seconds or 0.0, oldest
+def _too_old(limit: int, lags: Lags, before: str) -> str | None:
+    """An age that is in doubt exceeds the limit only if the least that it may be does."""
+    age = max([lag.seconds or 0.0 for lag in lags.values()], default=0.0)
+    if age <= limit * RECOVERY:
+        return None
+    by_place = {place: lag.seconds or 0.0 for place, lag in lags.items()}
+    worst = max(sorted(by_place), key=by_place.__getitem__)
+    least = max((lag.seconds or 0.0) - lag.doubt for lag in lags.values())
+    extent = f"the next record is about {count(math.ceil(age), 'second')} old in {worst}"
+    sentence = _sentence(f"maxSeconds ({limit:,})", extent, age, by_place, before, above=least > limit)
+    return sentence if least > limit * RECOVERY else None
 
 
-def _still_tells(extent: str, objective: LagObjective, lags: Mapping[TopicPartition, Lag]) -> bool:
-    """Whether no number has doubled or halved since; what is within the objective counts as its limit."""
-    records, _, seconds, _ = _worst(lags)
-    for pattern, now, limit in (
-        (r"about (\d+) records", records, objective.max_records),
-        (r"about (\d+) seconds", seconds, objective.max_seconds),
-    ):
-        match = re.search(pattern, extent)
-        then = float(match[1]) if match else 0.0
-        low, high = sorted((max(then, limit or 1.0), max(now, limit or 1.0)))
-        if limit is not None and high > 2 * low:
-            return False
-    return True
+def _sentence(
+    limit: str, extent: str, number: float, by_place: Mapping[TopicPartition, float], before: str, *, above: bool
+) -> str | None:
+    """The sentence on a limit that lag is above, or near after it was above: the former one, if that still tells."""
+    pattern = (
+        rf"lag is (?:above|still near) lagObjective\.{re.escape(limit)}: [^;]*?about ([\d,]+) [^;]* in ([^; ]+)-(\d+)"
+    )
+    former = re.search(pattern, before)
+    if former is not None:
+        then, named = float(former[1].replace(",", "")), by_place.get(TopicPartition(former[2], int(former[3])), 0.0)
+        if then / 2 <= number <= then * 2 and 2 * named >= max(by_place.values()):
+            return former[0]
+    elif not above:
+        return None
+    return f"lag is {'above' if above else 'still near'} lagObjective.{limit}: {extent}"
 
 
 def astray(topics: Sequence[str]) -> str:

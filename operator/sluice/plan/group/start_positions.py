@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from sluice.api.group import ConsumerGroupSpec, StartFrom
 from sluice.api.objects import Cluster, ConsumerGroup
 from sluice.plan.group.snapshot import places_of
-from sluice.plan.kafka_types import TopicDescription, TopicPartition
+from sluice.plan.kafka_types import TopicDescription, TopicPartition, shared_partition
 from sluice.plan.start_by_time import TimeStart
 from sluice.plan.status_origin import is_about
 from sluice.plan.times import day
@@ -21,7 +21,7 @@ def group_id(group: ConsumerGroup) -> str:
 
 def partitions_of(names: Iterable[str], topics: Mapping[str, TopicDescription]) -> list[TopicPartition]:
     """Partitions of those of the named topics that exist."""
-    return [TopicPartition(name, part.id) for name in names if name in topics for part in topics[name].partitions]
+    return [shared_partition(name, part.id) for name in names if name in topics for part in topics[name].partitions]
 
 
 @dataclass(frozen=True)
@@ -79,10 +79,10 @@ def plan_start(
     """
     known = _known_partitions(committed, begun)
     standing = {place.topic for place in committed}
-    anew = {name for name, id_ in begun.topic_ids.items() if name in topics and topics[name].id != id_}
+    recreated = {name for name, id_ in begun.topic_ids.items() if name in topics and topics[name].id != id_}
 
     def is_added(place: TopicPartition) -> bool:
-        return place.topic in anew or (place.topic in standing and place.partition >= known[place.topic])
+        return place.topic in recreated or (place.topic in standing and place.partition >= known[place.topic])
 
     missing = sorted(place for place in partitions_of(spec.topics, topics) if place not in committed)
     added = tuple(place for place in missing if is_added(place))
@@ -123,8 +123,8 @@ def begun_now(
             places = partitions_of([name], topics)
             # While a new partition has no offset, it is still to be recognised as new.
             complete = all(place in committed for place in places)
-            anew = before.topic_ids.get(name, ids[name]) != ids[name]
-            partitions[name] = len(places) if complete else 0 if anew else known[name]
+            recreated = before.topic_ids.get(name, ids[name]) != ids[name]
+            partitions[name] = len(places) if complete else 0 if recreated else known[name]
         elif name in before.topic_ids:
             ids[name], partitions[name] = before.topic_ids[name], before.partitions.get(name, 0)
     return Begun(ids, {name: number for name, number in partitions.items() if number})

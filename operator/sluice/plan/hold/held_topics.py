@@ -13,8 +13,7 @@ from sluice.api.topic import CLEANUP_POLICY, TopicSpec
 from sluice.plan.hold.release import RELEASED_BY
 from sluice.plan.hold.rules import on_cluster, on_topic
 from sluice.plan.kafka_types import AclBinding, ConfigValue
-from sluice.plan.problem import Problem
-from sluice.plan.topic.changes import ObservedTopic, TopicPlan
+from sluice.plan.topic.changes import ObservedTopic, TopicPlan, deferred
 from sluice.plan.topic.config import config_changes
 
 _TIERED: Final = "remote."
@@ -137,8 +136,7 @@ def waiting(name: str, plan: TopicPlan, keys: frozenset[str], held: Held) -> Top
         f"{', '.join(sorted(keys))} of topic {name} can't be changed, because {held.by} keeps its records. Sluice"
         " applies the change when the topic's last hold ends"
     )
-    problem = plan.problem or Problem(Reason.HELD, message, waiting=True)
-    return dataclasses.replace(plan, refused=plan.refused | keys, problem=problem)
+    return deferred(plan, keys, Reason.HELD, message)
 
 
 def not_deleted(name: str, held: Held) -> str:

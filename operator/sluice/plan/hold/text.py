@@ -36,7 +36,7 @@ def in_force(hold: RetentionHold, seen: Observed, seconds: float, why_watched: s
     if watched := [name for name in topics if name not in enforced]:
         why = (
             why_watched
-            or f"no ACL applies to it, and {LOCKOUT}. Create ACLs for its clients, and Kafka enforces the hold"
+            or f"no ACL applies to it, and {LOCKOUT}. Create ACLs for its clients, so that Kafka can enforce the hold"
         )
         sentences.append(
             f"Sluice only watches {named('topic', watched)}, because {why}. Users who may delete topics or records in"
@@ -64,10 +64,11 @@ def damage(hold: RetentionHold, seen: Observed, first_offsets: Mapping[str, int]
     sentences = []
     if lost:
         sentences.append(
-            f"{named('topic', lost, 'were')} deleted in Kafka although held, and the records of that time are lost"
+            f"{named('topic', lost, 'were')} deleted in Kafka despite the hold, and the records from before that"
+            " deletion are lost"
         )
     if cut:
-        sentences.append(f"records were deleted in Kafka although held ({some(cut)})")
+        sentences.append(f"records were deleted in Kafka despite the hold ({some(cut)})")
     return "; ".join(sentences) or None
 
 
@@ -89,22 +90,23 @@ def effect(
     sentences = []
     if doomed:
         sentences.append(
-            f"After the last hold, Sluice deletes {named('topic', doomed)} with all records, because a Topic with"
+            f"When the last hold ends, Sluice deletes {named('topic', doomed)} with all records, because a Topic with"
             " deletionPolicy: Delete is being deleted"
         )
     if windows:
         ends = some([f"{name}: {end}" for name, end in sorted(windows.items())])
         sentences.append(
-            f"After the last hold, Sluice deletes {named('topic', sorted(windows))} with all records, as soon as the"
-            f" deletion window is over ({ends})"
+            f"When the last hold ends, Sluice deletes {named('topic', sorted(windows))} with all records, as soon as"
+            f" the deletion window is over ({ends})"
         )
     if deleted:
         sentences.append(
-            f"Within minutes after a topic's last hold, Kafka deletes what its settings don't keep ({some(deleted)})"
+            "Within minutes after a topic's last hold ends, Kafka deletes what its settings don't keep"
+            f" ({some(deleted)})"
         )
     if trimmed := sorted(filter(None, (_trimmed(one) for one in objects if kafka_name(one) not in doomed))):
         sentences.append(f"Sluice then deletes what untilConsumedBy doesn't keep ({some(trimmed)})")
-    nothing = "After a topic's last hold, Kafka deletes nothing, because the topic's own settings keep all records"
+    nothing = "After a topic's last hold ends, Kafka deletes nothing, because the topic's own settings keep all records"
     return ". ".join(sentences) or nothing
 
 

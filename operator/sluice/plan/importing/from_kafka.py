@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from typing import Any, Final
 
 from sluice.api.base import ClusterReference
@@ -12,12 +12,14 @@ from sluice.api.topic import DEFAULT_REPLICAS
 from sluice.api.user import Acl, AuthenticationType, Operation, ResourceType
 from sluice.plan.importing.conversion import NAMED_BY, Conversion, manifest, object_names, undeclarable
 from sluice.plan.importing.inventory import Inventory, TopicFacts
+from sluice.plan.importing.temporary import as_in_a_window, is_of_an_erasure
 from sluice.plan.kafka_types import SHARE, AclBinding
-from sluice.plan.ownership import name_in_kafka
+from sluice.plan.ownership import has_in_kafka, name_in_kafka
 from sluice.plan.text import count
 from sluice.plan.topic.changes import is_reserved
 from sluice.plan.user.acl_names import problems_of
-from sluice.plan.user.changes import OWN_PRINCIPALS, QUOTA_KEYS
+from sluice.plan.user.changes import OWN_PRINCIPALS, QUOTA_KEYS, set_by_sluice
+from sluice.plan.user.login_names import is_login_of, stem_of
 
 Body = Mapping[str, Any]
 _PRINCIPAL: Final = "User:"
@@ -53,7 +55,9 @@ class Importer:
             reference = ClusterReference.model_validate(body["spec"]["clusterRef"])
             key = cluster_key(reference, metadata["namespace"])
             if (key.namespace, key.name) == (namespace, cluster):
-                self._declared[kind][name_in_kafka(body)] = f"{metadata['namespace']}/{metadata['name']}"
+                name = name_in_kafka(body)
+                if name not in self._declared[kind] or has_in_kafka(body, name):  # not one that reports Conflict
+                    self._declared[kind][name] = f"{metadata['namespace']}/{metadata['name']}"
         self.made = Conversion()
 
     def run(self) -> Conversion:
@@ -87,8 +91,15 @@ class Importer:
         topics = self._inventory.topics
         own = {name for name, topic in topics.items() if topic.internal or is_reserved(name)}
         self.made.skipped += [f"Topic {name}: reserved for Kafka or Sluice" for name in sorted(own)]
+        acls = set(self._inventory.acls)
         for real, name in self._new("Topic", topics.keys() - own).items():
             topic = topics[real]
+            if topic.restore_command is not None:
+                self.made.skipped.append(
+                    f"Topic {real}: it is in its deletion window. To keep it, run {topic.restore_command}"
+                )
+                continue
+            self._note_temporary(real, topic, acls)
             spec: dict[str, Any] = {"partitions": topic.partitions}
             if len(topic.replicas) == 1:
                 spec["replicas"] = topic.replicas[0]
@@ -100,6 +111,22 @@ class Importer:
             if config := self._config(real, topic):
                 spec["config"] = config
             self._add("Topic", name, real, spec)
+        if "reassignments" in self._inventory.unread and any(one["kind"] == "Topic" for one in self.made.manifests):
+            self.made.notes.append(
+                "Topics: reassignments can't be read, so replicas counts both old and new replicas of partitions that"
+                " are being moved. Check it, or give Sluice the right Describe on the cluster and import again"
+            )
+
+    def _note_temporary(self, real: str, topic: TopicFacts, acls: Collection[AclBinding]) -> None:
+        for key, by in sorted(topic.changed_by.items()):
+            self.made.notes.append(
+                f"Topic {real}: the manifest has config {key} as it was before {by} changed it temporarily"
+            )
+        if keys := as_in_a_window(real, topic, acls):
+            self.made.notes.append(
+                f"Topic {real}: check config {', '.join(keys)}. The values may be those of a deletion window that this"
+                " operator doesn't know, because Write is denied to all users too"
+            )
 
     def _config(self, real: str, topic: TopicFacts) -> dict[str, str]:
         """Configuration that a Topic can set; the rest stays in Kafka as it is."""
@@ -132,7 +159,16 @@ class Importer:
             self.made.undeclared.append(f"{count(len(acls['User:*']), 'ACL')} of User:*, which apply to everyone")
         own = {name for name in users if name.startswith(OWN_PRINCIPALS) or name in inventory.own_names}
         self.made.skipped += [f"User {name}: reserved for Sluice" for name in sorted(own)]
-        for real, name in self._new("User", users - own - {"*"}).items():
+        foreign = {name for name, passwords in inventory.passwords.items() if not set_by_sluice(name, passwords)}
+        rotated = {name: stem for name in sorted(users - own - foreign) if (stem := stem_of(name))}
+        for name, stem in rotated.items():
+            if any(is_login_of(user, name) for user in self._declared["User"]):
+                self.made.skipped.append(f"User {name}: it is a login of {stem}, which is declared already")
+            else:
+                self.made.undeclared.append(
+                    f"principal {name}: Sluice created it in a rotation of {stem}. Restore that User with its Secret"
+                )
+        for real, name in self._new("User", users - own - {"*"} - rotated.keys()).items():
             if missing := inventory.unread.keys() & {"ACLs", "quotas"}:
                 what = " and ".join(sorted(missing))
                 self.made.left_out.append(
@@ -153,7 +189,7 @@ class Importer:
         quotas = {key: value for key, value in limits.items() if key in QUOTA_KEYS}
         if broken := [key for key, value in quotas.items() if value != int(value) or value < 1]:
             self.made.left_out.append(
-                f"User {real}: its quota {broken[0]} is {quotas[broken[0]]}, not a whole number from 1"
+                f"User {real}: its quota {broken[0]} is {quotas[broken[0]]}, not a whole number of at least 1"
             )
             return
         if quotas:
@@ -176,7 +212,9 @@ class Importer:
             (type_, name), *more = quota.entity
             if more or type_ != "user" or name is None:
                 whose = " with ".join(f"{kind} {'(default)' if of is None else of}" for kind, of in quota.entity)
-                self.made.undeclared.append(f"quotas of {whose}: a User's quotas are for a user with any client id")
+                self.made.undeclared.append(
+                    f"quotas of {whose}: a User can declare only quotas of one named user, regardless of client id"
+                )
 
     # Groups
 
@@ -184,9 +222,10 @@ class Importer:
         groups = self._inventory.groups
         own = {name for name in groups if is_reserved(name)}
         self.made.skipped += [f"ConsumerGroup {name}: reserved for Sluice" for name in sorted(own)]
+        unread = "topics" in self._inventory.unread
         for real, name in self._new("ConsumerGroup", groups.keys() - own).items():
             group = groups[real]
-            topics = [topic for topic in group.topics if topic in self._inventory.topics]
+            topics = [topic for topic in group.topics if unread or topic in self._inventory.topics]
             for gone in sorted(set(group.topics) - set(topics)):
                 self.made.notes.append(f"ConsumerGroup {real}: it has offsets of topic {gone}, which doesn't exist")
             if topics:
@@ -225,6 +264,10 @@ def _undeclarable(key: str, value: str | None, topic: TopicFacts) -> str | None:
         return "Kafka keeps its value secret"
     if key in _TRANSIENT:
         return "it is set while partitions are moved"
+    if is_of_an_erasure(key, topic):
+        return "an Erasure has lowered it, and this operator doesn't know the former value"
+    if key == "cleanup.policy" and not value:
+        return "a RetentionHold may have emptied it, and records would never expire after the hold"
     # Without spec.replicas, the API server takes the default to be their number.
     replicas = topic.replicas[0] if len(topic.replicas) == 1 else min(*topic.replicas, DEFAULT_REPLICAS)
     return undeclarable(key, value, replicas)

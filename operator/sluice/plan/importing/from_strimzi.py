@@ -28,6 +28,7 @@ _AUTHENTICATION: Final = {
 }
 _RESOURCES: Final = {found.value.lower(): found.value for found in ResourceType}
 _PATTERNS: Final = {"literal": "Literal", "prefix": "Prefixed"}
+_PERMISSIONS: Final = {"allow": "Allow", "deny": "Deny"}
 _OPERATIONS: Final = {found.value.lower(): found.value for found in Operation}
 _QUOTAS: Final = ("producerByteRate", "consumerByteRate", "requestPercentage")
 
@@ -169,7 +170,7 @@ def _acl(rest: _Rest) -> dict[str, Any]:
     single = rest.take("operation")
     operations = rest.take("operations", [] if single is None else [single])
     acl["operations"] = [_word(_OPERATIONS, operation, "operation") for operation in operations]
-    if rest.take("type", "allow") == "deny":
+    if _word(_PERMISSIONS, rest.take("type", "allow"), "type") == "Deny":
         acl["permission"] = "Deny"
     if (host := rest.take("host", "*")) != "*":
         acl["host"] = host

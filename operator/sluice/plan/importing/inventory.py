@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from pydantic import BaseModel, ConfigDict
+from pydantic import BaseModel, ConfigDict, Field
 
 from sluice.api.base import GROUP
 from sluice.plan.kafka_types import AclBinding
@@ -37,6 +37,12 @@ class TopicFacts(_Part):
     """Numbers of replicas that its partitions have, each once."""
     config: dict[str, str | None]
     internal: bool = False
+    id: str = Field(default="", exclude=True)
+    """Known only to the operator: ids don't compress, and a ConfigMap is small."""
+    changed_by: dict[str, str] = {}
+    """Objects that have changed settings for a while, by key. ``config`` has what the topic gets back."""
+    restore_command: str | None = None
+    """If the topic is in its deletion window: the command that restores it."""
 
 
 class QuotaFacts(_Part):

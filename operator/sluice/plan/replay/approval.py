@@ -18,7 +18,6 @@ from sluice.api.base import GROUP, Model
 from sluice.api.objects import Cluster
 from sluice.api.replay_approval import Approver, BrokenGlass, ReplayApproval
 from sluice.api.replay_policy import ReplayPolicy
-from sluice.plan.replay.control_record import STEERED_BY
 
 REQUESTED_BY: Final = f"{GROUP}/requested-by"
 """Annotation of a ReplayJob: the user who made it, as the API server authenticated them."""
@@ -42,10 +41,6 @@ class Verb(StrEnum):
     def annotation(self) -> str:
         """The annotation by which it is done."""
         return f"{GROUP}/{self.value}"
-
-
-GUARDED: Final = (REQUESTED_BY, *(verb.annotation for verb in Verb), APPROVED_BY, GLASS_BROKEN_BY, STEERED_BY)
-"""Annotations that can be changed only while admission answers; the chart's webhook has the same list."""
 
 
 @dataclass(frozen=True)

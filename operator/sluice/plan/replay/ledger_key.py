@@ -44,7 +44,9 @@ def records_asked_for(spec: ReplayJobSpec) -> dict[str, Any]:
 
 def _source(spec: ReplayJobSpec) -> dict[str, Any]:
     source: Model = spec.source.model_copy(update={"range": range.identity(spec.source.range)})
-    return source.model_dump(mode="json", by_alias=True, exclude_defaults=True, exclude={"on_expired"})
+    return source.model_dump(
+        mode="json", by_alias=True, exclude_defaults=True, exclude={"on_expired", "dead_letters_of"}
+    )
 
 
 def run_name(key: str) -> str:

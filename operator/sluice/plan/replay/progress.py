@@ -24,7 +24,7 @@ FROM_THERE: Final = (
     "continuing could copy records twice: find out which records the target has, and create a "
     "ReplayJob of another name that begins after them"
 )
-_SAYS_HOW: Final = ("this ReplayJob", "another ReplayJob", "of another name")
+_SAYS_HOW: Final = ("this ReplayJob", "another ReplayJob", "a ReplayJob")
 """Words of messages that say how to go on, or that nothing can."""
 _GO_ON: Final = (
     "Records committed so far stay in the target. To continue from there, delete this ReplayJob and apply it again"
@@ -223,7 +223,7 @@ def worker_state(job: Mapping[str, Any] | None, pods: Sequence[Mapping[str, Any]
     failed = next((c for c in conditions if c["type"] in ("Failed", "FailureTarget") and c["status"] == "True"), None)
     if failed is None:
         return Workers(exist=True, suspended=bool((job.get("spec") or {}).get("suspend")))
-    last = _last_words(pods, _harmless(job))
+    last = _last_failure(pods, _harmless(job))
     if last is None:
         cause = failed.get("message") or failed.get("reason") or "it gives no reason"
         return Workers(True, (Reason.WORKER_FAILED, f"the workers failed: {cause}"))
@@ -239,7 +239,7 @@ def _harmless(job: Mapping[str, Any]) -> Collection[int]:
     return ignored or FAULTLESS_EXIT_CODES
 
 
-def _last_words(pods: Sequence[Mapping[str, Any]], harmless: Collection[int]) -> tuple[Reason, str] | None:
+def _last_failure(pods: Sequence[Mapping[str, Any]], harmless: Collection[int]) -> tuple[Reason, str] | None:
     """The termination message of the pod that failed last; ``harmless`` exit codes are no failures."""
     terminations: list[tuple[str, str]] = []
     for pod in pods:

@@ -21,7 +21,7 @@ Key = TypeVar("Key", int, Place)
 Positions = Mapping[Place, Committed]
 
 
-def shared_anew(plan: ReplayPlan, parallelism: int, positions: Positions) -> ReplayPlan | None:
+def reassigned(plan: ReplayPlan, parallelism: int, positions: Positions) -> ReplayPlan | None:
     """The plan with what is left of its partitions reassigned to so many workers; None if nothing changes."""
     latest = max((at.owner.epoch for at in positions.values() if at.owner), default=0)
     # Positions are ahead only of an entry that the ledger has lost.

@@ -27,7 +27,7 @@ _INDEX: Final = "batch.kubernetes.io/job-completion-index"
 
 
 @dataclass(frozen=True)
-class LastWords:
+class WorkerExit:
     """A worker's termination message, with the time and the exit code."""
 
     at: datetime | None
@@ -36,7 +36,7 @@ class LastWords:
     error: str = ""
 
 
-def last_words(pods: Iterable[Pod]) -> list[LastWords]:
+def worker_exits(pods: Iterable[Pod]) -> list[WorkerExit]:
     """Termination messages of workers, the newest first."""
     messages = []
     for pod in pods:
@@ -48,15 +48,15 @@ def last_words(pods: Iterable[Pod]) -> list[LastWords]:
             try:
                 payload = json.loads(ended.get("message") or "")
                 messages.append(
-                    LastWords(at, ended.get("exitCode", 0), str(payload["code"]), str(payload.get("error", "")))
+                    WorkerExit(at, ended.get("exitCode", 0), str(payload["code"]), str(payload.get("error", "")))
                 )
             except (ValueError, KeyError, TypeError):
-                messages.append(LastWords(at, ended.get("exitCode", 0)))
+                messages.append(WorkerExit(at, ended.get("exitCode", 0)))
     return sorted(messages, key=_time, reverse=True)
 
 
-def _time(words: LastWords) -> float:
-    return words.at.timestamp() if words.at else 0.0
+def _time(ended: WorkerExit) -> float:
+    return ended.at.timestamp() if ended.at else 0.0
 
 
 def _index(pod: Pod) -> str | None:
@@ -97,16 +97,16 @@ def all_gave_up(pods: Sequence[Pod], now: datetime) -> bool:
     """
     if not pods or any((pod.get("status") or {}).get("phase") not in _ENDED for pod in pods):
         return False
-    newest: dict[str, LastWords] = {}
+    newest: dict[str, WorkerExit] = {}
     for pod in pods:
-        for words in last_words([pod]):
+        for ended in worker_exits([pod]):
             worker = _index(pod) or pod["metadata"].get("name", "")
-            newest[worker] = max(words, newest.get(worker, words), key=_time)
-    codes = {words.exit_code for words in newest.values()}
+            newest[worker] = max(ended, newest.get(worker, ended), key=_time)
+    codes = {ended.exit_code for ended in newest.values()}
     return (
         not codes.isdisjoint(OUTAGE_EXIT_CODES)
         and codes <= {0, *FAULTLESS_EXIT_CODES, *OUTAGE_EXIT_CODES}
-        and all(one.at is not None and one.at + _PATIENCE < now for one in last_words(pods))
+        and all(one.at is not None and one.at + _PATIENCE < now for one in worker_exits(pods))
     )
 
 
@@ -123,15 +123,15 @@ def steady(pods: Iterable[Pod], now: datetime) -> frozenset[int]:
     )
 
 
-def outage(words: Iterable[LastWords], before: ReplayOutage | None, moved: datetime) -> ReplayOutage | None:
+def outage(exits: Iterable[WorkerExit], before: ReplayOutage | None, moved: datetime) -> ReplayOutage | None:
     """Since when nothing moves, and why, by the worker that gave up last.
 
     Args:
-        words: of workers that ended.
+        exits: of workers that ended.
         before: what was known, if no position has moved since.
         moved: when one was last seen to.
     """
-    gave_up = [one for one in words if one.exit_code in OUTAGE_EXIT_CODES and one.at is not None and one.at >= moved]
+    gave_up = [one for one in exits if one.exit_code in OUTAGE_EXIT_CODES and one.at is not None and one.at >= moved]
     if not gave_up:
         return before
     reason = Reason.KAFKA_UNREACHABLE if gave_up[0].code == _UNREACHABLE else Reason.RUNNING

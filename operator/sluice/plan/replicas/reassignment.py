@@ -195,5 +195,5 @@ def _waits(seen: Seen, moves: Moves, others: Sequence[str]) -> list[str]:
             "they would be on fewer racks than now. Start brokers that are down, or add brokers in other racks"
         )
     if not seen.calm:
-        waits.append("no replicas are moved while nodes are restarted")
+        waits.append("no new moves of replicas begin while nodes are restarted")
     return waits

@@ -163,7 +163,7 @@ class _Parser:
         name, place = self._define(said, place)
         size = said.get("size")
         if not isinstance(size, int) or isinstance(size, bool) or size < 0:
-            raise place.fault('a fixed needs a "size", a number of bytes')
+            raise place.fault('the type "fixed" needs a "size" in bytes')
         self._defined[name] = with_meaning(types.sized(name, size), "fixed", said, _shown(place))
         return self._defined[name]
 

@@ -65,8 +65,8 @@ class Limits:
         """The reason that the namespace may not use a name, with the remedy."""
         if name.noun is Noun.CLUSTER:
             return (
-                f"{name} ({name.field}) reaches all tenants of {self._cluster}: remove it,"
-                f" or create the User in namespace {self._cluster.namespace}"
+                f"{name} ({name.field}) affects all tenants of {self._cluster}: remove it, or create the User in"
+                f" namespace {self._cluster.namespace}"
             )
         subject = f"{name} ({name.field})"
         if not name.text.startswith(self.own):

@@ -11,6 +11,7 @@ from enum import StrEnum
 from typing import Any, Final
 
 from sluice.api.objects import Key, clusters_of
+from sluice.api.replay_source import with_source_topic
 from sluice.api.user import Operation, PatternType, Permission, ResourceType
 
 Body = Mapping[str, Any]
@@ -78,13 +79,22 @@ FIELDS: Final[Mapping[str, tuple[NameField, ...]]] = {
         NameField(Noun.TOPIC, "topicName"),
         NameField(Noun.GROUP, "former.retention.untilConsumedBy.groups"),
     ),
-    "ConsumerGroup": (NameField(Noun.GROUP, "groupId", or_own=True), NameField(Noun.TOPIC, "topics")),
+    "ConsumerGroup": (
+        NameField(Noun.GROUP, "groupId", or_own=True),
+        NameField(Noun.TOPIC, "topics"),
+        NameField(Noun.TOPIC, "deadLetters.topic"),
+    ),
     "User": (NameField(Noun.PRINCIPAL, "userName", or_own=True),),
     "RetentionHold": (NameField(Noun.TOPIC, "topics"),),
     "Erasure": (NameField(Noun.TOPIC, "topic"),),
     "ReplayJob": (
         NameField(Noun.TOPIC, "source.topic"),
         NameField(Noun.TOPIC, "source.topics.topic"),
+        *(
+            NameField(Noun.GROUP, f"source.{part}.{bound}.snapshotAt.group")
+            for part in ("range", "range.overrides", "topics")
+            for bound in ("from", "to")
+        ),
         NameField(Noun.TOPIC, "target.topics.source"),
         NameField(Noun.TOPIC, "target.topic", in_target=True),
         NameField(Noun.TOPIC, "target.topics.topic", in_target=True),
@@ -108,7 +118,7 @@ _NOUNS: Final[Mapping[str, Noun]] = {
 
 def names_used(body: Body) -> Iterator[tuple[Key, Name]]:
     """Each name in Kafka that an object uses, after the key of the MessagingCluster in which it does."""
-    clusters, spec = list(clusters_of(body)), body.get("spec") or {}
+    clusters, spec = list(clusters_of(body)), with_source_topic(body)
     if not clusters:
         return
     for field in FIELDS.get(body["kind"], ()):

@@ -15,9 +15,11 @@ def overlaps(tenants: Sequence[Tenant]) -> Iterator[str]:
     for prefix, owner in sorted([*owned, *RESERVED.items()], key=lambda one: (folded(one[0]), one)):
         around = [one for one in around if folded(prefix).startswith(folded(one[0]))]
         if other := next((one for one in around if one[1] != owner), None):
-            alike = "" if prefix.startswith(other[0]) else " (Kafka takes . and _ in topic names for the same)"
+            alike = (
+                "" if prefix.startswith(other[0]) else (" (Kafka treats . and _ in topic names as the same character)")
+            )
             yield (
                 f"in spec.tenants, prefix {prefix!r} of {owner} overlaps with {other[0]!r} of {other[1]}{alike}, so"
-                " no tenant can use the names under both. Change a prefix, such as by ending it with a dot"
+                " no tenant can use a name that matches both. Change one prefix, for example by ending it with a dot"
             )
         around.append((prefix, owner))

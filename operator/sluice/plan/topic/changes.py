@@ -90,6 +90,12 @@ class TopicPlan:
         return bool(self.cuts or self.partitions or self.placements)
 
 
+def deferred(plan: TopicPlan, keys: frozenset[str], reason: Reason, message: str) -> TopicPlan:
+    """The plan with configuration keys whose change has to wait. A problem that it has already comes first."""
+    problem = plan.problem or Problem(reason, message, waiting=True)
+    return dataclasses.replace(plan, refused=plan.refused | keys, problem=problem)
+
+
 def kafka_name(topic: Topic) -> str:
     """Name of the topic in Kafka."""
     return topic.spec.topic_name or topic.name
@@ -312,10 +318,9 @@ def _partition_increase(name: str, spec: TopicSpec, observed: ObservedTopic) -> 
         ), None
     return Problem(
         Reason.PARTITION_INCREASE_REFUSED,
-        f"topic {name} keeps its {count(number, 'partition')}, because it has records: with "
-        f"{spec.partitions}, new records of a key could go to another partition than earlier ones, and "
-        f"lose their order. To accept that, set spec.allowPartitions: {spec.partitions}. Otherwise set "
-        f"spec.partitions back to {number}",
+        f"topic {name} keeps its {count(number, 'partition')}, because it has records: with {spec.partitions}"
+        " partitions, new records of a key could go to another partition than earlier ones, and lose their order. To"
+        f" accept that, set spec.allowPartitions: {spec.partitions}. Otherwise set spec.partitions back to {number}",
     ), None
 
 

@@ -39,15 +39,17 @@ class Setting:
 def settings(of: RetentionClass, brokers: Brokers, cap: str | None = None) -> dict[str, Setting]:
     """Settings with which a topic keeps records as its class promises (`sluice.plan.topic.lifetime`).
 
-    ``cap`` is the topic's ``untilConsumedBy.atMost``: Kafka keeps records for that long, and Sluice deletes earlier.
+    ``cap`` is the topic's ``untilConsumedBy.atMost``: Kafka keeps records that much longer, and Sluice deletes earlier.
     """
     keep = milliseconds(of.keep)
     by_key = {
         CLEANUP_POLICY: Setting("delete", "a class deletes records by their age"),
-        RETENTION_MS: Setting(str(keep), f"it is keep: {of.keep}"),
+        RETENTION_MS: Setting(str(keep), f"it is set to the class's `keep`, {of.keep}"),
     }
     if cap is not None:
-        by_key[RETENTION_MS] = Setting(str(milliseconds(cap)), f"it is untilConsumedBy.atMost: {cap}")
+        by_key[RETENTION_MS] = Setting(
+            str(keep + milliseconds(cap)), f"it is set to the class's `keep` plus untilConsumedBy.atMost: {cap}"
+        )
         by_key[RETENTION_BYTES] = Setting("-1", "a limit by size could delete unconsumed records")
     if of.at_least is not None:
         by_key[RETENTION_BYTES] = Setting("-1", f"a limit by size could delete records before atLeast: {of.at_least}")
@@ -67,8 +69,9 @@ def settings(of: RetentionClass, brokers: Brokers, cap: str | None = None) -> di
 
 
 def _spare(of: RetentionClass, brokers: Brokers, cap: str | None = None) -> int:
-    """Milliseconds that are left between ``keep``, or the cap, and ``atMost``, in which segments are filled."""
-    return milliseconds(of.at_most or of.keep) - milliseconds(cap or of.keep) - brokers.check_ms - brokers.delete_ms
+    """Milliseconds that are left between ``keep`` plus the cap, and ``atMost``, in which segments are filled."""
+    kept = milliseconds(of.keep) + milliseconds(cap or "0s")
+    return milliseconds(of.at_most or of.keep) - kept - brokers.check_ms - brokers.delete_ms
 
 
 def too_tight(of: RetentionClass, brokers: Brokers) -> str | None:
@@ -80,8 +83,9 @@ def too_tight(of: RetentionClass, brokers: Brokers) -> str | None:
     least = keep + brokers.check_ms + brokers.delete_ms + needed
     rounded = least if least < _HOUR else -(-least // _MINUTE) * _MINUTE
     return (
-        f"retention class {of.name} can't hold atMost: {of.at_most}, because Kafka deletes whole segments, and looks "
-        f"for old ones every {in_short(brokers.check_ms)}. Set atMost: {in_short(rounded)} or more, or lower keep"
+        f"retention class {of.name} can't guarantee atMost: {of.at_most}, because Kafka deletes whole segments, and"
+        f" looks for old ones every {in_short(brokers.check_ms)}. Set atMost: {in_short(rounded)} or more, or lower"
+        " `keep`"
     )
 
 
@@ -115,8 +119,8 @@ def _conflict(spec: TopicSpec, of: RetentionClass, brokers: Brokers | None) -> s
         return why
     if of.at_most is not None and spec.config.get(REMOTE_STORAGE) == "true":
         return (
-            f"retention class {of.name} has atMost, which can't be held with tiered storage. Remove {REMOTE_STORAGE} "
-            "from spec.config, or set another class"
+            f"retention class {of.name} has atMost, which can't be guaranteed with tiered storage. Remove"
+            f" {REMOTE_STORAGE} from spec.config, or set another class"
         )
     if of.at_least is not None and (why := drops_remote(spec, of.name, of.at_least)) is not None:
         return why
@@ -145,21 +149,24 @@ def _cap(spec: TopicSpec) -> str | None:
 
 
 def _wrong_cap(cap: str, of: RetentionClass, brokers: Brokers | None) -> str | None:
-    if milliseconds(cap) <= milliseconds(of.keep):
+    if milliseconds(cap) == 0:
         return (
-            f"untilConsumedBy.atMost: {cap} has to be above keep: {of.keep} of retention class {of.name}, because it "
-            "is the age up to which unconsumed records stay. Raise it, or remove untilConsumedBy"
+            f"untilConsumedBy.atMost: {cap} adds no time to the {of.keep} for which retention class {of.name} keeps"
+            " records. Raise it, or remove untilConsumedBy"
         )
     if of.at_most is None:
         return None
-    room = _spare(of, brokers or Brokers(0, 0), "0s")
-    highest = room - max(room // (_SEGMENTS + 1) + 1, 4)
+    keep = milliseconds(of.keep)
+    room = keep + _spare(of, brokers or Brokers(0, 0))
+    highest = room - max(room // (_SEGMENTS + 1) + 1, 4) - keep
     if milliseconds(cap) <= highest:
         return None
-    unit = next((unit for unit in (_HOUR, _MINUTE) if highest - highest % unit > milliseconds(of.keep)), 1)
+    unit = next((unit for unit in (_HOUR, _MINUTE) if highest >= unit), 1)
+    remedy = f"Set {in_short(highest - highest % unit)} or less" if highest > 0 else "Remove untilConsumedBy"
     return (
-        f"untilConsumedBy.atMost: {cap} is too long for retention class {of.name}, whose records have to be gone after "
-        f"atMost: {of.at_most}. Set {in_short(highest - highest % unit)} or less, or set another class"
+        f"untilConsumedBy.atMost: {cap} is too long for retention class {of.name}: its records have to be gone after"
+        f" {of.at_most} (`atMost`), and the class itself keeps them for {of.keep} (`keep`). {remedy}, or set another"
+        " class"
     )
 
 
@@ -237,8 +244,8 @@ def keeping_longer(retention: Retention, topics: Iterable[Body]) -> list[str]:
             continue
         again = any(is_spent(body["status"]["retention"], of.keep) for body in bodies)
         warnings.append(
-            f"{named('Topic', having, 'keep')} records for longer than {of.keep}, because the lower keep of retention "
-            f"class {of.name} needs consent. {in_all(bodies)}. "
+            f"{named('Topic', having, 'keep')} records for longer than {of.keep}, because the lower `keep` of retention"
+            f" class {of.name} needs consent. {in_all(bodies)}. "
             + (
                 f"In the class, {spent(of.keep)}"
                 if again

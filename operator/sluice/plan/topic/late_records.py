@@ -57,8 +57,8 @@ def judge(
         message = f"Sluice has found no record whose timestamp is too old for atLeast: {retention.at_least}"
         return Verdict(ConditionType.FLOOR_KEPT, True, Reason.KEPT, message), None
     message = (
-        f"up to {count(finding.records, 'record', 'were')} written with old timestamps, last before"
-        f" {stamp(finding.at)}. {finding.message}. To keep what is left, raise keep of the class, or create a"
+        f"up to {count(finding.records, 'record', 'were')} written with old timestamps, most recently before"
+        f" {stamp(finding.at)}. {finding.message}. To keep what is left, raise `keep` of the class, or create a"
         " RetentionHold"
     )
     return Verdict(ConditionType.FLOOR_KEPT, False, Reason.LATE_RECORDS, message, news=records > 0), finding

@@ -76,7 +76,11 @@ def protection(topic: Topic, found: TopicDescription) -> str | None:
 
 def consent(found: TopicDescription) -> str:
     """The instruction for a user who wants the topic or its replicas removed."""
-    return f"set spec.allowRemovalOf: {found.id}" if found.id else "use Kafka's own tools (it has no id)"
+    return (
+        f"set spec.allowRemovalOf: {found.id}"
+        if found.id
+        else ("use Kafka's own tools (the topic has no id for spec.allowRemovalOf to name)")
+    )
 
 
 def how_to_delete(topic: Topic, found: TopicDescription) -> str:
@@ -85,7 +89,7 @@ def how_to_delete(topic: Topic, found: TopicDescription) -> str:
     It creates the object again, with the consent, and with the finalizer, so that it can be deleted at once.
     """
     if not found.id:
-        return "Kafka's own tools (it has no id)"
+        return "Kafka's own tools (the topic has no id for spec.allowRemovalOf to name)"
     name = f"{topic.key.kind.lower()}s.{GROUP}/{topic.name}"
     spec = {
         "clusterRef": topic.spec.cluster_ref.manifest(),

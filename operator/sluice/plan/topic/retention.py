@@ -100,9 +100,11 @@ def choice(refused: Sequence[Cut], *, of_class: bool = False) -> str:
     """The changes of the spec that keep the records or delete them; ``of_class``: the topic has a retention class."""
     consent = ", ".join(f'{cut.key}: "{cut.new}"' for cut in refused if cut.new is not None)
     keep = ", ".join(f'{cut.key}: "{cut.old}"' for cut in refused)
-    let_go = f". To delete them, set {consent} in spec.allowShorterRetention" if consent else ", or set another value"
+    alternative = (
+        f". To delete them, set {consent} in spec.allowShorterRetention" if consent else ", or set another value"
+    )
     undo = "undo the change of spec.retention or of its class" if of_class else f"set {keep} in spec.config"
-    return f"To keep them, {undo}{let_go}"
+    return f"To keep them, {undo}{alternative}"
 
 
 def _keeps_less(key: str, before: Mapping[str, str | None], after: Mapping[str, str | None]) -> bool:

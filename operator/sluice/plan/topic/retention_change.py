@@ -61,8 +61,8 @@ class RetentionChange:
         if self._is_lowered and self.had and self.wanted and consents.get(_OF_CLASS) == self.wanted.keep:
             if self.wanted.until_consumed_by is not None:
                 consents[KEEP] = self.wanted.keep
-            elif self.had.until_consumed_by is None:  # else the Topic gives up more than the class asks for
-                consents[RETENTION_MS] = str(milliseconds(self.wanted.keep))
+            if _extra(self.wanted) >= _extra(self.had):  # else the Topic gives up more than the class asks for
+                consents[RETENTION_MS] = str(self.wanted.longest_ms)
         consents.pop(_OF_CLASS, None)
         return self.topic.spec.model_copy(update={"allow_shorter_retention": consents})
 
@@ -107,7 +107,7 @@ class RetentionChange:
             return
         old = self.had.until_consumed_by if self.had else None
         # Kafka has the cap before the status has it, if the operator stops between the two.
-        if self.had is not None and (old is not None or in_kafka_ms == milliseconds(new.at_most)):
+        if self.had is not None and (old is not None or in_kafka_ms == new.cap_ms(self.wanted.keep)):
             in_kafka_ms = milliseconds(self.had.keep)
         if in_kafka_ms is None or in_kafka_ms < 0:
             yield Cut(KEEP, "unlimited", self.wanted.keep)
@@ -125,10 +125,10 @@ class RetentionChange:
         for cut in refused:
             if cut.new is not None and self._is_earlier(cut.key) and same_value(self._consents[cut.key], cut.new):
                 yield (
-                    f"The consent to {cut.key} was set before this change, and doesn't count for it: remove it, apply"
-                    " the Topic, and set it again"
+                    f"The consent to {cut.key} was set before this change, and doesn't apply to it: remove the consent,"
+                    " apply the Topic, and set the consent again"
                 )
-        if self._is_lowered and had and wanted and (wanted.until_consumed_by or not had.until_consumed_by):
+        if self._is_lowered and had and wanted and _extra(wanted) >= _extra(had):
             if self._consents.get(_OF_CLASS) != wanted.keep:
                 yield f"To consent for all its Topics, set {_OF_CLASS}: {wanted.keep} in retention class {had.class_}"
             elif self._is_earlier(_OF_CLASS):
@@ -197,13 +197,18 @@ def ceiling_raised(had: AppliedRetention | None, has: AppliedRetention | None) -
         return None
     promise = f"atMost: {now} of retention class {has.class_}" if has and now else "no atMost"
     return (
-        f"the topic had atMost: {had.at_most} of retention class {had.class_}, and has {promise} now. That also holds"
-        " for the records that it has already"
+        f"the topic had atMost: {had.at_most} of retention class {had.class_}, and has {promise} now. That also applies"
+        " to the records that it has already"
     )
 
 
 def _keep(retention: AppliedRetention | None) -> int:
     return milliseconds(retention.keep) if retention else 0
+
+
+def _extra(retention: AppliedRetention) -> int:
+    """Milliseconds that unconsumed records stay beyond ``keep``."""
+    return milliseconds(retention.until_consumed_by.at_most) if retention.until_consumed_by else 0
 
 
 def _consents(spec: TopicSpec, wanted: AppliedRetention | None) -> Mapping[str, str]:

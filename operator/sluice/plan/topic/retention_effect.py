@@ -72,7 +72,7 @@ def _first_left(shorter: Shorter, contents: Contents, place: TopicPartition) -> 
 def in_words(records: int, size: int | None, groups: Iterable[str], replays: Iterable[str]) -> str:
     """An effect as a sentence."""
     if records == 0:
-        return "No record would go right now"
+        return "No record would be deleted right now"
     about = "" if size is None else f" (about {written(size)}{'' if size >= 1024 else ' bytes'})"
     readers = [named(noun, names) for noun, names in (("group", sorted(groups)), ("replay", sorted(replays))) if names]
     needed = f"Still needed by {' and by '.join(readers)}" if readers else "No group or replay still needs them"

@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from pydantic import BaseModel, ConfigDict, Field
 
-from sluice.api.base import Model
+from sluice.api.base import ConditionType, Model
 from sluice.api.duration import in_short, milliseconds
 from sluice.api.objects import Key, clusters_of, key_of
 from sluice.api.topic import CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS
@@ -82,10 +82,24 @@ def with_trimming(facts: RetentionFacts, topics: Iterable[Mapping[str, Any]]) ->
         has, kept = (body.get("status") or {}).get("retention") or {}, by_name.get(name := name_in_kafka(body))
         if kept is None or kept.shortest_ms is None or (rule := has.get("untilConsumedBy")) is None:
             continue
-        earlier = milliseconds(rule["atMost"]) - milliseconds(has["keep"])
+        earlier = milliseconds(rule["atMost"])
         keeps = f"{has['keep']}, unconsumed {kept.keeps}"
         by_name[name] = kept.model_copy(update={"keeps": keeps, "shortest_ms": max(0, kept.shortest_ms - earlier)})
     return RetentionFacts(topics=by_name)
+
+
+def with_broken_ceilings(facts: RetentionFacts, topics: Iterable[Mapping[str, Any]]) -> RetentionFacts:
+    """The facts without a limit where a record that is dated far ahead keeps later ones, by the bodies of Topics."""
+    broken = {
+        name_in_kafka(body)
+        for body in topics
+        for one in (body.get("status") or {}).get("conditions") or ()
+        if one.get("type") == ConditionType.CEILING_KEPT.value
+    }
+    updated = {
+        name: facts.topics[name].model_copy(update={"longest_ms": None}) for name in broken & facts.topics.keys()
+    }
+    return RetentionFacts(topics=facts.topics | updated)
 
 
 def with_holds(facts: RetentionFacts, cluster: Key, holds: Iterable[Mapping[str, Any]]) -> RetentionFacts:

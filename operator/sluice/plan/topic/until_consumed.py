@@ -148,7 +148,7 @@ def judge(
     needed = {place: max(backlog.needed(place), deleted.get(place, 0)) for place in sorted(backlog.ends)}
     kept = {place: older for place, older in backlog.older.items() if needed[place] < older}
     times = [backlog.batches[place].timestamp_ms for place in kept if place in backlog.batches]
-    due_ms = min(min(times) + milliseconds(backlog.rule.at_most), _LATEST_MS) if times else None
+    due_ms = min(min(times) + backlog.rule.cap_ms(backlog.keep), _LATEST_MS) if times else None
     due_at = None if due_ms is None else FIRST_TIME + timedelta(seconds=due_ms // 1000)
     records, why = _lost(backlog, deleted, last, now)
     lost = found(last.lost if last else None, records, why, now)
@@ -156,7 +156,9 @@ def judge(
     sentences = [state, *_notes(backlog), *([note] if note else [])]
     if lost is not None:
         reason = Reason.UNCONSUMED_DELETED
-        loss = f"up to {count(lost.records, 'unconsumed record', 'were')} deleted, last before {stamp(lost.at)}"
+        loss = (
+            f"up to {count(lost.records, 'unconsumed record', 'were')} deleted, most recently before {stamp(lost.at)}"
+        )
         sentences = [f"{loss}: {lost.message}", f"Now {state}", *sentences[1:]]
     verdict = Verdict(ConditionType.KEPT_UNTIL_CONSUMED, lost is None, reason, ". ".join(sentences), news=records > 0)
     return Judged(verdict, list(needed.values()), due_at, lost)
@@ -182,22 +184,25 @@ def _lost(backlog: Backlog, deleted: Positions, last: RetentionWatch | None, now
         )
     behind = [group for group, at in backlog.groups.items() if any(at[place] < starts[place] for place in starts)]
     return by_others, (
-        f"they reached atMost: {backlog.rule.at_most}, or were deleted on request, before Sluice saw"
-        f" {named('group', sorted(behind or backlog.rule.groups))} commit them"
+        f"before Sluice saw {named('group', sorted(behind or backlog.rule.groups))} commit these records, either their"
+        f" extra time ran out (untilConsumedBy.atMost: {backlog.rule.at_most}), or a client deleted them"
     )
 
 
 def _state(backlog: Backlog, kept: Positions, due_at: datetime | None, now: datetime) -> tuple[Reason, str]:
     """Reason and message for the records that are kept for groups: those before ``kept``."""
     rule = backlog.rule
-    state = f"no record older than {backlog.keep} waits for {named('group', sorted(rule.groups))}"
+    state = f"no record older than {backlog.keep} is still to be consumed by {named('group', sorted(rule.groups))}"
     if kept:
         groups = named("group", needing(backlog.groups, backlog.ends, kept))
         state = f"records older than {backlog.keep} are kept for {groups}"
     risks = []
     if due_at is not None:
-        state += f". Kafka can delete the oldest from {stamp(due_at)} on (atMost: {rule.at_most})"
-        if (due_at - now).total_seconds() * 1000 <= (milliseconds(rule.at_most) - milliseconds(backlog.keep)) / 2:
+        state += (
+            f". Kafka can delete the oldest from {stamp(due_at)} on, when its extra time runs out (atMost:"
+            f" {rule.at_most})"
+        )
+        if (due_at - now).total_seconds() * 1000 <= milliseconds(rule.at_most) / 2:
             risks.append("raise untilConsumedBy.atMost")
     if near := [backlog.disks[place] for place in backlog.ends if backlog.is_full(place, _DISK_WARNING)]:
         disk = max(near)

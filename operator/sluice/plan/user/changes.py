@@ -11,12 +11,15 @@ from typing import Final
 from sluice.api.objects import User
 from sluice.api.user import USER_NAME, AuthenticationType, Operation, Permission, ResourceType, UserSpec
 from sluice.plan.kafka_types import AclBinding
+from sluice.plan.user.login_names import stem_of
 
 CLUSTER_RESOURCE_NAME: Final = "kafka-cluster"
 QUOTA_KEYS: Final = ("producer_byte_rate", "consumer_byte_rate", "request_percentage")
 SCRAM: Final = AuthenticationType.SCRAM_SHA_512.value
 PASSWORD_ITERATIONS: Final = 8192
-"""Iterations of every password that Sluice sets. Kafka tells them, and its own tools take 4096 by default."""
+"""Iterations of the passwords that Sluice sets. Kafka tells them, and its own tools take 4096 by default."""
+_LOGIN_ITERATIONS: Final = 8219
+"""Those of logins from rotations. Nobody else chooses this number, so it marks them as Sluice's in Kafka itself."""
 MAX_CERTIFIED_NAME: Final = 64
 """Limit of a certificate's common name (RFC 5280, ub-common-name)."""
 OWN_PRINCIPALS: Final = "sluice-"
@@ -36,6 +39,9 @@ class ObservedUser:
         quotas: its limits, by Kafka's names.
         logins: its logins that have an ACL, each with its passwords as in ``scram``.
         revoked: it was revoked once, maybe under a former holder of the name. That doesn't keep the name taken.
+        subjects: subjects of tokens that log in as it.
+        principals: on an external cluster, the state of its logins that are principals of their own.
+        lookalikes: on an external cluster, SCRAM users of somebody else that are named like those logins.
     """
 
     acls: frozenset[AclBinding] | None
@@ -43,6 +49,9 @@ class ObservedUser:
     quotas: Mapping[str, float]
     logins: Mapping[str, Mapping[str, int]] = field(default_factory=dict)
     revoked: bool = False
+    subjects: Sequence[str] = ()
+    principals: Mapping[str, ObservedUser] = field(default_factory=dict)
+    lookalikes: Sequence[str] = ()
 
     @property
     def traces(self) -> list[str]:
@@ -52,6 +61,8 @@ class ObservedUser:
             ("ACLs", self.acls),
             ("quotas", self.quotas),
             ("logins", self.logins),
+            ("tokens", self.subjects),
+            ("principals from rotations", any(one.scram for one in self.principals.values())),
         )
         return [what for what, there in kinds if there]
 
@@ -64,6 +75,16 @@ def user_name(user: User) -> str:
 def principal(name: str) -> str:
     """A user as ACLs name it."""
     return f"User:{name}"
+
+
+def iterations_for(login: str) -> int:
+    """Iterations with which Sluice sets the password of this name."""
+    return PASSWORD_ITERATIONS if stem_of(login) is None else _LOGIN_ITERATIONS
+
+
+def set_by_sluice(login: str, passwords: Mapping[str, int]) -> bool:
+    """Whether the password of this name has Sluice's iterations. ``passwords``: iterations by mechanism."""
+    return passwords.get(SCRAM) == iterations_for(login)
 
 
 def external(spec: UserSpec) -> bool:
@@ -102,8 +123,8 @@ def refused_from_elsewhere(spec: UserSpec) -> str | None:
         more = acl.resource is ResourceType.CLUSTER and set(acl.operations) - _HARMLESS
         if acl.permission is Permission.ALLOW and (more or acl.resource is ResourceType.USER):
             return (
-                f"ACLs on {acl.resource.value} ({', '.join(acl.operations)}) would let this User grant itself all "
-                "others: they are allowed only for Users in the cluster's own namespace"
+                f"ACLs on {acl.resource.value} ({', '.join(acl.operations)}) would let this User grant itself every"
+                " other right: such ACLs are allowed only for Users in the cluster's own namespace"
             )
     if spec.adopt_existing:
         return (

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Final
 
-from sluice.api.keys import FormerLogin, UserKeys
+from sluice.api.keys import MOST_CLIENTS, FormerClient, FormerLogin, UserKeys
 from sluice.plan.text import named
 from sluice.plan.times import in_words, stamp
 from sluice.plan.user.login_names import Use
@@ -29,22 +29,29 @@ class Verdict:
         ends: the reason that it ends now; None if it stays.
         silent: brokers that don't report its use.
         look_at: the time of the next check.
+        users: clients that are known to use it still.
     """
 
     login: FormerLogin
     ends: str | None
     silent: Sequence[int]
     look_at: datetime
+    users: Sequence[str] = ()
 
     @property
     def note(self) -> str:
         """The condition's message about a login that stays; empty if there is nothing to do."""
         login = self.login
         if login.in_use:
-            end = f"it ends at {stamp(login.ends_at_latest)}" if login.ends_at_latest else "it stays valid until then"
+            end = (
+                f"it ends at {stamp(login.ends_at_latest)}"
+                if login.ends_at_latest
+                else ("the login stays valid as long as it is used")
+            )
+            whom = "that client" if len(self.users) == 1 else "those clients"
             return (
-                f"the former login {login.name} is still in use, last from {login.last_client}: restart that client"
-                f" with the present Secret; {end}"
+                f"the former login {login.name} is still in use by {in_full(login, self.users)}: restart {whom} with"
+                f" the present Secret; {end}"
             )
         if self.silent:
             brokers = named("broker", [str(one) for one in self.silent], "don't")
@@ -57,11 +64,14 @@ def judge(name: str, before: FormerLogin | None, reports: Reports, policy: UserK
     login = before or FormerLogin(name=name, replaced_at=now.replace(microsecond=0))
     uses = [report[name] for report in reports.values() if name in report]
     silent = sorted(broker for broker, report in reports.items() if name not in report)
-    last = min((use for use in uses if use.client is not None), key=lambda use: use.idle, default=None)
+    unused_for = length_of(policy.unused_for or UNUSED_FOR)
+    last = min(((idle, client) for use in uses for client, idle in use.clients.items()), default=None)
     if last is not None:
-        minute = (now - last.idle).replace(second=0, microsecond=0)
+        minute = _minute(now - last[0])
         if login.last_used is None or minute >= login.last_used:
-            login = login.model_copy(update={"last_used": minute, "last_client": last.client})
+            login = login.model_copy(update={"last_used": minute, "last_client": last[1]})
+    login = _with_clients(login, uses, now - unused_for, now, all_told=not silent)
+    users = recent_clients(login, now) or list(filter(None, [login.last_client]))
     recent = login.last_used is not None and now - login.last_used < RECENTLY
     all_told = bool(uses) and not silent
     latest = login.replaced_at + length_of(policy.max_overlap) if policy.max_overlap else None
@@ -69,14 +79,42 @@ def judge(name: str, before: FormerLogin | None, reports: Reports, policy: UserK
 
     # A broker that has restarted has forgotten connections, and counts from its start.
     known = [login.replaced_at, login.last_used or login.replaced_at, *(now - use.idle for use in uses)]
-    unused_for = length_of(policy.unused_for or UNUSED_FOR)
     unused_at = max(known) + unused_for
     ends = None
     if all_told and now >= unused_at:
         ends = f"no broker has seen it for {in_words(unused_for)}"
     elif latest is not None and now >= latest:
-        used = f", though {login.last_client} still used it" if recent else ""
+        used = f", though {in_full(login, users)} still used it" if recent else ""
         ends = f"maxOverlap of {policy.max_overlap} is over{used}"
     pause = timedelta(minutes=1 if now - login.replaced_at < RECENTLY else 5)
     coming = [time for time in (now + pause, unused_at, latest) if time is not None and time > now]
-    return Verdict(login, ends, silent, min(coming))
+    return Verdict(login, ends, silent, min(coming), users if recent else ())
+
+
+def recent_clients(login: FormerLogin, now: datetime) -> list[str]:
+    """Addresses of the clients by which a login counts as in use."""
+    return sorted(one.address for one in login.clients or () if now - one.last_used < RECENTLY)
+
+
+def in_full(login: FormerLogin, addresses: Sequence[str]) -> str:
+    """All of these clients of a login in words, with a hint if the status may lack others like them."""
+    more = " and possibly more" if login.more_clients and len(addresses) == MOST_CLIENTS else ""
+    return ", ".join(addresses) + more
+
+
+def _with_clients(
+    login: FormerLogin, uses: Sequence[Use], since: datetime, now: datetime, *, all_told: bool
+) -> FormerLogin:
+    """Merge the brokers' clients with those of the status, which a broker forgets when it restarts."""
+    seen = {one.address: one.last_used for one in login.clients or ()}
+    for use in uses:
+        for address, idle in use.clients.items():
+            seen[address] = max(now - idle, seen.get(address, now - idle))
+    clients = [FormerClient(address=address, last_used=_minute(at)) for address, at in seen.items() if at > since]
+    clients.sort(key=lambda one: (now - one.last_used, one.address))
+    more = len(clients) > MOST_CLIENTS or (len(clients) == MOST_CLIENTS and not all_told and login.more_clients)
+    return login.model_copy(update={"clients": clients[:MOST_CLIENTS] or None, "more_clients": more or None})
+
+
+def _minute(time: datetime) -> datetime:
+    return time.replace(second=0, microsecond=0)

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import hashlib
 import re
-from collections.abc import Iterable
-from dataclasses import dataclass
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
 from datetime import timedelta
 from typing import Final
 
@@ -26,11 +26,11 @@ class Use:
 
     Attributes:
         idle: time since the last connection was open, or without one, since the broker has known the login.
-        client: address of that connection; None if there was none.
+        clients: time since each of the latest clients was connected, by its address.
     """
 
     idle: timedelta
-    client: str | None = None
+    clients: Mapping[str, timedelta] = field(default_factory=dict)
 
 
 def login_name(user: str, random: bytes) -> str:
@@ -41,6 +41,12 @@ def login_name(user: str, random: bytes) -> str:
 def is_login_of(user: str, login: str | None) -> bool:
     """Whether a name can be a login of this principal, and so of no other. Its own name is one."""
     return login == user or re.fullmatch(rf"{re.escape(_stem(user))}~[0-9a-f]{{8}}", login or "") is not None
+
+
+def stem_of(login: str) -> str | None:
+    """The part that all logins of a principal share, which is its name unless that is long; None for other names."""
+    match = re.fullmatch(r"([a-zA-Z0-9._~-]+)~[0-9a-f]{8}", login)
+    return match[1] if match else None
 
 
 def _stem(user: str) -> str:
@@ -79,9 +85,12 @@ def logins_in(user: str, acls: Iterable[AclBinding]) -> list[str]:
 
 def uses_in(answer: Iterable[AclBinding]) -> dict[str, Use]:
     """Use by login, from a broker's answer about `use_principal`."""
-    uses = {}
+    idles: dict[str, dict[str, timedelta]] = {}
     for acl in answer:
         idle, _, client = acl.host.partition(" ")
         if idle.isdigit() and not acl.name.endswith(_REVOKED):
-            uses[acl.name] = Use(timedelta(milliseconds=int(idle)), client or None)
-    return uses
+            idles.setdefault(acl.name, {})[client] = timedelta(milliseconds=int(idle))
+    return {
+        login: Use(min(told.values()), {client: since for client, since in told.items() if client})
+        for login, told in idles.items()
+    }

@@ -12,6 +12,7 @@ from typing import Final
 
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.replay.worker_logins import run_of_user
+from sluice.plan.user.login_names import stem_of
 
 SETTING: Final = "allow.everyone.if.no.acl.found"
 _WILDCARD: Final = "*"
@@ -40,7 +41,7 @@ class Existing:
         self._prefix_lengths: set[int] = set()
         for acl in self.acls:
             if run_of_user(acl.principal.removeprefix(_USER)) is None:
-                self._principals[acl.resource, acl.pattern, acl.name].add(acl.principal)
+                self._principals[acl.resource, acl.pattern, acl.name].add(_whose(acl.principal))
                 if acl.pattern == "Prefixed":
                     self._prefix_lengths.add(len(acl.name))
 
@@ -55,6 +56,12 @@ class Existing:
             patterns += [("Prefixed", acl.name[:size]) for size in self._prefix_lengths if size <= len(acl.name)]
         for pattern, name in patterns:
             yield self._principals.get((acl.resource, pattern, name), set())
+
+
+def _whose(principal: str) -> str:
+    """The principals of a User that was rotated count as one."""
+    stem = stem_of(principal.removeprefix(_USER))
+    return principal if stem is None else f"{_USER}{stem}"
 
 
 def name_without_acls(resource: str, acls: Collection[AclBinding]) -> str | None:

@@ -112,7 +112,9 @@ def forced(user: User, found: Found) -> Replacement | None:
         return Replacement(Cause.ROTATION, f"the Secret had the login {issued.login}, which had ended")
     if any(former.name == issued.login for former in user.status.former_logins):
         return Replacement(Cause.ROTATION, f"the Secret had the login {issued.login}, which had been replaced")
-    if _is_new(user.annotations.get(ROTATE_ANNOTATION), user.status.rotate, issued.rotate):
+    if not user.spec.authentication.by_token and _is_new(
+        user.annotations.get(ROTATE_ANNOTATION), user.status.rotate, issued.rotate
+    ):
         return _asked(Cause.ROTATION, user.annotations, ROTATE_ANNOTATION)
     return None
 
@@ -161,7 +163,7 @@ def rotate_at(user: User, cluster: Cluster, since: datetime, now: datetime) -> d
     policy = policy_of(user, cluster)
     by_password = user.spec.authentication is AuthenticationType.SCRAM_SHA_512
     lifetime = policy.password_lifetime if by_password else policy.certificate_lifetime
-    if lifetime is None:
+    if lifetime is None or user.spec.authentication.by_token:
         return None
     due = since + length_of(lifetime)
     if not policy.in_maintenance_windows:
@@ -187,18 +189,28 @@ def unsupported(user: User, cluster: Cluster) -> str | None:
     """The reason that the User's credentials can't be rotated or revoked, with the remedy; None if they can."""
     if external(user.spec):
         return (
-            "Sluice doesn't have the credentials of a User with authentication: External. To stop it, remove its acls"
+            "Sluice doesn't have the credentials of a User with authentication: External. To take away its access,"
+            " remove its spec.acls"
         )
     if cluster.spec.external is not None:
-        return (
-            f"MessagingCluster {cluster.name} is external, so its brokers don't have Sluice's classes for logins."
-            " Change the password in the Secret instead"
-        )
+        if cluster.spec.keys is not None or user.status.login is not None:
+            return None
+        return f"MessagingCluster {cluster.name} has no spec.keys: set keys: {{}} there"
     if cluster.status.logins:
         return None
     if cluster.spec.keys is None:
-        return f"MessagingCluster {cluster.name} has no spec.keys: set keys: {{}} there, which restarts its nodes once"
+        return f"MessagingCluster {cluster.name} has no spec.keys: set keys: {{}} there, which restarts each node twice"
     return f"not all nodes of MessagingCluster {cluster.name} have been restarted for spec.keys: see its conditions"
+
+
+def nothing_to_rotate(user: User) -> str | None:
+    """The reason that a rotation does nothing for a User with tokens; None for other Users."""
+    if not user.spec.authentication.by_token:
+        return None
+    return (
+        "there is nothing to rotate, because this User logs in with tokens that their issuer renews. To end its present"
+        f" tokens, run kubectl sluice revoke user {user.name}"
+    )
 
 
 def not_done(user: User, cluster: Cluster) -> str:
@@ -209,10 +221,19 @@ def not_done(user: User, cluster: Cluster) -> str:
     ]
     if (why := unsupported(user, cluster)) is not None:
         return f"no effect of {' and '.join(fields)}: {why}" if fields else ""
+    if (why := nothing_to_rotate(user)) is not None:
+        return (
+            f"no effect of the annotation {ROTATE_ANNOTATION}: {why}" if ROTATE_ANNOTATION in user.annotations else ""
+        )
+    if policy_of(user, cluster).in_maintenance_windows and cluster.spec.external is not None:
+        return (
+            "credentials aren't rotated when their lifetime ends: an external cluster has no maintenanceWindows. Leave"
+            " out keys.inMaintenanceWindows, and set restartWindows if clients have to wait"
+        )
     if policy_of(user, cluster).in_maintenance_windows and not cluster.spec.maintenance_windows:
         return (
-            f"credentials aren't rotated by their lifetime: MessagingCluster {cluster.name} has no maintenanceWindows."
-            " Add one, or leave out keys.inMaintenanceWindows"
+            f"credentials aren't rotated when their lifetime ends: MessagingCluster {cluster.name} has no"
+            " maintenanceWindows. Add one, or leave out keys.inMaintenanceWindows"
         )
     return ""
 
@@ -232,6 +253,6 @@ def without_logins(user: User, listed: Collection[str], *, revoked: bool) -> str
         return ""
     own = "" if name in listed else f", and brokers refuse credentials for the name {name} itself"
     return (
-        f"{named('login', sorted(listed), 'stay')} valid from before authentication: External{own}. To end that,"
-        " delete this User and create it again"
+        f"{named('login', sorted(listed), 'stay')} valid from the time before this User had authentication:"
+        f" External{own}. To end that, delete this User and create it again"
     )

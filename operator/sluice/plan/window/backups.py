@@ -33,7 +33,7 @@ def recalled(window: DeletedTopic, config: Config, rules: Rules) -> DeletedTopic
     except ValidationError:  # somebody has edited it: the topic is taken as it is found
         return status
     raised = own_retention(dataclasses.replace(window, status=noted), config.get(RETENTION_MS))
-    settings = [one for one in noted.settings if is_lifted(one.key, config) or one == raised]
+    settings = [one for one in noted.settings if is_lifted(one.name, config) or one == raised]
     known = {
         "denies_writes": noted.denies_writes and stop_rule(window.spec.topic_name) in rules.acls,
         "settings": settings,

@@ -83,8 +83,8 @@ def explained(topic: Topic, plan: TopicPlan) -> TopicPlan:
     until, floor = max(broken, key=lambda pair: pair[0])
     message = (
         f"the retention of topic {kafka_name(topic)} isn't shortened ({', '.join(map(str, cuts))}), because retention"
-        f" class {floor.class_} has promised its records until {stamp(until)} (atLeast: {floor.at_least}). Set that"
-        " class in spec.retention, or ask the cluster's owner to lower atLeast"
+        f" class {floor.class_} guarantees that the topic's records are kept until {stamp(until)} (atLeast:"
+        f" {floor.at_least}). Set that class in spec.retention, or ask the cluster's owner to lower atLeast"
     )
     return dataclasses.replace(plan, problem=Problem(Reason.BELOW_FLOOR, message))
 

@@ -12,8 +12,9 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from sluice.api.cluster import MessagingClusterSpec
-from sluice.api.deleted_topic import RESTORED_BY, DeletedTopicStatus, FormerSetting, Restoration
+from sluice.api.deleted_topic import RESTORED_BY, DeletedTopicStatus, Restoration
 from sluice.api.floor import Floor
+from sluice.api.former_setting import FormerSetting
 from sluice.api.objects import DeletedTopic, Topic
 from sluice.api.topic import CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS
 from sluice.plan.hold.rules import is_ruled, on_topic
@@ -74,15 +75,15 @@ def remembered(
     status, name = window.status, window.spec.topic_name
     denies = status.denies_writes or not (why_unstopped(name, rules) or stop_rule(name) in rules.acls)
     new = {
-        key: FormerSetting(key=key, value=config[key].value or "", overridden=config[key].overridden)
-        for key in _lifted(window, config).keys() - {one.key for one in status.settings}
+        key: FormerSetting(name=key, value=config[key].value or "", overridden=config[key].overridden)
+        for key in _lifted(window, config).keys() - {one.name for one in status.settings}
     }
     paused_at = status.retention_paused_at or (now if new else None)
     if RETENTION_MS in new:
         for own in filter(None, (own_retention(one, config[RETENTION_MS]) for one in earlier)):
             paused_at = now - (int(config[RETENTION_MS].value or 0) - int(own.value)) * _MS
             new[RETENTION_MS] = own
-    settings = sorted([*status.settings, *new.values()], key=lambda one: one.key)
+    settings = sorted([*status.settings, *new.values()], key=lambda one: one.name)
     return status.model_copy(update={"denies_writes": denies, "settings": settings, "retention_paused_at": paused_at})
 
 
@@ -131,7 +132,7 @@ def restoration(window: DeletedTopic, topic: Topic, now: datetime, oldest_ms: in
     ``oldest_ms`` is the time of the oldest record, which a hold may have kept for much longer.
     """
     shortest, longest = _CATCH_UP
-    own = next((int(one.value) for one in window.status.settings if one.key == RETENTION_MS), -1)
+    own = next((int(one.value) for one in window.status.settings if one.name == RETENTION_MS), -1)
     paused = max(0, (now - (window.status.retention_paused_at or now)) // _MS)
     lasts = max(shortest, min(own, longest // _MS) * _MS)
     age = 0 if oldest_ms is None else int(now.timestamp() * 1000) - oldest_ms
@@ -161,5 +162,5 @@ def raised_since(own: FormerSetting, longer: int, topic: Topic, cluster: Messagi
 
 def former_settings(settings: Iterable[FormerSetting], retention_ms: int | None = None) -> dict[str, str | None]:
     """Changes that undo `to_keep`; ``retention_ms`` takes the place of the topic's own."""
-    changes = {one.key: one.value if one.overridden else None for one in settings}
+    changes = {one.name: one.value if one.overridden else None for one in settings}
     return changes if retention_ms is None else {**changes, RETENTION_MS: str(retention_ms)}

@@ -12,7 +12,7 @@ from sluice.api.cluster import MessagingClusterSpec
 from sluice.api.deleted_topic import RESTORE_ANNOTATION, DeletedTopicSpec, FormerTopic
 from sluice.api.duration import milliseconds
 from sluice.api.floor import Floor
-from sluice.api.objects import Cluster, DeletedTopic, Topic
+from sluice.api.objects import DeletedTopic, Key, Topic
 from sluice.api.topic import DeletionPolicy
 from sluice.plan.topic.changes import kafka_name
 from sluice.plan.topic.classes import class_of
@@ -43,10 +43,11 @@ def name_for(topic: Topic) -> str:
 def deleted_topic(
     topic: Topic,
     spec: Mapping[str, Any],
-    cluster: Cluster,
+    cluster: Key,
     floors: Sequence[Floor],
     now: datetime,
     *,
+    cluster_spec: MessagingClusterSpec | None,
     retained: bool,
 ) -> dict[str, Any]:
     """The DeletedTopic of a Topic whose status has the id of its topic.
@@ -57,15 +58,17 @@ def deleted_topic(
         cluster: its cluster, in whose namespace the DeletedTopic outlives the Topic's.
         floors: its floors.
         now: the time.
+        cluster_spec: the cluster's spec, unless the cluster is gone or read-only: then the topic is retained.
         retained: whether the topic stays permanently, so that only its floors are remembered.
     """
-    of = class_of(topic.spec, cluster.spec) or topic.status.retention  # the class may have gone with the Topic
+    # The class may have gone with the Topic.
+    of = (class_of(topic.spec, cluster_spec) if cluster_spec else None) or topic.status.retention
     said = DeletedTopicSpec(
         cluster_ref=ClusterReference(name=cluster.name, namespace=cluster.namespace),
         topic_name=kafka_name(topic),
         topic_id=topic.status.topic_id or "",
         deleted_at=now,
-        window=None if retained else window_of(topic, cluster.spec) or "0s",
+        window=None if retained or cluster_spec is None else window_of(topic, cluster_spec) or "0s",
         floors=left(floors, now) if retained else list(floors),
         at_most=of.at_most if of else None,
         former=FormerTopic(

@@ -27,9 +27,13 @@ def in_window(window: DeletedTopic, until: datetime, unstopped: str) -> str:
     ``unstopped``: the reason that producers can still write.
     """
     spec, floor = window.spec, deciding_floor(window)
-    why = f", because retention class {floor.class_} has promised its records for {floor.at_least}" if floor else ""
+    why = (
+        (f", because retention class {floor.class_} guarantees that records are kept for {floor.at_least}")
+        if floor
+        else ""
+    )
     producers = (
-        f"Producers can still write, because {unstopped}; each new record starts the window again"
+        f"Producers can still write, because {unstopped}; each new record restarts the deletion window"
         if unstopped
         else "Kafka refuses its producers"
     )
@@ -48,16 +52,16 @@ def in_window(window: DeletedTopic, until: datetime, unstopped: str) -> str:
 def held(window: DeletedTopic, hold: Key) -> str:
     """The message for a topic that a hold keeps after its window."""
     return (
-        f"the window of topic {window.spec.topic_name} is over, but {hold} keeps its records. Sluice deletes the topic"
-        f" when its last hold ends. To undo the deletion: {how_to_restore(window)}"
+        f"the deletion window of topic {window.spec.topic_name} is over, but {hold} keeps its records. Sluice deletes"
+        f" the topic when its last hold ends. To undo the deletion: {how_to_restore(window)}"
     )
 
 
 def retained(window: DeletedTopic, until: datetime) -> str:
     """The message that explains the DeletedTopic of a topic that stays in Kafka."""
     return (
-        f"topic {window.spec.topic_name} stays in Kafka as it is. Its retention class has promised its records until"
-        f" {stamp(until)}: that also binds the next Topic that manages it"
+        f"topic {window.spec.topic_name} stays in Kafka as it is. Its retention class guarantees that its records are"
+        f" kept until {stamp(until)}: that guarantee also applies to the next Topic that manages it"
     )
 
 

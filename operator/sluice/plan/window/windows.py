@@ -7,9 +7,10 @@ from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from typing import Any
 
-from sluice.api.deleted_topic import RESTORE_ANNOTATION, FormerSetting
+from sluice.api.deleted_topic import RESTORE_ANNOTATION
 from sluice.api.duration import milliseconds
 from sluice.api.floor import Floor
+from sluice.api.former_setting import FormerSetting
 from sluice.api.objects import Cluster, DeletedTopic, InvalidSpecError, Key, Topic, cluster_key, clusters_of, parse
 from sluice.api.topic import RETENTION_MS
 from sluice.plan.kafka_types import ConfigValue
@@ -141,12 +142,13 @@ def own_retention(window: DeletedTopic, found: ConfigValue | None) -> FormerSett
     restored = window.status.restored
     if restored is None or restored.retention_ms is None or found is None or found.value != str(restored.retention_ms):
         return None
-    return next((one for one in window.status.settings if one.key == RETENTION_MS), None)
+    return next((one for one in window.status.settings if one.name == RETENTION_MS), None)
 
 
 def promised_ms(topic: Topic) -> int:
-    """The longest ``keep`` of the class that was last applied to a Topic, and of its floors."""
-    return max((milliseconds(one.keep) for one in (*topic.status.floors, topic.status.retention) if one), default=0)
+    """The longest time for which a Topic keeps records: by its floors, and by the retention that was last applied."""
+    applied = topic.status.retention.longest_ms if topic.status.retention else 0
+    return max([applied, *(milliseconds(floor.keep) for floor in topic.status.floors)])
 
 
 def after_restore(topic: Topic, observed: ObservedTopic, windows: Iterable[DeletedTopic]) -> ObservedTopic:
@@ -173,7 +175,7 @@ def catch_up_extras(bodies: Iterable[Body]) -> dict[str, int]:
         for one in readable_ones(bodies)
         if is_original(one) and (restored := one.status.restored) and restored.complete and restored.retention_ms
         for own in one.status.settings
-        if own.key == RETENTION_MS
+        if own.name == RETENTION_MS
     }
 
 

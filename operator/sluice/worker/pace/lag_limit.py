@@ -137,7 +137,7 @@ class Gate:
                 return Hold(Why.UNREAD, self._unread)
             if self._lag is not None:
                 if now - self._measured_at > STALE_SECONDS:
-                    return Hold(Why.UNREAD, f"it was measured {now - self._measured_at:.0f} s ago for the last time")
+                    return Hold(Why.UNREAD, f"it was last measured {now - self._measured_at:.0f} s ago")
                 if self._behind:
                     return Hold(Why.LAG if self._committed else Why.UNCOMMITTED, str(self._lag))
         if self._heeds_throttle and now < self._throttled_until:

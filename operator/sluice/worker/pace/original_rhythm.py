@@ -40,7 +40,7 @@ class Rhythm:
         except TypeError as error:
             raise ValueError(f"that is no rhythm: {value}") from error
         if not fit:
-            raise ValueError(f"a factor and a gap are above zero, not {value}")
+            raise ValueError(f"the rhythm's factor and gap must both be above zero, but the rhythm is {value}")
         return rhythm
 
     @property

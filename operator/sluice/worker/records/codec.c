@@ -15,7 +15,7 @@
 #define CRC_1 __crc32cb
 #endif
 
-/* What is told of each batch; `BATCH_COLUMNS` in record_codec.py has the same names in the same order. */
+/* What is told of each batch; `BATCH_COLUMNS` in codec.py has the same names in the same order. */
 enum { BEGIN, BATCH_END, BASE_OFFSET, BATCH_ATTRIBUTES, LAST_DELTA, BASE_TIME, MAX_TIME, RECORDS, BATCH_COLUMNS };
 
 /* What is told of each record, likewise: `COLUMNS`. */

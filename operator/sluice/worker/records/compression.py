@@ -109,7 +109,7 @@ def _gzip_decompress(data: memoryview, most: int) -> bytes:
     unpacking = zlib.decompressobj(wbits=31)
     decompressed = unpacking.decompress(data, size + 1)
     if not unpacking.eof:
-        raise ValueError(f"it isn't the {size} bytes that it says")
+        raise ValueError(f"it doesn't decompress to the {size} bytes that it declares")
     return decompressed
 
 

@@ -142,3 +142,22 @@ def _field(content: memoryview, position: int) -> tuple[bytes | None, int]:
     if length < 0:
         return None, position
     return bytes(content[position : position + length]), position + length
+
+
+def headers_of(content: memoryview) -> list[tuple[bytes, bytes | None]]:
+    """Names and values of the headers in a record's content.
+
+    Raises:
+        IndexError: the content ends before its headers do.
+    """
+    position = 0
+    for _ in ("key", "value"):
+        length, position = read_varint(content, position)
+        position += max(0, length)
+    count, position = read_varint(content, position)
+    headers = []
+    for _ in range(count):
+        name, position = _field(content, position)
+        value, position = _field(content, position)
+        headers.append((name or b"", value))
+    return headers

@@ -1,4 +1,7 @@
-"""Zero-copy transfer from socket to socket: pipes take the kernel's pages over (splice(2))."""
+"""Zero-copy transfer from socket to socket: pipes take the kernel's pages over (splice(2)).
+
+It works only without TLS. There, large records are copied at less than nine tenths of the broker's limit without it.
+"""
 
 from __future__ import annotations
 

@@ -86,9 +86,9 @@ class _Group:
 class Selection:
     """Wanted records of a partition: offsets before ``end``, timestamps in ``[from_ms, to_ms)``, matching ``rules``.
 
-    ``source``: topic/partition, as written in records' marks; ``where`` names the partition in errors; ``sieves``:
-    deduplication state; ``routing``: distribution of records to target partitions, if any; ``grain_ms`` returns the
-    maximum span of timestamps among records that are written together. ``epochs`` notes the leader epochs read.
+    ``source``: topic/partition, as written in records' marks; ``where`` names the partition in errors; ``routing``:
+    distribution of records to target partitions, if any; ``grain_ms`` returns the maximum span of timestamps among
+    records that are written together. ``epochs`` notes the leader epochs read.
     """
 
     end: int
@@ -98,7 +98,7 @@ class Selection:
     where: str
     rules: RecordRules = NO_RULES
     source: str = ""
-    sieves: Deduplicator | None = None
+    deduplicator: Deduplicator | None = None
     routing: Routing | None = None
     grain_ms: Grain = no_grain
     epochs: LeaderEpochs = field(default_factory=LeaderEpochs, compare=False)
@@ -278,7 +278,7 @@ class Selection:
             self.max_batch_bytes,
             self.where,
             self.source,
-            self.sieves,
+            self.deduplicator,
             self.routing,
             self.grain_ms,
         )
@@ -286,7 +286,7 @@ class Selection:
     @property
     def _together(self) -> tuple[int, int]:
         """Number of records, and of bytes as fetched, that are opened together."""
-        shares = min(self.routing.lanes, _MOST_SHARES) if self.routing is not None else 1
+        shares = min(self.routing.destinations, _MOST_SHARES) if self.routing is not None else 1
         fit = int(_UNPACKED_TOGETHER / self._opener.expansion.factor)
         return _OPENED_TOGETHER * shares, min(_BYTES_TOGETHER * max(1, shares // 2), fit)
 

@@ -44,7 +44,7 @@ class Opener:
     limit: int
     where: str
     source: str
-    sieves: Deduplicator | None = None
+    deduplicator: Deduplicator | None = None
     routing: Routing | None = None
     grain_ms: Grain = no_grain
     expansion: Expansion = field(default_factory=Expansion)
@@ -69,7 +69,7 @@ class Opener:
             return
         wrong: Wrong = ()
         try:
-            sifted = self.sieves.sift(columns, selected) if self.sieves is not None else all_of(selected)
+            sifted = self.deduplicator.sift(columns, selected) if self.deduplicator is not None else all_of(selected)
             wanted = sifted.wanted
             # Last: what isn't written anyway needn't be right. What depends on where a record goes, routing judges.
             if self.rules.values is not None and self.rules.values.schema is not None:
@@ -152,7 +152,7 @@ class Opener:
         """Batches with the wanted records, and how many each has."""
         chosen, grain_ms = np.nonzero(wanted)[0], self.grain_ms()
         if not batches.whole or tails is not None:
-            yield from self._anew(columns, chosen, tails, batches.codec)
+            yield from self._encoded(columns, chosen, tails, batches.codec)
             return
         bounds = np.concatenate((np.zeros(1, np.int64), np.cumsum(wanted)))[columns.firsts].tolist()
         begun = 0
@@ -160,26 +160,26 @@ class Opener:
             stays = end - first == batch.records and batch.intact(self.limit)
             stays = stays and (grain_ms is None or batch.span_ms <= grain_ms)
             if stays and end > first:
-                yield from self._anew(columns, chosen[begun:first], None, batch.codec)
+                yield from self._encoded(columns, chosen[begun:first], None, batch.codec)
                 yield batch.view, batch.records
                 begun = end
-        yield from self._anew(columns, chosen[begun:], None, batches.codec)
+        yield from self._encoded(columns, chosen[begun:], None, batches.codec)
 
     def _shared_out(self, ways: Ways, tails: Sequence[Part] | None, codec: int, routing: Routing) -> Iterator[Piece]:
         """Batches of each target partition, with no position yet; records keep their order within a partition."""
-        by_lane = np.argsort(ways.lanes, kind="stable")
-        edges = (np.flatnonzero(np.diff(ways.lanes[by_lane])) + 1).tolist()
-        for indexes in np.split(by_lane, edges) if len(by_lane) else ():
-            lane = int(ways.lanes[indexes[0]])
+        by_destination = np.argsort(ways.destinations, kind="stable")
+        edges = (np.flatnonzero(np.diff(ways.destinations[by_destination])) + 1).tolist()
+        for indexes in np.split(by_destination, edges) if len(by_destination) else ():
+            destination = int(ways.destinations[indexes[0]])
             some = None if tails is None else [part.of(indexes) for part in tails]
-            limit = routing.limit(lane) or self.limit
+            limit = routing.limit(destination) or self.limit
             for view, count in write(ways.columns, ways.chosen[indexes], some, codec, limit, self.where):
-                yield Piece(view, count, 0, lane=lane)
+                yield Piece(view, count, 0, destination=destination)
 
     def _tails(self, columns: Columns, chosen: Ints) -> Sequence[Part] | None:
         return HeaderEdit(self.rules, self.source).tails(columns, chosen) if len(chosen) else None
 
-    def _anew(
+    def _encoded(
         self, columns: Columns, chosen: Ints, tails: Sequence[Part] | None, codec: int
     ) -> Iterator[tuple[memoryview, int]]:
         for begin, end in _together(columns.timestamps[chosen], self.grain_ms()):

@@ -71,7 +71,7 @@ class Redriving:
         self._format = DeadLetterFormat(rules.format)
         self._where = where
         firsts = [0, *accumulate(way.partitions for way in rules.ways)]
-        self.lanes: int = firsts[-1]
+        self.destinations: int = firsts[-1]
         self._ways = {way.origin: (first, way.partitions) for way, first in zip(rules.ways, firsts, strict=False)}
         self.origin_ids = {way.origin: way.origin_id for way in rules.ways if way.origin_id is not None}
         """Kafka's ids of the topics that pointers point to."""
@@ -81,9 +81,9 @@ class Redriving:
         """Time of the first record of each partition that pointers point to."""
         self._limits = [way.max_batch_bytes for way in rules.ways for _ in range(way.partitions)]
 
-    def limit(self, lane: int) -> int:
+    def limit(self, destination: int) -> int:
         """The largest batch that a target partition takes, in bytes."""
-        return self._limits[lane]
+        return self._limits[destination]
 
     def share_out(self, columns: Columns, chosen: Ints) -> Ways:
         """Target partitions of the ``chosen`` records.
@@ -93,12 +93,12 @@ class Redriving:
             InvalidRecordError: a record is unroutable or invalid for its target, and the replay is set to fail then.
         """
         letters = self._letters(columns, chosen)
-        lanes = np.array([self._lane(letter) for letter in letters], np.int64)
+        destinations = np.array([self._destination(letter) for letter in letters], np.int64)
         places, offsets = chosen, columns.offsets[chosen]
-        stays = [index for index, lane in enumerate(lanes.tolist()) if lane in _TOLD]
+        stays = [index for index, destination in enumerate(destinations.tolist()) if destination in _TOLD]
         reasons = {index: self._why(letters[index], columns, int(chosen[index])) for index in stays[:MOST_SAMPLES]}
         samples = [sample(int(offsets[index]), why) for index, why in reasons.items()]
-        if not self._rules.skip and (lost := np.nonzero(lanes == Stays.UNROUTABLE)[0]).size:
+        if not self._rules.skip and (lost := np.nonzero(destinations == Stays.UNROUTABLE)[0]).size:
             raise InvalidRecordError(
                 _sentence(
                     self._where, int(offsets[lost[0]]), self._why(letters[lost[0]], columns, int(chosen[lost[0]]))
@@ -107,18 +107,18 @@ class Redriving:
         if any(letter.row is not None for letter in letters):
             rows = [letter.row or row(columns, index) for letter, index in zip(letters, chosen.tolist(), strict=True)]
             columns, chosen = together(rows, offsets), np.arange(len(rows))
-        self._by_key(columns, chosen, letters, lanes)
-        wrong = self._wrong(columns, chosen, lanes)
+        self._by_key(columns, chosen, letters, destinations)
+        wrong = self._wrong(columns, chosen, destinations)
         numbers = np.searchsorted(chosen, [index for index, _ in wrong])
-        lanes[numbers] = Stays.INVALID
+        destinations[numbers] = Stays.INVALID
         if self._values is not None:
             samples = sorted([*samples, *self._values.samples(columns, wrong)], key=lambda one: one.offset)
-        goes = lanes >= 0
-        counts = {why: int(np.count_nonzero(lanes == why)) for why in Stays}
+        goes = destinations >= 0
+        counts = {why: int(np.count_nonzero(destinations == why)) for why in Stays}
         return Ways(
             columns,
             chosen[goes],
-            lanes[goes],
+            destinations[goes],
             exhausted=counts[Stays.EXHAUSTED],
             unroutable=counts[Stays.UNROUTABLE],
             unresolvable=counts[Stays.UNRESOLVABLE],
@@ -162,7 +162,7 @@ class Redriving:
         begins = self.begins_ms.get(TopicPartition(origin.topic, origin.partition))
         return there.timestamp > latest and begins is not None and begins > latest
 
-    def _lane(self, letter: _Letter) -> int:
+    def _destination(self, letter: _Letter) -> int:
         """Index of a record's target partition: the original one, or the topic's first if the original is gone."""
         origin = letter.origin
         if letter.replays >= self._rules.max_replays:
@@ -174,11 +174,11 @@ class Redriving:
         first, count = self._ways[origin.topic]
         return first + origin.partition if origin.partition < count else first
 
-    def _by_key(self, columns: Columns, chosen: Ints, letters: Sequence[_Letter], lanes: Ints) -> None:
+    def _by_key(self, columns: Columns, chosen: Ints, letters: Sequence[_Letter], destinations: Ints) -> None:
         """Choose target partitions by key where the original partition isn't there any more."""
         moved: list[tuple[int, int, int, int]] = []
         for index, letter in enumerate(letters):
-            if lanes[index] >= 0 and letter.origin is not None:
+            if destinations[index] >= 0 and letter.origin is not None:
                 first, count = self._ways[letter.origin.topic]
                 if letter.origin.partition >= count:
                     moved.append((index, first, count, letter.origin.partition))
@@ -187,9 +187,9 @@ class Redriving:
         hashes = hash_keys(columns, chosen[[index for index, *_ in moved]])
         for (index, first, count, partition), hashed in zip(moved, hashes.tolist(), strict=True):
             keyed = columns.key_sizes[chosen[index]] >= 0
-            lanes[index] = first + ((hashed & POSITIVE) if keyed else partition) % count
+            destinations[index] = first + ((hashed & POSITIVE) if keyed else partition) % count
 
-    def _wrong(self, columns: Columns, chosen: Ints, lanes: Ints) -> Wrong:
+    def _wrong(self, columns: Columns, chosen: Ints, destinations: Ints) -> Wrong:
         """The ``chosen`` records that violate the schema of their target topic."""
         if self._values is None:
             return ()
@@ -197,7 +197,7 @@ class Redriving:
         for way in self._rules.ways:
             first, count = self._ways[way.origin]
             among = np.zeros(len(columns), np.bool_)
-            among[chosen[(lanes >= first) & (lanes < first + count)]] = True
+            among[chosen[(destinations >= first) & (destinations < first + count)]] = True
             findings += self._values.invalid(columns, among, self._where, way.target)
         return sorted(findings)
 

@@ -28,7 +28,7 @@ class Ways:
 
     columns: Columns
     chosen: Ints
-    lanes: Ints
+    destinations: Ints
     exhausted: int = 0
     unroutable: int = 0
     unresolvable: int = 0
@@ -40,10 +40,10 @@ class Routing(Protocol):
     """Routes records to target partitions."""
 
     @property
-    def lanes(self) -> int:
+    def destinations(self) -> int:
         """Number of target partitions."""
 
-    def limit(self, lane: int) -> int | None:
+    def limit(self, destination: int) -> int | None:
         """The largest batch that a target partition takes, in bytes; None: as the plan says of the target."""
 
     def share_out(self, columns: Columns, chosen: Ints) -> Ways:
@@ -54,10 +54,10 @@ class Routing(Protocol):
 class ByKey:
     """As Kafka's default partitioner has it: murmur2 of the key; a record without a key goes to ``otherwise``."""
 
-    lanes: int
+    destinations: int
     otherwise: int
 
-    def limit(self, lane: int) -> int | None:
+    def limit(self, destination: int) -> int | None:
         """All target partitions are in the target topic."""
 
     def share_out(self, columns: Columns, chosen: Ints) -> Ways:
@@ -70,5 +70,5 @@ class ByKey:
         keyed = np.nonzero(columns.key_sizes[chosen] >= 0)[0]
         target_partitions[keyed] = (hash_keys(columns, chosen[keyed]) & np.uint32(POSITIVE)).astype(
             np.int64
-        ) % self.lanes
+        ) % self.destinations
         return Ways(columns, chosen, target_partitions)

@@ -29,8 +29,8 @@ class Piece:
 
     ``first_offset``: the position before it, known once it is sent; for error messages. ``held`` as in `Batch`.
 
-    ``lane``: which of its source's target partitions it goes to. Where records were routed to several, only the last
-    piece ``ends`` them: before it is sent, the position stays, and nothing may be committed.
+    ``destination``: which of its source's target partitions it goes to. Where records were routed to several, only
+    the last piece ``ends`` them: before it is sent, the position stays, and nothing may be committed.
     """
 
     view: memoryview
@@ -46,7 +46,7 @@ class Piece:
     unroutable: int = 0
     unresolvable: int = 0
     expired: int = 0
-    lane: int = 0
+    destination: int = 0
     ends: bool = True
     first_offset: int = 0
     held: Pipe | None = None

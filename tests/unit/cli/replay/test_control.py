@@ -11,7 +11,7 @@ from typer.testing import CliRunner
 
 from sluice.api.objects import parse
 from sluice.cli.main import app
-from sluice.cli.replay.control import said_anew, unapprovable, useless
+from sluice.cli.replay.control import unapprovable, useless, with_new_value
 from sluice.cli.replay.create import manifest
 from sluice.plan.replay.control import Act
 from tests.unit.cli.replay.test_create import REQUEST, REWIND
@@ -59,7 +59,7 @@ def rewound(phase: str | None) -> Any:
     [
         (rewound("Completed"), None),
         (rewound("AlreadyCompleted"), None),
-        (rewound("Undone"), "back isn't completed (Undone), so there is nothing to undo"),
+        (rewound("Undone"), "back is undone already: a Rewind can be undone once"),
         (rewound(None), "back isn't completed (Pending), so there is nothing to undo"),
         (job("Completed"), "february copies records, which can't be undone: only a Rewind can"),
     ],
@@ -115,4 +115,4 @@ def test_what_has_no_plan_yet_cannot_be_approved() -> None:
     [(None, "it burns"), ("other", "it burns"), ("it burns", "it burns (again, 2026-11-24T12:00:00Z)")],
 )
 def test_a_glass_can_be_broken_twice_for_the_same_reason(before: str | None, text: str) -> None:
-    assert said_anew("it burns", before, datetime(2026, 11, 24, 12, tzinfo=UTC)) == text
+    assert with_new_value("it burns", before, datetime(2026, 11, 24, 12, tzinfo=UTC)) == text

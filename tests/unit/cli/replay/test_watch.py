@@ -133,7 +133,7 @@ def test_a_refused_replay_says_why_as_people_wrote_it_and_fails(
 ) -> None:
     words = "ann revoked its credentials: [/b] [red] :bank: " + "and so on, " * 20
     assert watch(monkeypatch, job(phase="Refused", **ready("Refused", words))) == 1
-    assert capsys.readouterr().out.splitlines()[-1] == f"february: Refused (Refused: {words})"
+    assert capsys.readouterr().out.splitlines()[-1] == f"february: Refused ({words})"
 
 
 @pytest.mark.parametrize(("dry_run", "expected"), [(True, True), (False, False)])
@@ -152,7 +152,7 @@ def test_a_rewind_that_is_to_be_undone_is_followed_until_it_is(
         job(REWIND, asked, phase="Undone", **heeded, **ready("Undone", "they are back")),
     ]
     assert watch(monkeypatch, *looks) == 0
-    assert capsys.readouterr().out.splitlines()[-1] == "february: Undone (Undone: they are back)"
+    assert capsys.readouterr().out.splitlines()[-1] == "february: Undone (they are back)"
 
 
 def test_a_rewind_that_could_not_be_undone_fails() -> None:
@@ -167,4 +167,4 @@ def test_a_rewind_that_was_undone_before_it_was_applied_again_fails() -> None:
 
 
 def test_how_a_rewind_ended_is_what_its_condition_says() -> None:
-    assert ending(job(REWIND, phase="Completed", **ready("Completed", "m"))) == "february: Completed (Completed: m)"
+    assert ending(job(REWIND, phase="Completed", **ready("Completed", "m"))) == "february: Completed (m)"

@@ -142,7 +142,7 @@ async def test_users_keep_their_authority_while_the_new_one_can_not_sign(rig: Ri
     one, other = (pki.make_authority("another", NOW) for _ in range(2))
     before = rig.api.secret(ISSUER)
     for pair, why in (
-        (KeyPair(one.cert_pem, other.key_pem), "isn't the elliptic-curve key of its certificate"),
+        (KeyPair(one.cert_pem, other.key_pem), "isn't the RSA or elliptic-curve key of its certificate"),
         (KeyPair(one.cert_pem + RUBBISH, one.key_pem), "must contain certificates only"),
     ):
         rig.replace(pair, WANTED)

@@ -67,7 +67,7 @@ async def test_nothing_is_begun_with_an_authority_that_cannot_sign(rig: Rig) -> 
     one, other = (pki.make_authority("another", NOW) for _ in range(2))
     rig.replace(KeyPair(one.cert_pem, other.key_pem))
     before = rig.api.secret("demo-operator")
-    with pytest.raises(UserError, match="isn't the elliptic-curve key of its certificate"):
+    with pytest.raises(UserError, match="isn't the RSA or elliptic-curve key of its certificate"):
         await rig.wanted()
     assert rig.api.secret("demo-operator") == before
     ended = pki.make_authority("another", NOW - timedelta(days=4000))

@@ -84,7 +84,7 @@ async def test_another_kafka_under_the_clusters_name_does_not_prove_that_the_top
     del scene.kafka.topics[TOPIC]
     await scene.reconcile(key)
     assert (scene.phase(key), len(scene.certificates())) == ("Expiring", 1)
-    assert "leads to another Kafka" in scene.message(key)
+    assert "points to another Kafka" in scene.message(key)
 
 
 async def test_records_that_sluice_has_cut_off_are_erased_only_when_their_files_are_due(

@@ -238,7 +238,7 @@ async def test_a_segment_that_begins_in_the_future_is_closed_by_a_later_try(monk
     scene.write(0, KEY, time_ms=int((scene.now + timedelta(minutes=3)).timestamp() * 1000))
     key = scene.erase()
     await scene.run(key)
-    assert "brokers 0, 1 have records with the key still" in scene.message(key)
+    assert "brokers 0, 1 have records with the key that aren't compacted yet" in scene.message(key)
     scene.now += timedelta(minutes=6)
     await scene.run(key)
     assert (scene.phase(key), scene.values()) == ("ValuesErased", 0)
@@ -362,7 +362,7 @@ async def test_without_compaction_it_gives_the_date_and_is_erased_only_when_the_
     scene.now += timedelta(days=2)
     await scene.look(key)
     assert (scene.phase(key), scene.condition(key, "Stalled")[0]) == ("Expiring", "True")
-    assert "overdue" in scene.message(key)
+    assert "should be gone by now" in scene.message(key)
     scene.kafka.starts = {TopicPartition(TOPIC, number): 3 for number in (0, 2)}
     await scene.look(key)
     assert scene.condition(key) == ("True", "Erased")

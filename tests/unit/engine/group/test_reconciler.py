@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
+from datetime import timedelta
 from typing import Any
 
 import pytest
 
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
-from sluice.engine.group import lag
 from sluice.engine.group.reconciler import ConsumerGroupReconciler
+from sluice.engine.runtime import conditions
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.group.lag import BatchTime
+from sluice.plan.group.members import Member, Membership
 from sluice.plan.kafka_types import GroupDescription, TopicPartition
 from tests.unit.engine.engine_fakes import NOW
 from tests.unit.engine.kafka_fakes import World, refusal
@@ -48,6 +50,13 @@ def stands(world: World, position: int | None, end: int, start: int = 0, age: fl
 def metric(world: World, name: str) -> dict[str, float]:
     samples = (sample for family in world.context.metrics.registry.collect() for sample in family.samples)
     return {f"{s.labels['topic']}-{s.labels['partition']}": s.value for s in samples if s.name == name}
+
+
+async def later(world: World, *keys: Key, seconds: float = 15) -> None:
+    """The next scan."""
+    now = world.context.clock() + timedelta(seconds=seconds)
+    world.context.clock = lambda: now
+    await world.settle(*keys)
 
 
 async def objective(world: World, key: Key) -> tuple[str, str]:
@@ -85,7 +94,7 @@ async def test_an_object_that_can_not_be_read_holds_up_nobody(world: World) -> N
     assert isinstance(results[other], Outcome)
 
 
-async def test_a_share_group_is_told_that_it_has_no_start_position(world: World) -> None:
+async def test_a_share_group_without_its_type_is_refused(world: World) -> None:
     world.kafka.groups["g"] = GroupDescription("g", "Stable", "share", 0)
     key, other = group(world), group(world, "other")
     results = await world.reconcile(key, other)
@@ -93,7 +102,7 @@ async def test_a_share_group_is_told_that_it_has_no_start_position(world: World)
     assert isinstance(told, UserError)
     assert told.reason is Reason.INVALID_SPEC
     assert "share group" in told.message
-    assert "startPosition" in told.message
+    assert "type: Share" in told.message
     assert isinstance(results[other], Outcome)
 
 
@@ -131,6 +140,8 @@ async def test_an_age_that_is_not_known_is_not_taken_for_kept(world: World) -> N
     stands(world, 5, 10)
     assert await objective(world, key) == ("Unknown", "LagUnknown")
     stands(world, 5, 10, age=30)
+    await later(world, key, seconds=60)
+    group(world, lagObjective={"maxSeconds": 100})
     assert await objective(world, key) == ("True", "WithinObjective")
 
 
@@ -189,53 +200,187 @@ async def test_numbers_that_change_within_a_verdict_write_nothing(world: World) 
     stands(world, 0, 101, age=10)
     assert await objective(world, key) == ("False", "Lagging")
     writes = len(world.kube.writes)
-    for end, age in ((95, 70.0), (110, 61.0), (92, 1.0)):
+    for end, age in ((95, 50.0), (110, 59.0), (92, 1.0)):
         stands(world, 0, end, age=age)
         world.restart()
         assert await objective(world, key) == ("False", "Lagging")
     assert len(world.kube.writes) == writes
     stands(world, 0, 90, age=1)
     assert await objective(world, key) == ("True", "WithinObjective")
-    assert [reason for _, reason, _ in world.events] == ["WithinObjective"]
+    assert [reason for _, reason, _ in world.events] == ["Lagging", "WithinObjective"]
 
 
-# Where to look
-
-
-async def test_ages_are_looked_up_for_all_partitions_in_turn(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(lag, "BATCHES_LOOKED_AT", 2)
-    world.kafka.add_topic("a", 6)
-    places = [TopicPartition("a", number) for number in range(6)]
-    key = group(world, lagObjective={"maxSeconds": 60})
-    position = 0
-    for turn in range(3):
-        position += 10  # the group works, so that it stands somewhere else each time
-        world.kafka.offsets["g"] = dict.fromkeys(places, position)
-        world.kafka.ends = dict.fromkeys(places, position + 5)
-        world.kafka.batches = {p: BatchTime(position, position + 4, NOW_MS - 5000, control=False) for p in places}
-        expected = ("True", "WithinObjective") if turn == 2 else ("Unknown", "LagUnknown")
-        assert await objective(world, key) == expected
-    assert {f"batch {place}" for place in places} <= set(world.kafka.asked)
-    assert len(metric(world, "sluice_consumer_group_lag_seconds")) == 6
-
-
-async def test_a_partition_that_was_just_read_to_its_end_is_no_older_than_that(
-    world: World, monkeypatch: pytest.MonkeyPatch
+async def test_a_topic_that_was_created_again_between_two_regular_scans_starts_at_its_first_record(
+    world: World,
 ) -> None:
-    monkeypatch.setattr(lag, "BATCHES_LOOKED_AT", 0)
-    key = group(world, lagObjective={"maxSeconds": 60})
-    stands(world, 5, 5)
-    assert await objective(world, key) == ("True", "WithinObjective")
-    stands(world, 5, 9)
-    assert await objective(world, key) == ("True", "WithinObjective")
+    key = group(world, startPosition={"from": "Latest"})
+    for _ in range(2):
+        await later(world, key)
+    world.kafka.add_topic("a")
+    world.kafka.offsets["g"].clear()
+    world.kafka.ends[A] = 3
+    await later(world, key)
+    assert world.kafka.offsets["g"] == {A: 0}
 
 
-async def test_a_group_that_was_set_back_is_asked_for_anew(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
-    key = group(world, lagObjective={"maxSeconds": 60})
-    stands(world, 50, 60, age=1)
-    assert await objective(world, key) == ("True", "WithinObjective")
-    stands(world, 0, 60, age=600)
-    monkeypatch.setattr(lag, "BATCHES_LOOKED_AT", 0)
-    assert await objective(world, key) == ("Unknown", "LagUnknown")
-    monkeypatch.setattr(lag, "BATCHES_LOOKED_AT", 200)
-    assert await objective(world, key) == ("False", "Lagging")
+async def test_a_regular_scan_takes_three_requests_and_writes_nothing(world: World) -> None:
+    world.kafka.memberships["new"] = Membership("Stable", "consumer", (Member("m", "app", "/10.0.0.1"),))
+    world.kafka.offsets["new"] = {A: 0}
+    keys = (
+        group(world, lagObjective=OBJECTIVE),
+        group(world, "new"),
+        group(world, "never", startPosition={"from": "Client"}),
+    )
+    stands(world, 0, 5, age=0)
+    await later(world, *keys)
+    await later(world, *keys)
+    writes, asked = len(world.kube.writes), set()
+    for scan in range(1, 9):
+        now_ms = int(world.context.clock().timestamp() * 1000)
+        world.kafka.batches[A] = BatchTime(5 * scan, 5 * scan + 4, now_ms + 1000, control=False)
+        world.kafka.ends[A] = 5 * scan + 5
+        world.kafka.offsets["g"] = {A: 5 * scan}
+        world.kafka.asked.clear()
+        await later(world, *keys)
+        assert sum(world.kafka.asked.values()) - world.kafka.asked["describe_cluster"] == 3
+        asked |= world.kafka.asked.keys()
+    assert asked >= {"topics", "classic members", "consumer members", "others members"}
+    assert len(world.kube.writes) == writes
+
+
+# Members
+
+
+def members(world: World, *clients: str, state: str = "Stable") -> None:
+    listed = tuple(Member(f"{client}-1", client, "/10.0.0.1", None, (A,)) for client in clients)
+    world.kafka.memberships["g"] = Membership(state, "classic", listed)
+
+
+async def test_members_are_shown_and_a_storm_of_rebalances_is_one_write_a_minute(world: World) -> None:
+    key = group(world)
+    stands(world, 0, 0)
+    members(world, "app")
+    await world.settle(key)
+    assert world.status(key)["membership"]["members"] == [
+        {"clientId": "app", "host": "10.0.0.1", "partitions": {"a": "0"}}
+    ]
+    writes = len(world.kube.writes)
+    for number in range(60):
+        members(world, f"app-{number}")
+        await later(world, key, seconds=2)
+    assert len(world.kube.writes) == writes + 2
+    await later(world, key, seconds=60)
+    assert world.status(key)["membership"]["members"][0]["clientId"] == "app-59"
+
+
+async def test_a_partition_is_stuck_after_five_minutes_without_a_commit_also_for_the_next_operator(
+    world: World,
+) -> None:
+    key = group(world)
+    members(world, "app")
+    for scan in range(21):
+        assert "stuck" not in world.status(key)
+        stands(world, 7, 10 + scan, age=1)
+        await later(world, key)
+    assert world.condition(key, "Stuck") == ("True", "NoCommits")
+    assert "offset 7 in a-0" in world.message(key, "Stuck")
+    writes = len(world.kube.writes)
+    world.restart()
+    await later(world, key)
+    assert len(world.kube.writes) == writes
+    assert [reason for _, reason, _ in world.events] == ["NoCommits"]
+    stands(world, 8, 40, age=1)
+    await later(world, key)
+    assert not world.status(key)["stuck"]
+    assert [one["type"] for one in world.status(key)["conditions"]] == ["Ready"]
+
+
+@pytest.mark.parametrize(("clients", "growth"), [((), 1), (("app",), 0)])
+async def test_a_group_without_members_or_new_records_is_not_stuck(
+    world: World, clients: tuple[str, ...], growth: int
+) -> None:
+    key = group(world)
+    members(world, *clients, state="Stable" if clients else "Empty")
+    for scan in range(10):
+        stands(world, 7, 10 + growth * scan, age=1)
+        await later(world, key, seconds=60)
+    assert "stuck" not in world.status(key)
+
+
+# The error budget
+
+BUDGETED = {"maxRecords": 100, "targetPercent": 99.9}
+
+
+def burn_rate(world: World, window: str) -> float | None:
+    labels = {"namespace": "ns", "cluster": "demo", "cluster_namespace": "kafka", "group": "g", "window": window}
+    return world.context.metrics.registry.get_sample_value("sluice_consumer_group_error_budget_burn_rate", labels)
+
+
+async def test_a_breach_burns_the_budget_and_outlasts_the_operator(world: World) -> None:
+    key = group(world, lagObjective=BUDGETED)
+    stands(world, 0, 500, age=1)
+    await later(world, key)
+    assert world.condition(key, "WithinErrorBudget") == ("True", "WithinBudget")
+    world.restart()
+    await later(world, key, seconds=72)
+    assert world.condition(key, "WithinErrorBudget") == ("False", "BudgetBurning")
+    assert (burn_rate(world, "1h"), burn_rate(world, "5m")) == (20, 240)
+    stands(world, 500, 500)
+    await later(world, key, seconds=0)
+    await later(world, key, seconds=300)
+    assert world.condition(key, "WithinErrorBudget") == ("True", "WithinBudget")
+    assert (burn_rate(world, "1h"), burn_rate(world, "5m")) == (20, 0)
+    assert [reason for _, reason, _ in world.events] == ["Lagging", "BudgetBurning", "WithinObjective", "WithinBudget"]
+    group(world, lagObjective={"maxRecords": 100})
+    await later(world, key)
+    assert burn_rate(world, "1h") is None
+    assert not world.status(key)["breaches"]
+
+
+async def test_a_pause_ends_a_breach(world: World) -> None:
+    key = group(world, lagObjective=BUDGETED)
+    stands(world, 0, 500, age=1)
+    await later(world, key)
+    world.put(
+        "ConsumerGroup", "g", {"topics": ["a"], "lagObjective": BUDGETED}, annotations={"sluice.dev/paused": "true"}
+    )
+    await later(world, key, seconds=36)
+    assert burn_rate(world, "1h") is None
+    group(world, lagObjective=BUDGETED)
+    await later(world, key, seconds=1000)
+    assert burn_rate(world, "1h") == 10
+
+
+async def test_budget_and_stuck_partitions_are_unknown_while_kafka_is_away_and_known_again_after(world: World) -> None:
+    key = group(world, lagObjective=BUDGETED)
+    members(world, "app")
+    for scan in range(21):
+        stands(world, 7, 10 + scan, age=1)
+        await later(world, key)
+    types, stuck = ("WithinErrorBudget", "Stuck"), world.status(key)["stuck"]
+    known: Any = world.context.index.resource(key)
+    unknown = conditions.settle(known, world.context.clock(), conditions.not_measured(known, "Kafka is away"))
+    await conditions.write_conditions(world.context, known, unknown)
+    assert [world.condition(key, type_) for type_ in types] == [("Unknown", "LagUnknown")] * 2
+    await later(world, key)
+    assert [world.condition(key, type_) for type_ in types] == [("True", "WithinBudget"), ("True", "NoCommits")]
+    assert world.status(key)["stuck"] == stuck
+
+
+# Metrics
+
+
+async def test_groups_of_one_id_on_clusters_of_one_name_have_series_of_their_own(world: World) -> None:
+    """The group beside its cluster has no further label."""
+    world.put("MessagingCluster", "demo", {"external": {"bootstrapServers": ["b:1"]}})
+    stands(world, 0, 5, age=1)
+    await world.settle(group(world, "far", groupId="g", lagObjective=BUDGETED))
+    await world.settle(group(world, "near", groupId="g", lagObjective=BUDGETED, clusterRef={"name": "demo"}))
+    text = b"".join(piece for gauge in world.context.metrics.registry.bulk for piece in gauge.text()).decode()
+    series = [line.rpartition(" ")[0] for line in text.splitlines() if not line.startswith("#")]
+    assert len(set(series)) == len(series) == 2 * 7
+    assert [one.partition("{")[2] for one in series if "lag_records" in one] == [
+        'cluster="demo",cluster_namespace="kafka",group="g",namespace="ns",partition="0",topic="a"}',
+        'cluster="demo",group="g",namespace="ns",partition="0",topic="a"}',
+    ]

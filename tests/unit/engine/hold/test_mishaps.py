@@ -151,7 +151,7 @@ async def test_records_that_were_deleted_though_held_are_reported(world: World) 
     world.restart()
     await world.settle(key)
     assert world.condition(key) == ("False", "HoldBroken")
-    assert "records were deleted in Kafka although held (orders: up to 1,200)" in world.message(key)
+    assert "records were deleted in Kafka despite the hold (orders: up to 1,200)" in world.message(key)
 
 
 async def test_a_topic_that_was_created_again_gets_its_own_policy_back_and_can_be_held_anew(world: World) -> None:

@@ -80,6 +80,10 @@ async def test_who_wants_no_probe_has_none() -> None:
     assert await told(cluster({**EXTERNAL, "probe": {"enabled": False}})) == [(KEY, None, 0.0, [])]
 
 
+async def test_no_probe_is_started_on_a_read_only_cluster() -> None:
+    assert await told(cluster({"external": {**EXTERNAL["external"], "readOnly": True}})) == []
+
+
 async def test_a_cluster_out_of_reach_is_probed_as_before() -> None:
     assert await told(cluster(EXTERNAL), reachable=False) == []
 

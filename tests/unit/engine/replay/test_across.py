@@ -298,8 +298,8 @@ async def test_marks_say_which_cluster_records_are_from(here: Stage) -> None:
     rules = here.plan_of_workers().rules
     assert rules.origin == "kafka/demo/"
     assert HeaderEdit(rules, "source/0")._place == b"kafka/demo/source/0/"
-    sieves = Deduplicator(replace(rules, skip_present=True), "source/0", lambda _: None)
-    assert sieves._place == b"kafka/demo/source/0/"
+    deduplicator = Deduplicator(replace(rules, skip_present=True), "source/0", lambda _: None)
+    assert deduplicator._place == b"kafka/demo/source/0/"
 
 
 async def test_deleted_midway_it_leaves_nothing_in_either(here: Stage, there: ReplayKafka) -> None:

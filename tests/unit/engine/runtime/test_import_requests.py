@@ -2,15 +2,29 @@
 
 from __future__ import annotations
 
+import base64
+import gzip
 from typing import Any
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
 from sluice.api.objects import Key
+from sluice.api.reasons import Reason
+from sluice.engine.cluster import reconciler as clusters
 from sluice.engine.runtime import import_requests
+from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.import_requests import Inventories
 from sluice.engine.topic.reconciler import TopicReconciler
-from sluice.plan.importing.inventory import IMPORT_ANNOTATION, INVENTORY_KEY, Inventory, inventory_name
+from sluice.kafka.errors import KafkaRefusedError
+from sluice.plan.importing.inventory import (
+    ERROR_KEY,
+    IMPORT_ANNOTATION,
+    INVENTORY_KEY,
+    Inventory,
+    TopicFacts,
+    inventory_name,
+)
 from tests.unit.engine.kafka_fakes import CLUSTER, World
 
 PLACE = Key("ConfigMap", CLUSTER.namespace, inventory_name(CLUSTER.name))
@@ -58,3 +72,65 @@ async def test_a_configmap_of_that_name_that_is_somebody_elses_stays_as_it_is(wo
     await ask(world, answering, "now")
     await ask(world, answering, None)
     assert world.kube.objects[PLACE] == before
+
+
+async def test_the_answer_has_the_settings_that_an_erasure_remembers(
+    world: World, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def take(_: Any) -> Inventory:
+        topic = TopicFacts(partitions=1, replicas=(1,), config={"min.compaction.lag.ms": "0"}, id="id-1")
+        return Inventory(cluster_id="cluster", topics={"orders": topic})
+
+    monkeypatch.setattr(import_requests, "take_inventory", take)
+    former = [{"name": "min.compaction.lag.ms", "value": "5", "overridden": True}]
+    metadata = {"namespace": "ns", "name": "ann", "uid": "e", "resourceVersion": "1"}
+    status = {"plan": {"topicId": "id-1"}, "formerSettings": former}
+    world.context.index.put({"kind": "Erasure", "metadata": metadata, "spec": {}, "status": status}, quietly=True)
+    await ask(world, Inventories(world.context), "now")
+    packed = base64.b64decode(world.kube.objects[PLACE]["binaryData"][INVENTORY_KEY])
+    answer = Inventory.model_validate_json(gzip.decompress(packed))
+    assert answer.topics["orders"].config == {"min.compaction.lag.ms": "5"}
+
+
+@pytest.mark.parametrize(
+    "error",
+    [
+        WaitingError(Reason.KAFKA_UNREACHABLE, "no broker answers"),
+        KafkaRefusedError(Reason.KAFKA_REFUSED, "the password is wrong"),
+        UserError(Reason.IDENTITY_MISMATCH, "this is another Kafka"),
+    ],
+)
+async def test_who_asks_for_a_kafka_that_cant_be_read_is_told_why_at_once(
+    world: World, monkeypatch: pytest.MonkeyPatch, error: Any
+) -> None:
+    monkeypatch.setattr(clusters, "report_external", AsyncMock(side_effect=error))
+    reconciler = clusters.ClusterReconciler(world.context, Mock())
+
+    async def look(annotations: dict[str, str]) -> None:
+        spec = {"external": {"bootstrapServers": ["kafka:9092"]}}
+        world.put("MessagingCluster", CLUSTER.name, spec, namespace=CLUSTER.namespace, annotations=annotations)
+        with pytest.raises(type(error)):
+            await reconciler.reconcile([CLUSTER])
+
+    await look({IMPORT_ANNOTATION: "now"})
+    assert world.kube.objects[PLACE]["data"] == {ERROR_KEY: error.message}
+    await look({})
+    assert PLACE not in world.kube.objects
+
+
+async def test_who_asks_for_an_own_cluster_whose_spec_is_refused_is_told_why_at_once(
+    world: World, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    error = UserError(Reason.INVALID_SPEC, "Kubernetes refuses the Service")
+    monkeypatch.setattr(clusters.ClusterReconciler, "_look_after", AsyncMock(side_effect=error))
+    reconciler = clusters.ClusterReconciler(world.context, Mock())
+
+    async def look(annotations: dict[str, str]) -> None:
+        world.put("MessagingCluster", CLUSTER.name, {}, namespace=CLUSTER.namespace, annotations=annotations)
+        with pytest.raises(UserError):
+            await reconciler.reconcile([CLUSTER])
+
+    await look({IMPORT_ANNOTATION: "now"})
+    assert world.kube.objects[PLACE]["data"] == {ERROR_KEY: error.message}
+    await look({})
+    assert PLACE not in world.kube.objects

@@ -124,7 +124,7 @@ async def test_an_address_that_leads_to_another_kafka_than_before_is_of_no_use_t
     assert rig.made[0].asked == 1
     rig.put({"external": {"bootstrapServers": ["staging:9092"]}}, status)
     rig.clusters.changed(KEY)
-    why = "now leads to Kafka cluster id of staging:9092; before, it led to id of k:9092"
+    why = "now points to Kafka cluster id of staging:9092; before, it pointed to id of k:9092"
     with pytest.raises(ClusterNotReadyError, match=why):
         await rig.clusters.connect(REF, "kafka")
     with pytest.raises(ClusterNotReadyError, match=why):

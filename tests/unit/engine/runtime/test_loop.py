@@ -272,7 +272,7 @@ async def test_a_lag_that_nobody_measures_has_no_series_and_the_object_tells_why
     """A dashboard would show the last number as if it were live."""
     well = {"type": "Ready", "status": "True", "reason": "Ready", "lastTransitionTime": "2026-11-23T00:00:00Z"}
     async with running() as rig:
-        metrics, labels = rig.context.metrics, ("ns", "demo", "g", "orders", "0")
+        metrics, labels = rig.context.metrics, ("ns", "demo", "", "g", "orders", "0")
         gauges = (metrics.group_lag_records, metrics.group_lag_seconds)
         for gauge in gauges:
             metrics.replace(topic_key("a"), gauge, {labels: 5.0})
@@ -444,3 +444,19 @@ async def test_stopping_lets_what_runs_finish_and_starts_nothing_new() -> None:
         await stopping
         assert rig.outcomes("success") >= 1
         assert (topic_key("b"),) not in rig.reconciler.batches[2:]
+
+
+async def test_conditions_of_objects_whose_cluster_is_away_are_written_side_by_side() -> None:
+    async with running() as rig:
+        names, patch, together = ("a1", "a2", "a3"), rig.kube.patch, asyncio.Barrier(3)
+
+        async def slow(*arguments: Any, **options: Any) -> Any:
+            await together.wait()
+            return await patch(*arguments, **options)
+
+        rig.kube.patch = slow  # type: ignore[method-assign]
+        rig.reconciler.answer = lambda _: KafkaUnreachableError("no broker answers")
+        for name in names:
+            rig.put(topic(name))
+            rig.workers.enqueue(topic_key(name))
+        await until(lambda: all(rig.ready(name) == ("False", "KafkaUnreachable") for name in names))

@@ -54,7 +54,7 @@ async def test_who_gets_no_answer_leaves_nothing_out(kube: Any) -> None:
 @pytest.mark.parametrize(
     ("meta", "closed", "why"),
     [
-        ({}, True, "`helm upgrade` makes its Role"),
+        ({}, True, "`helm upgrade` creates the operator's Role there"),
         (GOING, True, "is being deleted, and the operator's Role in it is gone already"),
         (GOING, False, None),  # there is work to do in it
     ],

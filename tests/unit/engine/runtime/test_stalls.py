@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+import asyncio
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
+from unittest.mock import AsyncMock
 
 from sluice.engine.runtime.loop import Workers
+from sluice.engine.runtime.resync import Resync
 from sluice.handlers.admission import judged
+from sluice.kube.client import Listing
 from sluice.plan.kafka_types import AclBinding
-from tests.unit.engine.scale_fakes import Town, limit, uncollected
+from tests.unit.engine.scale_fakes import Town, limit, steps, uncollected
 
 NAMES = [f"t{number}" for number in range(10_000)]
 TOPIC = {"partitions": 1, "replicas": 1}
@@ -104,4 +108,36 @@ async def test_ten_thousand_topics_are_scanned_for_changes_by_others() -> None:
     longest = await town.look()
     assert town.kafka.asked["fingerprint"] == 1
     assert town.kafka.asked["topics"] >= 50
+    assert longest[0][0] < limit(), longest[:5]
+
+
+async def test_a_scan_comes_while_ten_thousand_topics_wait_for_their_deletion() -> None:
+    town = Town()
+    keys = town.topics(NAMES, TOPIC)
+    for key in keys[1:]:
+        town.delete(key)
+    town.workers.lead(True)
+    town.scan(keys[0])
+    longest = await town.look()
+    assert town.kafka.asked["fingerprint"] == 1
+    assert longest[0][0] < limit(), longest[:5]
+
+
+async def test_a_resync_finds_ten_thousand_changes_that_no_event_has_told_yet() -> None:
+    town = Town()
+    keys = town.topics(NAMES, TOPIC)
+    town.workers.lead(True)
+    changed = [
+        town.kube.put({**town.kube.objects[key], "spec": {**town.kube.objects[key]["spec"], "partitions": 2}})
+        for key in keys
+    ]
+    kube = AsyncMock()
+    kube.listing.side_effect = lambda _, kind, *__, **___: Listing(
+        changed if kind == "Topic" else [], town.kube.version
+    )
+    resync = Resync(kube, town.context.index, town.workers, namespaces=(), interval=600)
+    with uncollected(), steps() as longest:
+        await asyncio.create_task(resync.once())
+    assert {body["spec"]["partitions"] for body in town.context.index.list("Topic")} == {2}
+    assert len(longest) > 50, "they are taken in over many steps"
     assert longest[0][0] < limit(), longest[:5]

@@ -55,7 +55,7 @@ async def test_topic_cluster_and_command_show_what_a_lower_class_deletes_and_who
     ("config", "effect"),
     [
         ({"retention.ms": str(int(4.5 * DAY))}, "up to 2 records (about 2Ki)"),
-        ({"retention.ms": str(int(6.5 * DAY))}, "No record would go right now"),
+        ({"retention.ms": str(int(6.5 * DAY))}, "No record would be deleted right now"),
         ({"retention.bytes": "3072"}, "up to 1 record (about 1Ki)"),
         ({"cleanup.policy": "compact"}, "up to 4 records"),
     ],
@@ -115,7 +115,9 @@ async def test_a_topic_that_leaves_a_floor_keeps_all_of_it_and_is_told_what_it_w
     stage.topic("payments")
     await stage.look()
     stage.topic(of, **spec)
-    assert "because retention class payments has promised its records until" in await stage.refused()
+    assert (
+        "because retention class payments guarantees that the topic's records are kept until" in await stage.refused()
+    )
     assert stage.status(KEY)["retention"]["atLeast"] == "365d"
     assert stage.told("FloorLowered") == []
 

@@ -18,7 +18,7 @@ from tests.unit.engine.kafka_fakes import refusal
 from tests.unit.engine.topic.retention_stage import DAY, KEY, PLACE, STANDARD, Stage
 
 TYPE = "KeptUntilConsumed"
-RULE = {"groups": ["billing"], "atMost": "14d", "whileDiskBelow": "80%"}
+RULE = {"groups": ["billing"], "atMost": "7d", "whileDiskBelow": "80%"}
 
 
 @pytest.fixture
@@ -40,7 +40,7 @@ def test_nothing_young_is_deleted_and_nothing_unconsumed_while_the_disk_has_room
     start: int, older: int, committed: dict[str, int], percent: int
 ) -> None:
     start, older = sorted((min(start, 10), min(older, 10)))
-    rule = UntilConsumedBy(groups=["a", "b"], at_most="14d", while_disk_below="80%")
+    rule = UntilConsumedBy(groups=["a", "b"], at_most="7d", while_disk_below="80%")
     groups = {name: {PLACE: offset} for name, offset in committed.items()}
     backlog = Backlog(rule, "7d", {PLACE: Ends(start, 10)}, {PLACE: older}, groups, disks={PLACE: Disk(percent, 0)})
     left = to_delete(backlog).get(PLACE, start)
@@ -58,7 +58,7 @@ async def test_kafka_keeps_up_to_the_cap_and_sluice_deletes_what_is_old_and_cons
     stage.commit(billing=6)
     assert (await stage.reconcile(KEY))[KEY] == Outcome(requeue_after=60)
     assert stage.start == 4
-    assert stage.message(KEY, TYPE) == "no record older than 7d waits for group billing"
+    assert stage.message(KEY, TYPE) == "no record older than 7d is still to be consumed by group billing"
     assert stage.events == []
 
 
@@ -210,7 +210,10 @@ async def test_a_refused_deletion_is_in_the_condition(stage: Stage) -> None:
     stage.commit(billing=6)
     stage.kafka.refused["trim orders"] = refusal("TOPIC_AUTHORIZATION_FAILED")
     await stage.look()
-    assert "Sluice can't delete records, so they stay until atMost" in stage.message(KEY, TYPE)
+    assert (
+        "Sluice can't delete records, so Kafka keeps them for the class's `keep` plus untilConsumedBy.atMost"
+        in stage.message(KEY, TYPE)
+    )
 
 
 async def test_a_topic_with_another_problem_is_still_looked_at(stage: Stage) -> None:
@@ -235,7 +238,7 @@ async def test_a_group_that_keeps_up_causes_no_write_at_each_look(stage: Stage) 
     ("until", "consent", "days"),
     [
         (None, {"retention.ms": str(7 * DAY)}, 7),
-        (RULE | {"atMost": "7d12h"}, {"retention.ms": str(int(7.5 * DAY))}, 7.5),
+        (RULE | {"atMost": "12h"}, {"retention.ms": str(int(7.5 * DAY))}, 7.5),
         (RULE | {"groups": ["audit"]}, {"groups": "audit"}, 14),
         (RULE | {"whileDiskBelow": "40%"}, {"whileDiskBelow": "40%"}, 14),
     ],
@@ -257,7 +260,7 @@ async def test_to_wait_less_shows_its_effect_and_needs_consent(
     assert "This deletes up to 4 records" in stage.told("RetentionShortened")[0]
 
 
-async def test_a_lowered_class_needs_consent_though_kafkas_settings_stay(stage: Stage) -> None:
+async def test_a_lowered_class_needs_consent_and_shortens_the_cap_with_it(stage: Stage) -> None:
     stage.commit(billing=5)
     await stage.look()
     stage.classes(STANDARD | {"keep": "1s"})
@@ -266,7 +269,21 @@ async def test_a_lowered_class_needs_consent_though_kafkas_settings_stay(stage: 
     assert "up to 1 record (about 2Ki). No group or replay still needs them" in message
     stage.classes(STANDARD | {"keep": "1s", "allowShorterKeep": "1s"})
     await stage.look()
-    assert stage.start == 5
+    assert (stage.start, round(stage.days)) == (5, 7)
+
+
+async def test_the_consent_of_a_class_does_not_shorten_the_wait_for_a_group(stage: Stage) -> None:
+    stage.classes(STANDARD | {"keep": "3d", "allowShorterKeep": "3d"})
+    stage.topic(until=RULE | {"atMost": "1d"})
+    assert f'retention.ms: "{4 * DAY}"' in await stage.refused()
+
+
+async def test_the_wait_comes_on_top_of_a_keep_that_is_much_longer() -> None:
+    stage = Stage()
+    stage.classes({"name": "payments", "keep": "400d", "atLeast": "365d"})
+    stage.topic("payments", until=RULE | {"atMost": "14d"})
+    await stage.look()
+    assert (stage.days, stage.kafka.configs["orders"]["message.timestamp.before.max.ms"]) == (414, str(35 * DAY))
 
 
 async def test_the_consent_of_a_class_does_not_end_the_wait_for_a_group(stage: Stage) -> None:

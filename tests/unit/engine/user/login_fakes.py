@@ -26,14 +26,19 @@ class Killed(BaseException):
 
 
 class LoginsKafka(UsersKafka):
-    """``used``: when broker 0 has last seen each login. Brokers of ``mute`` know none."""
+    """``used``: when broker 0 has last seen each login. Brokers of ``mute`` know none.
+
+    ``connected``: addresses of open connections, by login and broker.
+    """
 
     def __init__(self, clock: Callable[[], datetime]) -> None:
         super().__init__()
         self.clock = clock
         self.started = START - timedelta(days=1000)
         self.used: dict[str, datetime] = {}
+        self.connected: dict[tuple[str, int | None], list[str]] = {}
         self.mute: set[int] = set()
+        self.audit_log: LoginsWorld | None = None
 
     def listed(self, user: str) -> set[str]:
         """Valid logins, without the record of a revocation."""
@@ -54,9 +59,9 @@ class LoginsKafka(UsersKafka):
         for login in self._valid(principal.partition(":")[2]):
             used = self.used.get(login) if node == 0 else None
             idle = (self.clock() - (used or self.started)) // timedelta(milliseconds=1)
-            found.add(
-                AclBinding("User", login, "Literal", principal, f"{idle} 10.0.0.7" if used else str(idle), "", "")
-            )
+            hosts = [f"0 {client}" for client in self.connected.get((login, node), ())]
+            for host in hosts or [f"{idle} 10.0.0.7" if used else str(idle)]:
+                found.add(AclBinding("User", login, "Literal", principal, host, "", ""))
         return found
 
     def lets_in(self, secret: Secret, user: str = "billing") -> bool:
@@ -78,6 +83,7 @@ class LoginsWorld(UsersWorld):
         self.now = START
         self.context.clock = lambda: self.now
         self.connect(LoginsKafka(self.context.clock))
+        self.kafka.audit_log = self
         self.audit: dict[str, AuditRecord] = {}
         self.audit_works = True
         self.lives: int | None = None

@@ -2,35 +2,27 @@
 
 from __future__ import annotations
 
+import asyncio
 import itertools
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
+from contextlib import suppress
 from datetime import timedelta
 
 import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
 
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.reconciler import Outcome
-from sluice.engine.user import login_audit
 from sluice.manifests.metadata import encode
 from tests.unit.engine.user.login_fakes import SCRAM, Killed, LoginsWorld, Secret
 
 both_ways = pytest.mark.parametrize("way", ["TLS", SCRAM])
-Make = Callable[[], LoginsWorld]
 
 
 @pytest.fixture
-def make(monkeypatch: pytest.MonkeyPatch) -> Make:
-    def made() -> LoginsWorld:
-        world = LoginsWorld()
-        monkeypatch.setattr(login_audit, "Audit", lambda *_: world)
-        return world
-
-    return made
-
-
-@pytest.fixture
-def world(make: Make) -> LoginsWorld:
-    return make()
+def world() -> LoginsWorld:
+    return LoginsWorld()
 
 
 async def from_before(world: LoginsWorld, way: str = SCRAM, **spec: object) -> Secret:
@@ -46,10 +38,10 @@ async def rotated(world: LoginsWorld, value: str = "1") -> Secret:
     return await world.look()
 
 
-async def at_every_write(make: Make) -> AsyncIterator[tuple[LoginsWorld, int]]:
+async def at_every_write() -> AsyncIterator[tuple[LoginsWorld, int]]:
     """Worlds, and after how many writes `dies` is to kill the operator, until it has got through."""
     for lives in itertools.count():
-        world = make()
+        world = LoginsWorld()
         yield world, lives
         if world.lives is not None:
             assert lives > 2
@@ -68,8 +60,8 @@ async def dies(world: LoginsWorld, lives: int) -> None:
 
 
 @both_ways
-async def test_old_and_present_credentials_work_at_every_moment_of_a_rotation(make: Make, way: str) -> None:
-    async for world, lives in at_every_write(make):
+async def test_old_and_present_credentials_work_at_every_moment_of_a_rotation(way: str) -> None:
+    async for world, lives in at_every_write():
         first = await from_before(world, way)
 
         def both_work(world: LoginsWorld = world, first: Secret = first) -> None:
@@ -86,8 +78,8 @@ async def test_old_and_present_credentials_work_at_every_moment_of_a_rotation(ma
 
 @both_ways
 @pytest.mark.parametrize("rotations", [0, 2])
-async def test_a_revocation_is_completed_once_and_never_reported_early(make: Make, way: str, rotations: int) -> None:
-    async for world, lives in at_every_write(make):
+async def test_a_revocation_is_completed_once_and_never_reported_early(way: str, rotations: int) -> None:
+    async for world, lives in at_every_write():
         leaked = [await from_before(world, way), *[await rotated(world, str(one)) for one in range(rotations)]]
 
         def honest(world: LoginsWorld = world, leaked: list[Secret] = leaked) -> None:
@@ -104,8 +96,59 @@ async def test_a_revocation_is_completed_once_and_never_reported_early(make: Mak
         assert world.facts == ["LoginRotated"] * rotations + ["LoginsRevoked"]
 
 
-async def test_a_former_holder_of_the_name_never_gets_the_rights_of_the_next_one(make: Make) -> None:
-    async for world, lives in at_every_write(make):
+@settings(max_examples=15, derandomize=True)
+@given(
+    way=st.sampled_from(["TLS", SCRAM]),
+    story=st.lists(
+        st.tuples(st.sampled_from(["rotate", "revoke", "wait"]), st.lists(st.integers(0, 9), min_size=1, max_size=3)),
+        min_size=2,
+        max_size=5,
+    ),
+)
+def test_any_rotations_and_revocations_with_any_deaths_lock_out_the_revoked_and_nobody_else(
+    way: str, story: list[tuple[str, list[int]]]
+) -> None:
+    """Each act comes with the writes after which the operator dies. The next act doesn't wait for it to be done."""
+
+    async def play() -> None:
+        world = LoginsWorld()
+        in_use = [await from_before(world, way)]
+        leaked: list[Secret] = []
+
+        def check() -> None:
+            if world.secret not in (*in_use, *leaked):
+                in_use.append(world.secret)
+                world.kafka.connected[world.secret["username"], 0] = ["10.0.0.8"]
+            assert all(map(world.kafka.lets_in, in_use))
+            if world.status(world.key).get("revoke") == world.asked.get("sluice.dev/revoke"):
+                assert not any(map(world.kafka.lets_in, leaked))
+
+        world.kafka.connected["billing", 0], world.after_write = ["10.0.0.7"], check
+        for number, (act, deaths) in enumerate(story):
+            if act == "wait":
+                world.now += timedelta(days=2)
+            else:
+                world.ask(act, str(number))
+            if act == "revoke":
+                leaked += in_use
+                in_use.clear()
+            for world.lives in deaths:
+                with suppress(Killed):
+                    await world.reconcile(world.key)
+                world.restart()
+        world.lives = None
+        assert world.kafka.lets_in(await world.look())
+        check()
+        status = world.status(world.key)
+        assert all(status[name.partition("/")[2]] == value for name, value in world.asked.items())
+        assert world.kafka.listed("billing") >= {secret["username"] for secret in in_use}
+        assert "nextLogin" not in status
+
+    asyncio.run(play())
+
+
+async def test_a_former_holder_of_the_name_never_gets_the_rights_of_the_next_one() -> None:
+    async for world, lives in at_every_write():
         former = [await from_before(world, "TLS"), await rotated(world)]
         world.delete(world.key)
         await world.look()
@@ -120,8 +163,8 @@ async def test_a_former_holder_of_the_name_never_gets_the_rights_of_the_next_one
         assert world.kafka.lets_in(world.secret)
 
 
-async def test_the_end_of_a_former_login_leaves_no_password_and_is_audited_once(make: Make) -> None:
-    async for world, lives in at_every_write(make):
+async def test_the_end_of_a_former_login_leaves_no_password_and_is_audited_once() -> None:
+    async for world, lives in at_every_write():
         first, second = await from_before(world), await rotated(world)
         world.now += timedelta(days=1)
         await dies(world, lives)
@@ -173,13 +216,30 @@ async def test_a_login_in_use_stays_until_the_longest_overlap_and_the_status_say
         await world.look(days=1)
     assert world.kafka.lets_in(first)
     assert world.message(world.key) == (
-        "the former login billing is still in use, last from 10.0.0.7: restart that client with the present Secret;"
+        "the former login billing is still in use by 10.0.0.7: restart that client with the present Secret;"
         " it ends at 2026-03-09T12:00:00Z"
     )
     world.kafka.used["billing"] = world.now + timedelta(days=1)
     await world.look(days=1)
     assert not world.kafka.lets_in(first)
     assert world.events[-1][2].endswith("maxOverlap of 7d is over, though 10.0.0.7 still used it")
+
+
+async def test_of_three_pods_the_two_that_have_not_switched_are_named_before_their_login_ends(
+    world: LoginsWorld,
+) -> None:
+    await from_before(world, keys={"maxOverlap": "2d"})
+    world.kafka.connected = {("billing", 0): ["10.0.0.7", "10.0.0.8"], ("billing", 2): ["10.0.0.8", "10.0.0.9"]}
+    await rotated(world)
+    assert "in use by 10.0.0.7, 10.0.0.8, 10.0.0.9: restart those clients" in world.message(world.key)
+    world.kafka.connected["billing", 0] = []
+    await world.look(hours=1)
+    assert "in use by 10.0.0.8, 10.0.0.9: restart" in world.message(world.key)
+    assert world.former[0]["clients"][2] == {"address": "10.0.0.7", "lastUsed": "2026-03-02T12:00:00Z"}
+    await world.look(days=1)
+    assert [one["address"] for one in world.former[0]["clients"]] == ["10.0.0.8", "10.0.0.9"]
+    await world.look(days=1)
+    assert world.events[-1][2].endswith("is over, though 10.0.0.8, 10.0.0.9 still used it")
 
 
 async def test_a_login_is_not_unused_while_a_broker_is_silent_or_has_forgotten(world: LoginsWorld) -> None:
@@ -272,7 +332,7 @@ async def test_another_way_to_authenticate_is_a_rotation(world: LoginsWorld) -> 
     assert "user.crt" in await world.apply("TLS")
     assert world.kafka.lets_in(first)
     await world.apply("External")
-    assert "stay valid from before authentication: External" in world.message(world.key)
+    assert "stay valid from the time before this User had authentication: External" in world.message(world.key)
 
 
 async def test_without_logins_in_the_cluster_nothing_changes_and_the_condition_says_why(world: LoginsWorld) -> None:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import pytest
 
 from sluice.engine.runtime.errors import WaitingError
-from sluice.engine.user import login_audit
 from sluice.manifests import labels
 from tests.unit.engine.user.login_fakes import SCRAM, LoginsWorld
 
@@ -13,10 +12,8 @@ both_ways = pytest.mark.parametrize("way", ["TLS", SCRAM])
 
 
 @pytest.fixture
-def world(monkeypatch: pytest.MonkeyPatch) -> LoginsWorld:
-    made = LoginsWorld()
-    monkeypatch.setattr(login_audit, "Audit", lambda *_: made)
-    return made
+def world() -> LoginsWorld:
+    return LoginsWorld()
 
 
 async def deleted(world: LoginsWorld) -> None:

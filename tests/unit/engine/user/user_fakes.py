@@ -12,6 +12,7 @@ from sluice.engine.user.reconciler import UserReconciler
 from sluice.kafka.errors import NOT_ACCEPTED, KafkaUnreachableError
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.kafka_types import ClusterDescription
+from sluice.plan.user.changes import iterations_for
 from tests.unit.engine.kafka_fakes import BROKERS, CLUSTER, MemoryClusters, MemoryKafka, World
 
 
@@ -22,6 +23,7 @@ class UsersKafka(MemoryKafka):
         super().__init__()
         self.cluster_id = cluster_id
         self.iterations: dict[str, int] = {}
+        self.client_quotas: dict[str, dict[str | None, dict[str, float]]] = {}
         self.busy = False
         """Whether it takes no new connections."""
         self.hangs_up = False
@@ -33,7 +35,19 @@ class UsersKafka(MemoryKafka):
     async def describe_passwords(self, users: Sequence[str]) -> dict[str, dict[str, int]]:
         """As Kafka's admin client."""
         found = await self.describe_scram(users)
-        return {user: dict.fromkeys(mechanisms, self.iterations.get(user, 8192)) for user, mechanisms in found.items()}
+        return {
+            user: dict.fromkeys(has, self.iterations.get(user, iterations_for(user))) for user, has in found.items()
+        }
+
+    async def all_passwords(self) -> dict[str, dict[str, int]]:
+        return await self.describe_passwords(list(self.scram))
+
+    async def describe_client_quotas(self, user: str) -> dict[str | None, dict[str, float]]:
+        return dict(self.client_quotas.get(user, {}))
+
+    async def alter_client_quotas(self, user: str, changes: dict[str | None, dict[str, float | None]]) -> None:
+        for client, quotas in changes.items():
+            self.client_quotas.setdefault(user, {})[client] = {key: one for key, one in quotas.items() if one}
 
     async def upsert_scram(self, user: str, password: str, mechanism: str) -> None:
         if self.hangs_up:

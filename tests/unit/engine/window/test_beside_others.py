@@ -38,7 +38,7 @@ async def test_a_held_topic_outlasts_its_window_and_goes_with_its_last_hold(shop
     case = hold(shop)
     await shop.run(days=31)
     assert (shop.kafka.deleted, shop.condition(window)) == ([], ("True", "Held"))
-    assert "After the last hold, Sluice deletes topic orders with all records, as soon as" in shop.message(case)
+    assert "When the last hold ends, Sluice deletes topic orders with all records, as soon as" in shop.message(case)
     release(shop, case)
     await shop.run()
     assert (shop.kafka.deleted, shop.kafka.acls) == (["orders"], set())

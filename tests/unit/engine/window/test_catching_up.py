@@ -77,3 +77,19 @@ async def test_a_hold_says_that_consumed_records_go_at_its_end(shop: Shop) -> No
     case = hold(shop)
     await shop.run()
     assert "orders: consumed records older than 7d, and unconsumed ones too if a disk reaches 80%" in shop.message(case)
+
+
+async def test_less_time_for_unconsumed_records_needs_consent_meanwhile_too(shop: Shop) -> None:
+    def wait_for(at_most: str) -> None:
+        shop.topic(None, retention={"class": "standard", "untilConsumedBy": {"groups": ["billing"], "atMost": at_most}})
+
+    window = await shop.deleted()
+    await shop.run(days=2)
+    shop.restore(window)
+    await shop.run()
+    wait_for("8d")
+    await shop.run()
+    wait_for("1d")
+    await shop.run()
+    await shop.run(days=8)
+    assert shop.days() == 7 + 8, "nobody has consented to one day"

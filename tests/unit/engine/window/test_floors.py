@@ -7,7 +7,8 @@ import pytest
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.reconciler import Outcome
-from tests.unit.engine.window.window_fakes import CLASSES, DAY, ORDERS, Shop
+from tests.unit.engine.kafka_fakes import CLUSTER
+from tests.unit.engine.window.window_fakes import CLASSES, DAY, ORDERS, OWN, Shop
 
 WEEK = {"retention.ms": str(7 * DAY)}
 
@@ -22,7 +23,7 @@ async def stays_for(shop: Shop, days: int) -> None:
 
 async def test_a_topic_with_a_floor_stays_until_its_last_record_has_had_its_time(shop: Shop) -> None:
     window = await shop.deleted("payments", deletionWindow="1d")
-    assert "because retention class payments has promised its records for 365d" in shop.message(window)
+    assert "because retention class payments guarantees that records are kept for 365d" in shop.message(window)
     await stays_for(shop, 365)
 
 
@@ -57,7 +58,7 @@ async def test_no_consent_shortens_the_retention_until_the_former_floor_is_over(
     error = shop.results[key]
     assert isinstance(error, UserError)
     assert (error.reason, shop.days()) == (Reason.BELOW_FLOOR, 400)
-    assert "class payments has promised its records until 2027-11-24T00:00:00Z" in error.message
+    assert "class payments guarantees that the topic's records are kept until 2027-11-24T00:00:00Z" in error.message
     await shop.run(days=365)
     assert (shop.results[key], shop.days()) == (Outcome(), 7)
 
@@ -99,4 +100,22 @@ async def test_a_topic_that_is_restored_without_its_class_keeps_the_floor(shop: 
     assert shop.days() == 400 + 7  # with the time for consumers to catch up
     shop.kafka.ends[ORDERS] += 1
     shop.delete(key)
+    await stays_for(shop, 365)
+
+
+@pytest.mark.parametrize("cluster", ["gone", "read-only"])
+async def test_a_floor_outlasts_a_topic_that_is_deleted_while_sluice_can_not_act(shop: Shop, cluster: str) -> None:
+    key = await shop.in_use("payments")
+    if cluster == "gone":
+        shop.delete(CLUSTER)
+    else:
+        spec = {"external": {"bootstrapServers": ["a:1"], "readOnly": True}, "allowedNamespaces": ["ns"]}
+        shop.put("MessagingCluster", CLUSTER.name, spec, namespace=CLUSTER.namespace)
+    shop.delete(key)
+    await shop.run()
+    assert key not in shop.kube.objects
+    spec = {**OWN, "allowedNamespaces": ["ns"], "retention": {"classes": CLASSES}}
+    shop.put("MessagingCluster", CLUSTER.name, spec, namespace=CLUSTER.namespace, uid="again")
+    removal = {"deletionPolicy": "Delete", "allowRemovalOf": "id-1"}
+    shop.delete(shop.put("Topic", "orders", removal, finalizers=["sluice.dev/topic"]))
     await stays_for(shop, 365)

@@ -143,7 +143,7 @@ async def test_settings_that_an_erasure_has_lowered_are_not_taken_for_the_topics
 
 
 async def test_consumed_records_stay_after_a_restore_until_other_groups_could_catch_up(shop: Shop) -> None:
-    retention = {"class": "standard", "untilConsumedBy": {"groups": ["billing"], "atMost": "14d"}}
+    retention = {"class": "standard", "untilConsumedBy": {"groups": ["billing"], "atMost": "7d"}}
     key = await shop.in_use(None, retention=retention)
     shop.kafka.times[ORDERS] = [int(shop.now.timestamp() * 1000)] * 100
     shop.kafka.offsets["billing"] = {ORDERS: 100}

@@ -36,7 +36,7 @@ def named(*ids: int) -> dict[int, str]:
 
 
 LATE = "node-2 votes among the controllers as soon as it is caught up"
-BEHIND = "controllers get or lose a vote only while most of them are caught up"
+BEHIND = "voters are added to or removed from the quorum only while a majority of the controllers is caught up"
 
 
 @pytest.mark.parametrize(

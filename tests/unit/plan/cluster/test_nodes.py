@@ -195,7 +195,7 @@ def test_a_broker_whose_load_balancer_has_no_address_yet_is_the_only_one_that_wa
     assert problem.reason is Reason.WAITING_FOR_ADDRESS
     assert problem.waiting
     assert "Service demo-lb-2" in problem.message
-    assert "listeners for outside: lb" in problem.message
+    assert "Listeners that need an address: lb" in problem.message
 
 
 def test_without_the_address_of_all_no_broker_s_certificate_is_complete() -> None:

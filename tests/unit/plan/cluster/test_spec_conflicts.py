@@ -61,8 +61,8 @@ def test_what_is_no_quantity_is_named(memory: str | int, count: int) -> None:
         ("NodePort", "kafka.example.com", 3, None),
         ("NodePort", "192.0.2.1", 3, None),
         ("NodePort", "2001:db8::1", 3, None),
-        ("NodePort", "kafka.example.com:9095", 3, "Leave out the port"),
-        ("NodePort", "https://kafka.example.com", 3, "Leave out the port"),
+        ("NodePort", "kafka.example.com:9095", 3, "without a port"),
+        ("NodePort", "https://kafka.example.com", 3, "without a port"),
     ],
 )
 def test_a_listener_has_to_lead_clients_to_each_broker(

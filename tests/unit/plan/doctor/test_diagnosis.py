@@ -128,10 +128,17 @@ class TestObjects:
             "AlreadyCompleted",
             "Undone",
         } | {
+            "WithinLimit",
+            "Applied",
             "Enforced",
+            "UpToDate",
+            "WaitingForWindow",
             "ValuesErased",
             "Erased",
             "Watched",
+            "NotNeeded",
+            "WithinBudget",
+            "Recovering",
             "Restored",
             "Retained",
             "Released",
@@ -145,10 +152,31 @@ class TestObjects:
             "NodeDied",
             "BrokerRemoved",
             "DiskFilling",
+            "OffsetsRestored",
+            "GroupDeleted",
+            "TopicRecreated",
             "Approved",
             "GlassBroken",
         }
         assert {reason.value for reason in Reason} - {reason.value for reason in ADVICE} == silent | events_only
+
+    @pytest.mark.parametrize(
+        ("type_", "status", "reason", "told"),
+        [
+            ("Slowed", "True", "Lagging", ["Slowed"]),
+            ("Backpressure", "False", "CannotSlow", ["CannotSlow"]),
+            ("Backpressure", "False", "NotNeeded", []),
+            ("SnapshotsTaken", "False", "KafkaRefused", ["KafkaRefused"]),
+            ("WithinErrorBudget", "False", "BudgetSpent", ["BudgetSpent"]),
+            ("SnapshotsTaken", "True", "Ready", []),
+        ],
+    )
+    def test_backpressure_and_missing_snapshots_are_found_in_ready_objects(
+        self, type_: str, status: str, reason: str, told: list[str]
+    ) -> None:
+        body = thing("ConsumerGroup", status="True")
+        body["status"]["conditions"].append({"type": type_, "status": status, "reason": reason})
+        assert [one.reason for one in of_object(body, NOW)] == told
 
     def test_replicas_on_the_move_are_a_note_and_what_they_wait_for_is_more(self) -> None:
         cluster = thing("MessagingCluster", status="True")
@@ -424,7 +452,7 @@ def test_a_sidecar_that_fails_holds_up_no_partition() -> None:
     broken["metadata"]["labels"] = {"sluice.dev/node-id": "0"}
     (one,) = diagnose(seen(pods=[broken]), NOW)
     assert (one.gravity, one.reason) == (Gravity.WARNING, "ImagePullBackOff")
-    assert "Kafka serves" in one.blocks
+    assert "Kafka keeps running" in one.blocks
 
 
 def test_partitions_that_take_no_writes_are_found_though_every_pod_runs() -> None:

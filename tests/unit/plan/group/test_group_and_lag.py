@@ -9,7 +9,7 @@ import pytest
 from sluice.api.group import ConsumerGroupSpec, LagObjective
 from sluice.api.objects import parse
 from sluice.api.reasons import Reason
-from sluice.plan.group.lag import BatchTime, Ends, Lag, judge, lag_of
+from sluice.plan.group.lag import Lag, judge
 from sluice.plan.group.start_positions import Begun, begun_before, begun_now, inexact_starts, plan_start
 from sluice.plan.kafka_types import PartitionDescription, TopicDescription, TopicPartition
 from sluice.plan.start_by_time import TimeStart
@@ -126,81 +126,62 @@ def test_a_status_tells_nothing_of_another_kafka(told: str | None, ids: dict[str
     assert begun_before(group, cluster, "here", topics()).topic_ids == (ids if known else {})
 
 
-@pytest.mark.parametrize(
-    ("position", "end", "batch", "lag"),
-    [
-        (5, 5, None, Lag(0, 0.0)),
-        (0, 5, BatchTime(0, 4, 9_000, control=False), Lag(5, 1.0)),
-        (0, 5, None, Lag(5, None)),
-        (4, 5, BatchTime(4, 4, 9_000, control=True), Lag(0, 0.0)),
-        (4, 9, BatchTime(4, 4, 9_000, control=True), Lag(4, None)),
-        (4, 9, BatchTime(5, 8, 9_000, control=False), Lag(4, 1.0)),
-        (0, 5, BatchTime(0, 4, 20_000, control=False), Lag(5, 0.0)),
-    ],
-)
-def test_lag(position: int, end: int, batch: BatchTime | None, lag: Lag) -> None:
-    assert lag_of(position, Ends(0, end), batch, 10_000) == lag
-
-
-def test_lag_where_nothing_was_committed_counts_from_the_start() -> None:
-    assert lag_of(None, Ends(3, 9), BatchTime(3, 9, 9_000, control=False), 10_000) == Lag(6, 1.0)
-    assert lag_of(None, Ends(3, 3), None, 10_000) == Lag(0, 0.0)
-
-
-def test_the_age_of_a_batch_that_was_passed_is_an_upper_bound_until_the_next_is_known() -> None:
-    passed = BatchTime(0, 4, 9_000, control=False)
-    assert lag_of(7, Ends(0, 9), passed, 10_000) == Lag(2, 1.0)
-
-
-@pytest.mark.parametrize(("position", "lag"), [(9, Lag(None, None, in_range=False)), (2, Lag(2, None, in_range=False))])
-def test_a_position_that_the_topic_does_not_have_is_no_small_lag(position: int, lag: Lag) -> None:
-    assert lag_of(position, Ends(3, 5), None, 10_000) == lag
-
-
 OBJECTIVE = LagObjective(max_records=100, max_seconds=60)
 
 
-def test_an_objective_is_missed_at_once_and_kept_again_with_a_margin() -> None:
-    assert judge(OBJECTIVE, {A0: Lag(60, 60.0), A1: Lag(40, 1.0)}, was_within=None).within
-    missed = judge(OBJECTIVE, {A0: Lag(60, 61.0), A1: Lag(41, 1.0)}, was_within=True)
+def told(before: str, *lags: Lag) -> str:
+    return judge(OBJECTIVE, dict(zip((A0, A1), lags, strict=False)), before).message
+
+
+def test_a_verdict_names_the_limit_the_number_and_the_partition() -> None:
+    assert judge(OBJECTIVE, {A0: Lag(60, 60.0), A1: Lag(40, 1.0)}).within
+    missed = judge(OBJECTIVE, {A0: Lag(600, 1.0), A1: Lag(410, 1.0)})
     assert (missed.within, missed.reason) == (False, Reason.LAGGING)
     assert missed.message == (
-        "the group is further behind than 100 records or 60 seconds: about 101 records are not consumed "
-        "yet, most of them in a-0 (60); the next one in a-0 is about 61 seconds old"
+        "lag is above lagObjective.maxRecords (100): about 1,010 records are not consumed, 600 of them in a-0"
     )
-    assert judge(OBJECTIVE, {A0: Lag(95, 1.0)}, was_within=False).within is False
-    assert judge(OBJECTIVE, {A0: Lag(90, 54.0)}, was_within=False).within
+    assert told("", Lag(1, 2.0), Lag(1, 60.5)) == (
+        "lag is above lagObjective.maxSeconds (60): the next record is about 61 seconds old in a-1"
+    )
 
 
-def test_the_sentence_stays_until_a_number_has_doubled_or_halved() -> None:
-    def told(before: str, *lags: Lag) -> str:
-        return judge(OBJECTIVE, dict(zip((A0, A1), lags, strict=False)), was_within=False, before=before).message
+def test_a_limit_is_missed_at_once_and_kept_again_with_a_margin() -> None:
+    both = told("", Lag(1000, 61.0))
+    assert both.count("lag is above") == 2
+    assert told(both, Lag(95, 1.0)).startswith("lag is still near lagObjective.maxRecords (100): about 95 records")
+    assert told(both, Lag(90, 55.0)) == both.partition("; ")[2]
+    assert judge(OBJECTIVE, {A0: Lag(90, 54.0)}, both).within
+    assert judge(LagObjective(max_records=1001), {A0: Lag(1000, 1.0)}, both).within
 
+
+def test_the_sentence_stays_until_its_number_has_doubled_or_another_partition_is_far_worse() -> None:
     first = told("", Lag(101, 50.0))
-    for near in (Lag(95, 61.0), Lag(120, 70.0), Lag(91, 1.0), Lag(200, 119.0)):
+    for near in (Lag(95, 59.0), Lag(91, 1.0), Lag(200, 1.0)):
         assert told(first, near) == first
-    far = told(first, Lag(150, 50.0), Lag(90, 300.0))
-    assert "about 240 records are not consumed yet, most of them in a-0 (150); the next one in a-1 is about 300" in far
-    assert told(far, Lag(110, 50.0), Lag(1, 149.0)) != far
-    other = judge(LagObjective(max_records=50), {A0: Lag(101, 50.0)}, was_within=False, before=first)
-    assert other.message.startswith("the group is further behind than 50 records: about 101")
+    assert "about 240 records" in told(first, Lag(150, 50.0), Lag(90, 3.0))
+    assert told(first, Lag(10, 1.0), Lag(95, 1.0)).endswith("95 of them in a-1")
+
+
+def test_an_age_that_is_in_doubt_raises_no_false_alarm() -> None:
+    assert judge(OBJECTIVE, {A0: Lag(1, 65.0, doubt=8.0)}).within
+    assert judge(OBJECTIVE, {A0: Lag(1, 69.0, doubt=8.0)}).within is False
 
 
 @pytest.mark.parametrize("unknown", [Lag(5, None), Lag(None, None)])
 def test_what_is_not_known_is_not_taken_for_kept(unknown: Lag) -> None:
-    verdict = judge(OBJECTIVE, {A0: Lag(1, 1.0), A1: unknown}, was_within=True)
+    verdict = judge(OBJECTIVE, {A0: Lag(1, 1.0), A1: unknown})
     assert (verdict.within, verdict.reason) == (None, Reason.LAG_UNKNOWN)
-    missed = judge(OBJECTIVE, {A0: Lag(101, 1.0), A1: unknown}, was_within=True)
-    assert missed.within is False
+    assert "a-1" in verdict.message
+    assert judge(OBJECTIVE, {A0: Lag(101, 1.0), A1: unknown}).within is False
 
 
 def test_only_what_the_objective_speaks_of_needs_to_be_known() -> None:
-    assert judge(LagObjective(max_records=100), {A0: Lag(5, None)}, was_within=None).within
-    assert judge(LagObjective(max_seconds=60), {A0: Lag(None, 1.0)}, was_within=None).within
+    assert judge(LagObjective(max_records=100), {A0: Lag(5, None)}).within
+    assert judge(LagObjective(max_seconds=60), {A0: Lag(None, 1.0)}).within
 
 
 def test_a_position_out_of_range_is_told_by_a_reason_of_its_own() -> None:
-    verdict = judge(OBJECTIVE, {A0: Lag(None, None, in_range=False), A1: Lag(None, None)}, was_within=True)
+    verdict = judge(OBJECTIVE, {A0: Lag(None, None, in_range=False), A1: Lag(None, None)})
     assert (verdict.within, verdict.reason) == (None, Reason.POSITION_OUT_OF_RANGE)
     assert "topic a" in verdict.message
 

@@ -134,3 +134,35 @@ def test_what_an_object_declares_already_isnt_written_again() -> None:
     (manifest,) = found.manifests
     assert manifest["metadata"]["name"] != "flights", "that object belongs to another cluster"
     assert manifest["spec"]["topicName"] == "flights"
+
+
+def test_principals_from_rotations_become_no_users_of_their_own() -> None:
+    spec = {"clusterRef": {"name": "shared"}}
+    present: Any = [{"kind": "User", "metadata": {"namespace": "data", "name": "shop"}, "spec": spec}]
+    found = made(present, acls=(acl("User:shop~0123abcd"), acl("User:gone~0123abcd")))
+    assert found.manifests == []
+    assert found.skipped == ["User shop~0123abcd: it is a login of shop, which is declared already"]
+    assert "a rotation of gone" in found.undeclared[0]
+    (lookalike,) = made(present, passwords={"shop~20260302": {"SCRAM-SHA-512": 8192}}).manifests
+    assert lookalike["spec"]["userName"] == "shop~20260302"
+
+
+def test_the_empty_cleanup_policy_of_a_hold_isnt_declared() -> None:
+    found = made(topics={"orders": topic(config={"cleanup.policy": ""})})
+    assert "config" not in found.manifests[0]["spec"]
+    assert "RetentionHold" in found.notes[0]
+
+
+def test_groups_keep_their_topics_if_topics_may_not_be_read() -> None:
+    found = made(groups={"billing": GroupFacts(type="classic", topics=("orders",))}, unread={"topics": "refused"})
+    assert found.manifests[0]["spec"]["topics"] == ["orders"]
+    assert not any("doesn't exist" in note for note in found.notes)
+
+
+def test_of_several_objects_for_one_topic_the_report_names_the_one_that_has_it() -> None:
+    spec = {"clusterRef": {"name": "shared"}, "topicName": "orders"}
+    objects: list[dict[str, Any]] = [
+        {"kind": "Topic", "metadata": {"name": name, "namespace": "data"}, "spec": spec} for name in "abc"
+    ]
+    objects[1]["status"] = {"topicName": "orders"}
+    assert made(objects, topics={"orders": topic()}).skipped == ["Topic orders: data/b declares it already"]

@@ -108,3 +108,13 @@ def test_topics_of_several_kafkas_dont_end_up_in_one() -> None:
     assert not found.manifests
     assert "-l strimzi.io/cluster=shop" in found.left_out[0]
     assert len(convert(objects[:1], "shared", None).manifests) == 1
+
+
+def test_no_spelling_of_deny_allows() -> None:
+    def with_type(word: str) -> Conversion:
+        acls = [{"resource": {"type": "topic", "name": "orders"}, "type": word, "operations": ["Read"]}]
+        spec = {"authentication": {"type": "tls"}, "authorization": {"type": "simple", "acls": acls}}
+        return converted("KafkaUser", spec)
+
+    assert with_type("Deny").manifests[0]["spec"]["acls"][0]["permission"] == "Deny"
+    assert not with_type("denied").manifests

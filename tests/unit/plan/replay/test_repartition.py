@@ -13,7 +13,7 @@ from sluice.plan.replay.planning.observed import SourcePartition
 from sluice.plan.replay.position.counts import Counts
 from sluice.plan.replay.position.owner import Owner
 from sluice.plan.replay.progress import Committed
-from sluice.plan.replay.repartition import holders, producer_count, shared_anew, to_hand_over
+from sluice.plan.replay.repartition import holders, producer_count, reassigned, to_hand_over
 from tests.unit.plan.replay.planning.test_frozen_plan import NOW, observed, spec
 
 SIZES = (100, 80, 60, 40)
@@ -34,22 +34,22 @@ def begun(*offsets: int) -> dict[Place, Committed]:
 
 def test_what_is_left_is_shared_out_by_size_and_the_plan_stays_the_one_that_was_approved() -> None:
     plan = planned()
-    assert shared_anew(plan, 2, begun()) is None
-    changed = shared_anew(plan, 3, begun(90, 0, 60, 0))
+    assert reassigned(plan, 2, begun()) is None
+    changed = reassigned(plan, 3, begun(90, 0, 60, 0))
     assert changed is not None
     assert changed.sharing is not None
     assert (changed.sharing.epoch, changed.sharing.parallelism) == (1, 3)
     assert changed.shards == {("", 0): 2, ("", 1): 0, ("", 2): 0, ("", 3): 1}
     assert changed.model_copy(update={"sharing": None}) == plan
-    assert shared_anew(changed, 3, begun(90, 0, 60, 0)) is None
+    assert reassigned(changed, 3, begun(90, 0, 60, 0)) is None
 
 
 def test_more_workers_than_partitions_change_nothing() -> None:
-    assert shared_anew(planned(parallelism=4), 9, begun()) is None
+    assert reassigned(planned(parallelism=4), 9, begun()) is None
 
 
 def test_what_is_copied_changes_hands_no_more() -> None:
-    changed = shared_anew(planned(), 4, positions := begun(100, 10, 10, 10))
+    changed = reassigned(planned(), 4, positions := begun(100, 10, 10, 10))
     assert changed is not None
     assert {place for places in to_hand_over(changed, positions).values() for place in places} == {
         ("", 1),
@@ -61,7 +61,7 @@ def test_what_is_copied_changes_hands_no_more() -> None:
 def test_an_entry_that_the_ledger_has_lost_is_made_up_for() -> None:
     """Positions know of workers of whom the plan doesn't: their partitions are taken from them, and not forgotten."""
     ahead = {place: replace(at, owner=Owner(3, 7)) for place, at in begun().items()}
-    changed = shared_anew(planned(), 2, ahead)
+    changed = reassigned(planned(), 2, ahead)
     assert changed is not None
     assert changed.sharing is not None
     assert changed.sharing.epoch == 4
@@ -72,10 +72,10 @@ def test_workers_of_every_time_are_known_since_each_may_have_a_transaction_open(
     plan = planned(1)
     assert producer_count(plan) == 1
     for parallelism in (4, 2):
-        plan = shared_anew(plan, parallelism, begun()) or plan
+        plan = reassigned(plan, parallelism, begun()) or plan
         assert producer_count(plan) == 4
     ahead = {place: replace(at, owner=Owner(9, 7)) for place, at in begun().items()}
-    assert producer_count(shared_anew(plan, 2, ahead) or plan) == 8
+    assert producer_count(reassigned(plan, 2, ahead) or plan) == 8
 
 
 @given(st.lists(st.tuples(st.integers(1, 6), st.integers(0, 4)), max_size=8), st.integers(1, 6))
@@ -85,7 +85,7 @@ def test_operators_may_die_after_each_worker_that_gives(steps: list[tuple[int, i
 
     def settle(parallelism: int, lives: int) -> None:
         nonlocal plan
-        plan = shared_anew(plan, parallelism, positions) or plan
+        plan = reassigned(plan, parallelism, positions) or plan
         held = holders(plan, positions)
         for shard, places in list(to_hand_over(plan, positions).items())[:lives]:
             assert set(places) <= {p.place for p in held[shard]}, "it is taken from who has it"

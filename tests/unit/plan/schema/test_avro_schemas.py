@@ -33,7 +33,7 @@ from tests.unit.plan.schema.test_avro import EMPTY, PRIMITIVES, avro, encoded, n
         ({"type": "map"}, 'an map needs "values"'),
         ({"type": "enum", "name": "E", "symbols": ["A", "A"]}, "there are two symbols A"),
         ({"type": "enum", "name": "E", "symbols": "A"}, 'an enum needs "symbols"'),
-        ({"type": "fixed", "name": "F", "size": -1}, 'a fixed needs a "size"'),
+        ({"type": "fixed", "name": "F", "size": -1}, 'the type "fixed" needs a "size"'),
         (["null", ["int"]], "a union can't contain a union"),
         (["int", "int"], "a union has int twice"),
         (["string", {"type": "string", "logicalType": "uuid"}], "a union has string twice"),

@@ -104,6 +104,7 @@ def using(name: str) -> list[Body]:
         body("Topic", "shop", topicName=name),
         body("Topic", "shop", retention={"class": "a", "untilConsumedBy": {"groups": [name], "atMost": "9d"}}),
         body("ConsumerGroup", "shop", name, topics=["shop.a"]),
+        body("ConsumerGroup", "shop", topics=["shop.a"], deadLetters={"topic": name}),
         body("ConsumerGroup", "shop", groupId=name, topics=["shop.a"]),
         body("ConsumerGroup", "shop", topics=["shop.a", name]),
         body("RetentionHold", "shop", topics=[name], reason="case"),

@@ -109,13 +109,13 @@ def test_a_ceiling_that_brokers_can_not_hold_comes_with_one_that_they_can() -> N
     ("wrong", "sentence"),
     [
         (topic("paymnts"), "has no retention class paymnts (its classes: standard, payments, personal)"),
-        (topic(config={"retention.ms": "1"}), "retention.ms, because it is keep: 7d"),
+        (topic(config={"retention.ms": "1"}), "retention.ms, because it is set to the class's `keep`, 7d"),
         (
             topic("payments", config={"retention.bytes": "1"}),
             "a limit by size could delete records before atLeast: 365d",
         ),
         (topic("personal", config={"segment.ms": "1"}), "records have to be gone after atMost: 30d"),
-        (topic("personal", config={"remote.storage.enable": "true"}), "can't be held with tiered storage"),
+        (topic("personal", config={"remote.storage.enable": "true"}), "can't be guaranteed with tiered storage"),
     ],
 )
 def test_a_topic_that_contradicts_its_class_gets_a_sentence(wrong: dict[str, Any], sentence: str) -> None:
@@ -132,10 +132,12 @@ def consumed(of: str, cap: str, **spec: Any) -> dict[str, Any]:
 @pytest.mark.parametrize(
     ("wrong", "sentence"),
     [
-        (consumed("standard", "3d"), "untilConsumedBy.atMost: 3d has to be above keep: 7d"),
-        (consumed("standard", "168h"), "has to be above keep: 7d"),
-        (consumed("personal", "31d"), "have to be gone after atMost: 30d. Set 29d16h or less"),
-        (consumed("personal", "30d"), "Set 29d16h or less"),
+        (consumed("standard", "0s"), "untilConsumedBy.atMost: 0s adds no time to the 7d for which retention class"),
+        (
+            consumed("personal", "11d"),
+            "gone after 30d (`atMost`), and the class itself keeps them for 20d (`keep`). Set 9d16h or less",
+        ),
+        (consumed("personal", "10d"), "Set 9d16h or less"),
         (consumed("standard", "14d", config={"retention.bytes": "1"}), "could delete unconsumed records"),
         (consumed("standard", "14d", config={"cleanup.policy": "compact"}), "a class deletes records by their age"),
     ],
@@ -145,7 +147,7 @@ def test_a_cap_that_contradicts_the_class_gets_a_sentence(wrong: dict[str, Any],
     assert sentence in told
 
 
-@given(st.integers(20 * DAY + 1, 31 * DAY))
+@given(st.integers(1, 11 * DAY))
 def test_every_cap_that_is_let_in_holds_the_ceiling_and_the_floor(cap: int) -> None:
     of = {"name": "both", "keep": "20d", "atLeast": "15d", "atMost": "30d"}
     assume(not judge(consumed("both", in_short(cap)), None, ClusterView(cluster(of))))
@@ -159,8 +161,8 @@ def test_every_cap_that_is_let_in_holds_the_ceiling_and_the_floor(cap: int) -> N
     ("change", "having", "sentence"),
     [
         ({"atLeast": "5d"}, topic(config={"retention.bytes": "1"}), "a limit by size could delete records before"),
-        ({"keep": "20d"}, consumed("standard", "14d"), "has to be above keep: 20d"),
-        ({"atMost": "10d"}, consumed("standard", "14d"), "have to be gone after atMost: 10d"),
+        ({"keep": "20d", "atMost": "30d"}, consumed("standard", "14d"), "the class itself keeps them for 20d"),
+        ({"atMost": "10d"}, consumed("standard", "14d"), "have to be gone after 10d (`atMost`)"),
     ],
 )
 def test_a_class_gets_no_promise_that_one_of_its_topics_would_break(

@@ -164,7 +164,7 @@ def test_of_several_workers_the_most_serious_reason_is_told() -> None:
     throttled, near, far = Hold(Why.THROTTLED, "1500"), Hold(Why.LAG, "120"), Hold(Why.LAG, "12345")
     assert holding(pace, [None, throttled]) == "the target's brokers throttle the replay, by 1,500 ms"
     assert holding(pace, [throttled, near, far]) == (
-        "group billing is 12,345 records behind; the replay continues at 50 or fewer"
+        "group billing is 12,345 records behind; the replay continues when the lag is 50 or less"
     )
     said = holding(pace, [far, Hold(Why.UNREAD, "topic orders of the target cluster doesn't exist (any more)")])
     assert said is not None
@@ -179,7 +179,7 @@ def test_a_group_that_has_committed_nothing_may_have_another_name() -> None:
     pace = Pace.model_validate({"holdWhile": {"consumerGroup": {"group": "biling", "lagAbove": 100}}})
     said = holding(pace, [held and Hold.read(held.note)])
     assert said is not None
-    assert said.startswith("group biling is 1,500 records behind; the replay continues at 50 or fewer")
+    assert said.startswith("group biling is 1,500 records behind; the replay continues when the lag is 50 or less")
     assert "has committed no position there yet: start its consumers, or correct its name" in said
 
 

@@ -123,7 +123,7 @@ class World:
     target: list[Laid]
     rules: RecordRules
 
-    def sieves(self, position: int, end: int) -> Deduplicator:
+    def deduplicator(self, position: int, end: int) -> Deduplicator:
         """What a worker that begins at this position knows."""
         made = Deduplicator(self.rules, "t/3", Room().take)
         source = selection(self.rules, end)
@@ -166,8 +166,8 @@ def own_id(offset: int, row: Row, rules: RecordRules) -> object:
     return identity(row, rules) if rules.id_header or rules.id_field else f"t/3/{offset}".encode()
 
 
-def selection(rules: RecordRules, end: int, sieves: Deduplicator | None = None) -> Selection:
-    return Selection(end, None, None, LIMIT, "t-3", rules, "t/3", sieves)
+def selection(rules: RecordRules, end: int, deduplicator: Deduplicator | None = None) -> Selection:
+    return Selection(end, None, None, LIMIT, "t-3", rules, "t/3", deduplicator)
 
 
 def learn(chosen: Selection, data: bytes, position: int, take: Callable[..., None]) -> None:
@@ -192,8 +192,8 @@ def test_what_is_left_out_is_what_the_documentation_says(
     chosen, counts = world.expected(end)
 
     def run(position: int) -> tuple[list[Row], list[int], list[Counts]]:
-        with_sieves = selection(rules, end, world.sieves(position, end))
-        pieces = list(with_sieves.pieces(memoryview(bytearray(log_bytes(source))), position, ()))
+        deduplicating = selection(rules, end, world.deduplicator(position, end))
+        pieces = list(deduplicating.pieces(memoryview(bytearray(log_bytes(source))), position, ()))
         said = [Counts(p.records, 0, p.filtered, p.superseded, p.present, p.invalid) for p in pieces]
         return rows_of(pieces), [piece.next_offset for piece in pieces], said
 
@@ -212,7 +212,7 @@ def test_what_an_expression_says_nothing_of_ends_it_while_it_is_looked_through()
     rules = RecordRules(latest_per_key=True, expression=ExpressionRule("value.n > 5", framed=False, on_error="Fail"))
     source = [Laid([(b"a", b'{"n": 6}', [], 0), (b"b", b"{}", [], 0)], 0)]
     with pytest.raises(InvalidRecordError, match="t-3, offset 1"):
-        World(source, [], rules).sieves(0, 2)
+        World(source, [], rules).deduplicator(0, 2)
 
 
 def test_our_own_records_say_nothing() -> None:

@@ -276,7 +276,7 @@ def test_a_batch_that_becomes_too_much_alone_is_named_with_what_to_do(monkeypatc
     monkeypatch.setattr(batch_columns, "MOST_UNPACKED", 30_000)
     log = [Laid([(b"k", bytes(size), [], 0)], ZSTD) for size in (10, 20_000, 2_000_000, 10)]
     with pytest.raises(
-        CorruptBatchError, match=r"^t-3, offset 2: a batch is larger than .* its range leaves out this batch"
+        CorruptBatchError, match=r"^t-3, offset 2: a batch is larger than .* leave this batch out of its range"
     ):
         pieces_of(log_bytes(log), RecordRules(mark="ns/job"))
 

@@ -27,7 +27,7 @@ from sluice.worker.selection.redrive_rules import RedriveRules, Way
 from sluice.worker.selection.redriving import Redriving
 from sluice.worker.selection.selected_batches import Piece
 from sluice.worker.shard import routing
-from sluice.worker.target_partitions import Lanes
+from sluice.worker.target_partitions import TargetPartitions
 from tests.unit.worker.records.test_batches import CODECS, Row
 from tests.unit.worker.selection.test_opened_batches import LIMIT, Laid, keys, log_bytes, logs, rows_of
 from tests.unit.worker.selection.test_routing import KAFKA_ID, assignment
@@ -177,7 +177,7 @@ def test_each_goes_once_where_its_headers_say_or_is_counted(
             expected[first + number].append((key, value, headers, time))
     found: dict[int, list[Row]] = defaultdict(list)
     for piece in filter(lambda piece: piece.view, pieces):
-        found[piece.lane] += rows_of([piece])
+        found[piece.destination] += rows_of([piece])
     assert found == expected
     counts = sum((piece.counts() for piece in pieces), Counts())
     assert (counts.exhausted, counts.unroutable) == (exhausted, unroutable)
@@ -284,7 +284,7 @@ def test_values_are_held_to_what_they_should_be_where_they_go() -> None:
         as_row(b"5", TEXT, orders, b"2", 0),  # which isn't sent anyway
     ]
     pieces = redriven([Laid(rows, 0)], values=dead)
-    assert [(piece.lane, row[:2]) for piece in pieces if piece.view for row in rows_of([piece])] == [
+    assert [(piece.destination, row[:2]) for piece in pieces if piece.view for row in rows_of([piece])] == [
         (2, (b"0", NUMBER)),
         (3, (b"4", TEXT)),
     ]
@@ -327,14 +327,14 @@ def test_workers_are_told_the_ways_and_share_one_lane_for_each_target_partition(
     plan = replace(assignment(None), redrive=replace(RULES, ways=both), rules=judged)
     assert Assignment.from_json(plan.to_json()) == plan
     assert "redrive" not in assignment(None).to_json()
-    lanes = Lanes(plan)
-    found = lanes.of(plan.slices[0])
-    assert [(lane.place.topic, lane.place.partition) for lane in found] == [
+    destinations = TargetPartitions(plan)
+    found = destinations.of(plan.slices[0])
+    assert [(destination.place.topic, destination.place.partition) for destination in found] == [
         *(("again", n) for n in (0, 1, 2)),
         *(("again", n) for n in (0, 1)),
     ]
     assert found[0] is found[3]
-    assert lanes.topics() == [("again", KAFKA_ID)] * 2
+    assert destinations.topics() == [("again", KAFKA_ID)] * 2
     by = routing(plan, plan.slices[0])
     assert by is not None
-    assert by.lanes == 5
+    assert by.destinations == 5

@@ -17,7 +17,7 @@ from sluice.worker.selection.record_rules import NO_RULES, DeadLetters, Match, R
 from sluice.worker.selection.routing import ByKey
 from sluice.worker.selection.selected_batches import Piece
 from sluice.worker.shard import routing
-from sluice.worker.target_partitions import Lanes
+from sluice.worker.target_partitions import TargetPartitions
 from tests.unit.worker.records.test_batches import Row
 from tests.unit.worker.selection.test_opened_batches import LIMIT, Laid, log_bytes, logs, pieces_of, rows_of
 from tests.unit.worker.selection.test_schema_validation import SCHEMA
@@ -31,31 +31,33 @@ def shared_out(data: bytes, by: ByKey, rules: RecordRules = NO_RULES, position: 
     return list(selection.pieces(memoryview(bytearray(data)), position, ()))
 
 
-def rows_by_lane(pieces: list[Piece]) -> dict[int, list[Row]]:
+def rows_by_destination(pieces: list[Piece]) -> dict[int, list[Row]]:
     found: dict[int, list[Row]] = defaultdict(list)
     for piece in filter(lambda piece: piece.view, pieces):
-        found[piece.lane] += rows_of([piece])
+        found[piece.destination] += rows_of([piece])
     return found
 
 
 @given(logs, st.integers(1, 7), st.data())
 @settings(deadline=None)
-def test_each_record_comes_once_and_those_of_a_key_in_order(log: list[Laid], lanes: int, data: st.DataObject) -> None:
-    by = ByKey(lanes, data.draw(st.integers(0, lanes - 1)))
+def test_each_record_comes_once_and_those_of_a_key_in_order(
+    log: list[Laid], destinations: int, data: st.DataObject
+) -> None:
+    by = ByKey(destinations, data.draw(st.integers(0, destinations - 1)))
     expected: dict[int, list[Row]] = defaultdict(list)
     for laid in log:
         for row in laid.rows:
-            expected[by.otherwise if row[0] is None else (murmur2(row[0]) & 0x7FFFFFFF) % lanes].append(row)
+            expected[by.otherwise if row[0] is None else (murmur2(row[0]) & 0x7FFFFFFF) % destinations].append(row)
     pieces = shared_out(log_bytes(log), by)
-    assert rows_by_lane(pieces) == expected
+    assert rows_by_destination(pieces) == expected
     assert sum(piece.records for piece in pieces) == sum(len(laid.rows) for laid in log)
 
 
 @given(logs, st.integers(1, 5))
 @settings(deadline=None)
-def test_the_position_moves_only_where_all_before_it_was_written(log: list[Laid], lanes: int) -> None:
+def test_the_position_moves_only_where_all_before_it_was_written(log: list[Laid], destinations: int) -> None:
     rules = RecordRules(key=Match(prefix=("a",)), mark="ns/job")
-    pieces = shared_out(log_bytes(log), ByKey(lanes, 0), rules)
+    pieces = shared_out(log_bytes(log), ByKey(destinations, 0), rules)
     rows = [row for laid in log for row in laid.rows]
     taken = [(row[0] or b"").startswith(b"a") for row in rows]
     written = left_out = position = 0
@@ -74,10 +76,10 @@ def test_the_position_moves_only_where_all_before_it_was_written(log: list[Laid]
 
 @given(valued_logs, st.integers(1, 5))
 @settings(deadline=None)  # the first one loads the library of schemas
-def test_what_is_left_out_is_told_once_with_the_last_share(log: list[Laid], lanes: int) -> None:
+def test_what_is_left_out_is_told_once_with_the_last_share(log: list[Laid], destinations: int) -> None:
     dead = DeadLetters("dead", "id", LIMIT, "ns/job")
     rules = RecordRules(key=Match(prefix=("a",)), values=ValueRule(SCHEMA, "DeadLetter", dead_letters=dead))
-    whole, shared = pieces_of(log_bytes(log), rules), shared_out(log_bytes(log), ByKey(lanes, 0), rules)
+    whole, shared = pieces_of(log_bytes(log), rules), shared_out(log_bytes(log), ByKey(destinations, 0), rules)
     assert told(shared) == told(whole)
     assert letters(shared) == letters(whole)
     assert not any(piece.letters or piece.invalid or piece.filtered for piece in shared if not piece.ends)
@@ -94,16 +96,16 @@ def letters(pieces: list[Piece]) -> list[Row]:
 
 @given(logs, st.integers(1, 5))
 @settings(deadline=None)
-def test_the_latest_of_each_key_is_the_latest_of_its_source_partition(log: list[Laid], lanes: int) -> None:
+def test_the_latest_of_each_key_is_the_latest_of_its_source_partition(log: list[Laid], destinations: int) -> None:
     data = log_bytes(log)
     rules = RecordRules(latest_per_key=True)
-    sieves = Deduplicator(rules, "t/3", lambda _: None)
-    plain = Selection(10**6, None, None, LIMIT, "t-3", rules, "t/3", sieves)
+    deduplicator = Deduplicator(rules, "t/3", lambda _: None)
+    plain = Selection(10**6, None, None, LIMIT, "t-3", rules, "t/3", deduplicator)
     for batches, position, _ in plain.groups(memoryview(bytearray(data)), 0, (), frozenset()):
-        sieves.learn_range(*plain.opened(batches, position))
-    shared = replace(plain, routing=ByKey(lanes, 0))
+        deduplicator.learn_range(*plain.opened(batches, position))
+    shared = replace(plain, routing=ByKey(destinations, 0))
     latest = {row[0]: row for laid in log for row in laid.rows if row[0] is not None}
-    found = rows_by_lane(list(shared.pieces(memoryview(bytearray(data)), 0, ())))
+    found = rows_by_destination(list(shared.pieces(memoryview(bytearray(data)), 0, ())))
     assert {row[0]: row for of in found.values() for row in of} == latest
     assert sum(map(len, found.values())) == len(latest)
 
@@ -116,9 +118,9 @@ def assignment(partitioning: Partitioning | None, partitions: int = 3) -> Assign
 
 def test_what_goes_to_one_partition_shares_one_sequence_of_one_producer() -> None:
     plan = assignment(Partitioning(fixed=((0, 4), (1, 4), (2, 0))))
-    lanes = Lanes(plan)
-    first, second, third = (lanes.of(s) for s in plan.slices)
-    assert [lane.place.partition for lane in (*first, *second, *third)] == [4, 4, 0]
+    destinations = TargetPartitions(plan)
+    first, second, third = (destinations.of(s) for s in plan.slices)
+    assert [destination.place.partition for destination in (*first, *second, *third)] == [4, 4, 0]
     assert first[0] is second[0]
     assert {routing(plan, s) for s in plan.slices} == {None}, "whole batches stay whole"
 
@@ -126,7 +128,7 @@ def test_what_goes_to_one_partition_shares_one_sequence_of_one_producer() -> Non
 def test_records_without_a_key_go_by_their_partition_so_that_they_stay_in_order() -> None:
     plan = assignment(Partitioning(by_key=2))
     assert [routing(plan, s) for s in plan.slices] == [ByKey(2, 0), ByKey(2, 1), ByKey(2, 0)]
-    assert [lane.place.partition for lane in Lanes(plan).of(plan.slices[2])] == [0, 1]
+    assert [destination.place.partition for destination in TargetPartitions(plan).of(plan.slices[2])] == [0, 1]
 
 
 def test_a_plan_is_read_as_it_was_written_and_says_nothing_new_where_partitions_stay() -> None:

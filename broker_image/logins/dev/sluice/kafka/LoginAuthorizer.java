@@ -1,6 +1,5 @@
 package dev.sluice.kafka;
 
-import java.net.InetAddress;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
@@ -22,7 +21,7 @@ import org.apache.kafka.server.authorizer.AuthorizationResult;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Kafka's authorizer, which also keeps {@link Logins} current, reports their use, and denies revoked ones everything. */
+/** Kafka's authorizer, which also keeps logins and subjects current, reports logins' use, and denies revoked ones. */
 public final class LoginAuthorizer extends StandardAuthorizer {
     private static final String USE = "LoginUse:";
     private static final Logger LOG = LoggerFactory.getLogger("kafka.authorizer.logger");
@@ -30,6 +29,7 @@ public final class LoginAuthorizer extends StandardAuthorizer {
     @Override
     public void addAcl(Uuid id, StandardAcl acl) {
         Logins.OF_NODE.add(id, acl);
+        Subjects.OF_NODE.add(id, acl);
         super.addAcl(id, acl);
     }
 
@@ -37,11 +37,13 @@ public final class LoginAuthorizer extends StandardAuthorizer {
     public void removeAcl(Uuid id) {
         super.removeAcl(id);
         Logins.OF_NODE.remove(id);
+        Subjects.OF_NODE.remove(id);
     }
 
     @Override
     public void loadSnapshot(Map<Uuid, StandardAcl> acls) {
         Logins.OF_NODE.replace(acls);
+        Subjects.OF_NODE.replace(acls);
         super.loadSnapshot(acls);
     }
 
@@ -70,14 +72,24 @@ public final class LoginAuthorizer extends StandardAuthorizer {
         if (asked == null || !asked.startsWith(USE)) {
             return super.acls(filter);
         }
-        return Logins.OF_NODE.of(asked.substring(USE.length())).stream().map(login -> use(asked, login)).toList();
+        return Logins.OF_NODE.of(asked.substring(USE.length())).stream()
+                .flatMap(login -> uses(login).stream().map(said -> entry(asked, login, said)))
+                .toList();
     }
 
-    private static AclBinding use(String asked, Logins.Login login) {
-        InetAddress connected = Logins.OF_NODE.connectedFrom(login.name);
-        InetAddress client = connected == null ? login.lastClient : connected;
-        long idle = TimeUnit.NANOSECONDS.toMillis(Math.max(0, System.nanoTime() - login.lastUsed));
-        String said = client == null ? Long.toString(idle) : (connected == null ? idle : 0) + " " + client.getHostAddress();
+    private static List<String> uses(Logins.Login login) {
+        List<Map.Entry<String, Long>> clients = Logins.OF_NODE.clientsOf(login);
+        if (clients.isEmpty()) {
+            return List.of(millis(System.nanoTime() - login.known));
+        }
+        return clients.stream().map(client -> millis(client.getValue()) + " " + client.getKey()).toList();
+    }
+
+    private static String millis(long nanos) {
+        return Long.toString(TimeUnit.NANOSECONDS.toMillis(Math.max(0, nanos)));
+    }
+
+    private static AclBinding entry(String asked, Logins.Login login, String said) {
         return new AclBinding(
                 new ResourcePattern(ResourceType.USER, login.name, PatternType.LITERAL),
                 new AccessControlEntry(asked, said, AclOperation.DESCRIBE, AclPermissionType.ALLOW));

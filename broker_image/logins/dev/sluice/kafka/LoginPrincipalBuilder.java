@@ -6,15 +6,18 @@ import org.apache.kafka.common.Configurable;
 import org.apache.kafka.common.security.auth.AuthenticationContext;
 import org.apache.kafka.common.security.auth.KafkaPrincipal;
 import org.apache.kafka.common.security.auth.KafkaPrincipalBuilder;
+import org.apache.kafka.common.security.auth.SaslAuthenticationContext;
 import org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder;
 import org.apache.kafka.common.security.ssl.SslPrincipalMapper;
 
 /**
- * Gives all logins of a principal that principal, and notes which of them have connections.
+ * Gives all logins and tokens of a principal that principal, and notes which logins have connections.
  *
  * <p>Kafka makes a builder for each connection, uses it in that connection's thread, and closes it at the end.
  */
 public final class LoginPrincipalBuilder implements KafkaPrincipalBuilder, Configurable, Closeable {
+    private static final String TOKENS = "OAUTHBEARER";
+
     private DefaultKafkaPrincipalBuilder standard = new DefaultKafkaPrincipalBuilder(null, null);
     private Logins.Connection connection;
     private boolean closed;
@@ -29,6 +32,9 @@ public final class LoginPrincipalBuilder implements KafkaPrincipalBuilder, Confi
     @Override
     public KafkaPrincipal build(AuthenticationContext context) {
         String login = standard.build(context).getName();
+        if (context instanceof SaslAuthenticationContext sasl && TOKENS.equals(sasl.server().getMechanismName())) {
+            return LoginPrincipal.ofToken(sasl.server().getNegotiatedProperty(TOKENS + ".token"), login);
+        }
         if (!closed && (connection == null || !connection.login.equals(login))) {
             disconnect();
             connection = Logins.OF_NODE.opened(login, context.clientAddress());

@@ -4,6 +4,7 @@ import java.net.InetAddress;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.HashMap;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -25,6 +26,9 @@ import org.apache.kafka.metadata.authorizer.StandardAcl;
 final class Logins {
     static final Logins OF_NODE = new Logins();
 
+    /** One more than a User's status names, so that the operator can tell that there are more. */
+    private static final int MOST_CLIENTS = 21;
+
     private static final String VALID = "Login:";
     private static final Pattern ISSUED = Pattern.compile(".+~[0-9a-f]{8}");
 
@@ -32,14 +36,26 @@ final class Logins {
     static final class Login {
         final String name;
         final String principal;
-        /** When its last connection was closed; until then, when this node learned of the login. */
-        volatile long lastUsed = System.nanoTime();
-        /** Null until a connection was closed. */
-        volatile InetAddress lastClient;
+        /** When this node learned of the login. */
+        final long known = System.nanoTime();
+        /** When each of the latest clients last closed a connection, the earliest first. */
+        private final Map<InetAddress, Long> left = new LinkedHashMap<>();
 
         Login(String name, String principal) {
             this.name = name;
             this.principal = principal;
+        }
+
+        private synchronized void closedBy(InetAddress client) {
+            left.remove(client);
+            left.put(client, System.nanoTime());
+            if (left.size() > MOST_CLIENTS) {
+                left.remove(left.keySet().iterator().next());
+            }
+        }
+
+        private synchronized Map<InetAddress, Long> lastClosed() {
+            return new HashMap<>(left);
         }
     }
 
@@ -84,8 +100,7 @@ final class Logins {
     void closed(Connection connection) {
         Login login = byName.get(connection.login);
         if (login != null) {
-            login.lastUsed = System.nanoTime();
-            login.lastClient = connection.client;
+            login.closedBy(connection.client);
         }
         open.computeIfPresent(connection.login, (key, all) -> {
             all.remove(connection);
@@ -93,9 +108,19 @@ final class Logins {
         });
     }
 
-    /** The address of a client that is connected with this login; null if there is none. */
-    InetAddress connectedFrom(String name) {
-        return open.getOrDefault(name, Set.of()).stream().findAny().map(one -> one.client).orElse(null);
+    /** The addresses of a login's latest clients, with the nanoseconds since each was connected: 0 if it is now. */
+    List<Map.Entry<String, Long>> clientsOf(Login login) {
+        // Read in the opposite order of closed(), so that a client isn't missed while it leaves.
+        Map<InetAddress, Long> idle = new HashMap<>();
+        open.getOrDefault(login.name, Set.of()).forEach(connection -> idle.put(connection.client, 0L));
+        Map<InetAddress, Long> closed = login.lastClosed();
+        long now = System.nanoTime();
+        closed.forEach((client, at) -> idle.putIfAbsent(client, Math.max(0, now - at)));
+        return idle.entrySet().stream()
+                .map(entry -> Map.entry(entry.getKey().getHostAddress(), entry.getValue()))
+                .sorted(Map.Entry.<String, Long>comparingByValue().thenComparing(Map.Entry.comparingByKey()))
+                .limit(MOST_CLIENTS)
+                .toList();
     }
 
     Set<Login> of(String principal) {
@@ -141,8 +166,12 @@ final class Logins {
     }
 
     private static boolean isLogin(StandardAcl acl) {
+        return isMark(acl) && acl.principal().startsWith(VALID);
+    }
+
+    /** Whether an ACL has the shape of those in which Sluice writes something down for brokers. */
+    static boolean isMark(StandardAcl acl) {
         return acl.resourceType() == ResourceType.USER
-                && acl.principal().startsWith(VALID)
                 && acl.patternType() == PatternType.LITERAL
                 && acl.host().equals("*")
                 && acl.operation() == AclOperation.DESCRIBE

@@ -19,7 +19,7 @@ from sluice.kafka.errors import KafkaError, KafkaRefusedError
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kube.errors import KubeError
 from sluice.manifests import labels, names
-from sluice.plan.cluster.failover.broker_fencing import Will, read
+from sluice.plan.cluster.failover.broker_fencing import DeadNode, read
 from sluice.plan.text import count
 
 _LOG = logging.getLogger(__name__)
@@ -56,7 +56,7 @@ class LastWills:
         metadata = pod["metadata"]
         name = (metadata.get("labels") or {}).get(labels.CLUSTER)
         fencing = read(pod, self._known, self._context.clock())
-        if name is None or not isinstance(fencing, Will):
+        if name is None or not isinstance(fencing, DeadNode):
             return
         self._known[fencing.container] = None
         while len(self._known) > _REMEMBERED:
@@ -77,12 +77,12 @@ class LastWills:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
-    async def _see_to(self, key: Key, pod: str, will: Will) -> None:
+    async def _see_to(self, key: Key, pod: str, dead: DeadNode) -> None:
         """Fence a dead broker and report it; a failure is reported, and changes nothing: sessions time out."""
         try:
             async with asyncio.timeout(_PATIENCE):
                 await self._until_leading()
-                outcome, message = await self._send(key, will)
+                outcome, message = await self._send(key, dead)
         except TimeoutError:
             outcome, message = "failed", f"no controller has decided within {_PATIENCE:g} s"
         except KafkaError as error:
@@ -95,7 +95,7 @@ class LastWills:
             outcome, message = "failed", f"internal error of Sluice: {error!r}"
             _LOG.error("%s: %s couldn't be fenced", key, pod, exc_info=error)
         if self._leads():
-            self._tell_of_it(key, f"the container of {pod} died ({will.how})", outcome, message)
+            self._tell_of_it(key, f"the container of {pod} died ({dead.how})", outcome, message)
 
     def _tell_of_it(self, key: Key, what: str, outcome: str, said: str) -> None:
         _LOG.info("%s: %s: %s", key, what, said, extra={"outcome": outcome})
@@ -110,18 +110,18 @@ class LastWills:
             )
         self._context.events.publish(cluster, "Warning", Reason.NODE_DIED, f"{what}: {said}")
 
-    async def _send(self, key: Key, will: Will) -> tuple[str, str]:
+    async def _send(self, key: Key, dead: DeadNode) -> tuple[str, str]:
         """Outcome, and a sentence."""
         cluster = self._cluster(key)
         if cluster is None or cluster.deleting or cluster.paused or cluster.spec.external is not None:
             return "left", "the cluster is external, paused or being deleted"
-        controllers = _controllers(cluster, without=will.node)
+        controllers = _controllers(cluster, without=dead.node)
         if not controllers:
             return "left", "there is no other controller"
         settings = await self._settings(key)
-        tls = settings.ssl_context() if settings.tls else None
+        tls = (settings.for_controllers or settings).ssl_context() if settings.tls else None
         addresses = [self._address(cluster, node) for node in controllers]
-        tasks = [asyncio.create_task(self._insist(address, tls, will, turn)) for turn, address in enumerate(addresses)]
+        tasks = [asyncio.create_task(self._insist(address, tls, dead, turn)) for turn, address in enumerate(addresses)]
         try:
             return await _first(tasks)
         finally:
@@ -144,7 +144,9 @@ class LastWills:
                 _LOG.debug("%s: %s", key, error)
                 await asyncio.sleep(_API_AGAIN)
 
-    async def _insist(self, address: str, tls: ssl.SSLContext | None, will: Will, turn: int) -> tuple[str, str] | None:
+    async def _insist(
+        self, address: str, tls: ssl.SSLContext | None, dead: DeadNode, turn: int
+    ) -> tuple[str, str] | None:
         """Tell one controller, until it has decided; None if there is nothing that it could decide."""
         while True:
             begun = asyncio.get_running_loop().time()
@@ -153,11 +155,11 @@ class LastWills:
                     address, tls, fence=self._context.fence, on_request=self._context.metrics.count_kafka
                 )
                 try:
-                    return await _tell(controller, will, turn, begun)
+                    return await _tell(controller, dead, turn, begun)
                 finally:
                     controller.close()
             except KafkaError as error:
-                if isinstance(error, KafkaRefusedError) or will.broker_epoch is None:
+                if isinstance(error, KafkaRefusedError) or dead.broker_epoch is None:
                     raise
                 _LOG.debug("%s: %s", address, error)
                 await asyncio.sleep(_AGAIN)
@@ -175,17 +177,17 @@ class LastWills:
         return True
 
 
-async def _tell(controller: Controller, will: Will, turn: int, begun: float) -> tuple[str, str] | None:
-    if will.quorum_epoch is not None:
-        await _resign(controller, will.node, will.quorum_epoch, turn, begun)
-    if will.broker_epoch is None:
+async def _tell(controller: Controller, dead: DeadNode, turn: int, begun: float) -> tuple[str, str] | None:
+    if dead.quorum_epoch is not None:
+        await _resign(controller, dead.node, dead.quorum_epoch, turn, begun)
+    if dead.broker_epoch is None:
         return None
     while True:
-        answer = await controller.fence_broker(will.node, will.broker_epoch)
+        answer = await controller.fence_broker(dead.node, dead.broker_epoch)
         if answer is not Fencing.NOT_ACTIVE:
             break
         await asyncio.sleep(_AGAIN)
-    what = f"its registration as broker {will.node} (epoch {will.broker_epoch})"
+    what = f"its registration as broker {dead.node} (epoch {dead.broker_epoch})"
     if answer is Fencing.FENCED:
         return "fenced", f"{what} was fenced by controller {controller.address}, so that other replicas lead"
     return "late", f"{what} is over"

@@ -41,7 +41,7 @@ async def recover(
     absent = [node for node in desired.nodes if health[node.id] is not Health.READY]
     homeless = [n for n in absent if n.id not in desired.leaving and unschedulable(pods[n.id]) is not None]
     try:
-        silent = await _let_go(context, objects, absent, now)
+        silent = await _force_delete_pods(context, objects, absent, now)
         lost = [loss for node in homeless if (loss := await _lost(objects, seen.view, node)) is not None]
     except ForbiddenError as error:
         if homeless and policy is LostVolume.REPLACE:
@@ -66,7 +66,9 @@ async def recover(
     return problems
 
 
-async def _let_go(context: Context, objects: ClusterObjects, nodes: Sequence[Node], now: datetime) -> set[int]:
+async def _force_delete_pods(
+    context: Context, objects: ClusterObjects, nodes: Sequence[Node], now: datetime
+) -> set[int]:
     """Delete pods that Kubernetes would leave on lost machines; returns the nodes whose machines don't report."""
     silent = set()
     for node in nodes:

@@ -8,7 +8,7 @@ from sluice.api.objects import Cluster, Key
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.topic.replication_factor import resize, takers
-from sluice.journal import audit, ledger
+from sluice.journal import audit, group_snapshots, ledger
 from sluice.plan.cluster.internal_topics import MIN_ISR, Copies, complete, more_copies, safer_writes, wanted_copies
 from sluice.plan.text import named
 
@@ -31,7 +31,7 @@ class InternalTopics:
             KafkaError: Kafka doesn't answer, or refuses.
             ClusterNotReadyError: the cluster has no addresses or credentials yet.
         """
-        wanted = wanted_copies(cluster.spec.config, brokers, (ledger.TOPIC, audit.TOPIC))
+        wanted = wanted_copies(cluster.spec.config, brokers, (ledger.TOPIC, audit.TOPIC, group_snapshots.TOPIC))
         if self._complete.get(cluster.key) == (cluster.uid, wanted):
             return []
         admin = await self._context.clusters.admin_of(cluster.key)

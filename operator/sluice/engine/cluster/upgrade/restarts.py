@@ -17,7 +17,7 @@ from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
 from sluice.manifests.pods import container_of
 from sluice.manifests.statefulset import files_of, revision_of
-from sluice.plan.cluster.failover.termination_message import excused, how_ended, last_words
+from sluice.plan.cluster.failover.termination_message import excused, how_ended, termination_message
 from sluice.plan.cluster.kafka_pod import kafka_status, serves, serving_since
 from sluice.plan.cluster.restart_gate import Health, KafkaState, NodeState, PartitionState, Restart
 from sluice.plan.cluster.upgrade.soak import Member
@@ -139,7 +139,7 @@ def pod_health(pod: Mapping[str, Any] | None, now: datetime) -> tuple[Health, st
         waiting = (container.get("state") or {}).get("waiting") or {}
         ended = (container.get("lastState") or {}).get("terminated") or {}
         how = f"exit code {ended['exitCode']}" if "exitCode" in ended else waiting.get("message", "")
-        words = last_words(container)
+        words = termination_message(container)
         if words.disk is not None:  # it runs, but Kafka doesn't: it waits for its disk
             return Health.STUCK, words.about_disk
         how = f"{how}: {words.error or words.said}" if words.error or words.said else how
@@ -160,7 +160,7 @@ def unschedulable(pod: Mapping[str, Any] | None) -> str | None:
 
 
 def _disk_fails(pod: Mapping[str, Any] | None) -> bool:
-    return last_words(kafka_status(pod)).disk is not None
+    return termination_message(kafka_status(pod)).disk is not None
 
 
 def _crashed_soon(ended: Mapping[str, Any], now: datetime) -> bool:

@@ -41,7 +41,9 @@ _OWN_SCRAM: Final = "SCRAM-SHA-512"
 _SHARED: Final = (
     "the replay's workers use the credentials of the external cluster itself, which Sluice can't narrow down"
 )
-_NO_LOGIN: Final = "the external cluster knows no credentials: anybody may read and write"
+_NO_LOGIN: Final = "the external cluster requires no credentials: anybody may read and write"
+_FORMER_NO_LOGIN: Final = "the external cluster knows no credentials"
+"""Beginning of the same warning in plans of the first release, which the ledger keeps."""
 _NO_LISTENER_SECONDS: Final = 60.0
 
 
@@ -292,7 +294,7 @@ def login_settings(route: Route, made: Credentials) -> ConnectionSettings:
 
 def not_own(warnings: Iterable[str]) -> str | None:
     """The plan's warning that the workers' credentials aren't the replay's own, or None."""
-    return next((warning for warning in warnings if warning.startswith((_SHARED, _NO_LOGIN))), None)
+    return next((text for text in warnings if text.startswith((_SHARED, _NO_LOGIN, _FORMER_NO_LOGIN))), None)
 
 
 def _files(settings: ConnectionSettings) -> dict[str, str]:

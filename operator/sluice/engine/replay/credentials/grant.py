@@ -24,8 +24,9 @@ from sluice.worker.assignment import Access
 
 OPEN: Final = (
     f"this Kafka lets everybody use topics and groups without ACLs ({SETTING}=true), so the first ACL would lock out"
-    " all other clients. The workers therefore only get ACLs on topics and groups where others have some. If you"
-    " revoke the replay, Sluice deletes its password and stops its workers, but open connections keep their access"
+    " all other clients. The workers therefore only get ACLs on topics and groups on which other users have ACLs"
+    " already. If you revoke the replay, Sluice deletes its password and stops its workers, but open connections keep"
+    " their access"
 )
 
 
@@ -130,7 +131,7 @@ class WorkerCredentials:
         if credentials.own:
             if side.commits:
                 notes += [note] if (note := await cap(admin, credentials.user, job.spec)) else []
-            # Whose transactions are open in a topic, only those see who may read it (`unended`).
+            # Whose transactions are open in a topic, only those see who may read it (`hanging_transactions`).
             reads = (*side.reads, *side.writes) if route.foreign else side.reads
             wanted = rights(name, credentials.user, reads, side.writes, side.watched, commits=side.commits)
             refused = None

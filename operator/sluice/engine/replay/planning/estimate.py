@@ -44,7 +44,10 @@ _SLOW: Final = (
     "The operator may be short of CPU, or an expression or a schema of this replay is slow, which would slow down its"
     f" workers, too. {_RETRY}"
 )
-_FAILED: Final = f"The operator's log says why; if it was killed, the operator needs a higher memory limit. {_RETRY}"
+_FAILED: Final = (
+    "The operator's log says why; if the trial's process was killed, the operator needs a higher memory limit."
+    f" {_RETRY}"
+)
 
 
 def unestimated(job: ReplayJob, *, withheld: bool, approvals: int) -> str | None:
@@ -102,10 +105,12 @@ async def expected(
         trial_result = await _judged(Trial(rules_by_topic, _few(specimens), full, _ways(job, plan)))
     except TimeoutError:  # the plan is there all the same
         logger.error("%s: some records of it can't be judged: no answer within %g s", job.key, _SECONDS)
-        return None, f"there is no estimate, since judging some of the records took more than {_SECONDS:g} s. {_SLOW}"
+        return None, (
+            f"there is no estimate, since the trial run on some of the records took more than {_SECONDS:g} s. {_SLOW}"
+        )
     except (RuntimeError, OSError) as error:  # which may tell what is in records, so that only the log has it
         logger.error("%s: some records of it can't be judged: %s", job.key, error)
-        return None, f"there is no estimate, since the process that judges some of the records failed. {_FAILED}"
+        return None, f"there is no estimate, since the trial run on some of the records failed. {_FAILED}"
     samples = [SampleRecord.model_validate(one) for one in trial_result.samples]
     return estimate(job.spec, plan.offsets, shard_count(plan), trial_result.looks, samples, trial_result.problem), None
 

@@ -75,7 +75,7 @@ async def plan_of(
 async def _look(
     context: Context, kafkas: Kafkas, job: ReplayJob, notes: Sequence[str], now: datetime, *, everywhere: bool = True
 ) -> list[Observed]:
-    known, parts = await known_snapshots(kafkas, job, context.fence), parts_of(job)
+    known, parts = await known_snapshots(kafkas, job, context.fence, now), parts_of(job)
 
     async def look(part: ReplayJob) -> Observed:
         observation = await observe(kafkas, part, notes, now, known, len(parts))
@@ -134,11 +134,11 @@ async def planned_again(
     if moved:
         epochs = planned.leader_epochs
         return replace(entry, plan=planned.plan, schemas=schemas, lasting=new_plan.lasting, leader_epochs=epochs), None
-    if (anew := with_schemas_of(job.spec, plan, planned.plan)) is plan:
+    if (updated := with_schemas_of(job.spec, plan, planned.plan)) is plan:
         return entry, None
-    added = anew.warnings[len(plan.warnings) :]
+    added = updated.warnings[len(plan.warnings) :]
     lasting = None if entry.lasting is None else (*entry.lasting, *added)
-    return replace(entry, plan=anew, schemas=schemas, lasting=lasting), None
+    return replace(entry, plan=updated, schemas=schemas, lasting=lasting), None
 
 
 def _closed(entry: LedgerEntry, done: Done, why: str, now: datetime) -> LedgerEntry:

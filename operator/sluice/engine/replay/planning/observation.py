@@ -14,10 +14,13 @@ from sluice.engine.replay.clusters import Kafkas
 from sluice.engine.replay.planning.live_writers import live_writers
 from sluice.engine.replay.planning.range_end import Candidate, tails
 from sluice.engine.runtime.errors import WaitingError
+from sluice.journal.group_snapshots import SnapshotTopic
 from sluice.journal.ledger import Ledger
 from sluice.journal.rewind_ledger import RewindLedger
+from sluice.journal.snapshot_lookup import look_up
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError, about
+from sluice.plan.group.snapshot_choice import Snapshots
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.replay.planning.frozen_plan import asked_for, lookup_times, wanted_partitions
 from sluice.plan.replay.planning.observed import (
@@ -29,7 +32,7 @@ from sluice.plan.replay.planning.observed import (
     SourcePartition,
     milliseconds,
 )
-from sluice.plan.replay.planning.range import Asked, Snapshots, snapshots
+from sluice.plan.replay.planning.range import Asked, snapshots
 from sluice.plan.replay.planning.range import refusal as range_refusal
 from sluice.plan.replay.planning.redrive import TargetTopic, origins
 from sluice.plan.replay.planning.selection import remembers_ids
@@ -39,12 +42,13 @@ _TOPIC_RETRY: Final = 5.0
 _LIMIT: Final = "max.message.bytes"
 
 
-async def known_snapshots(kafkas: Kafkas, job: ReplayJob, fence: Callable[[], None]) -> Snapshots:
-    """The snapshots that the range names: of groups of the source's cluster."""
+async def known_snapshots(kafkas: Kafkas, job: ReplayJob, fence: Callable[[], None], now: datetime) -> Snapshots:
+    """The snapshots that the range refers to: of groups of the source's cluster."""
     if not (named := {name for part in job.spec.parts for name in snapshots(part.source.range)}):
         return {}
     with about(kafkas.source_told):
-        return await RewindLedger(Ledger(await kafkas.source(), fence)).snapshots(job.namespace, named)
+        admin = await kafkas.source()
+        return await look_up(RewindLedger(Ledger(admin, fence)), SnapshotTopic(admin, fence), job.namespace, named, now)
 
 
 async def observe(

@@ -26,13 +26,17 @@ from sluice.engine.runtime import conditions
 from sluice.engine.runtime.finalizers import fresh
 from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.engine.runtime.tenants import outside_tenant
+from sluice.journal.group_snapshots import SnapshotTopic
 from sluice.journal.ledger import TOPIC as LEDGER
 from sluice.journal.ledger import Ledger
-from sluice.journal.rewind_ledger import Entries, RewindEntry, RewindLedger, RewindState, snapshot_key
+from sluice.journal.rewind_ledger import Entries, RewindEntry, RewindLedger, RewindState
 from sluice.journal.rewind_positions import Found, look, move, unmark
+from sluice.journal.snapshot_format import snapshot_key
+from sluice.journal.snapshot_lookup import look_up
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError
 from sluice.plan.group.snapshot import Snapshot
+from sluice.plan.group.snapshot_choice import NoSnapshot
 from sluice.plan.replay.control import STEERING, Act, heed, wanted
 from sluice.plan.replay.rewind import new_positions
 from sluice.plan.replay.rewind.model import Observed, RewindPlan, account, busy, shown
@@ -95,8 +99,7 @@ class Rewinds:
         if group_state.mark is not None:  # somebody died right after the commit
             await ledger.settle(group_state.mark, self._stamp())
             await unmark(admin, group)
-        name = job.spec.rewind.to.snapshot
-        entries = await ledger.read(key_of(job), snapshot_key(job.namespace, name) if name else None)
+        entries = await ledger.read(key_of(job))
         entry, done, wish = entries.last, entries.done, wanted(job.status.control, paused=job.paused)
         if entry is not None and entry.state is RewindState.UNDONE and entry.plan is not None:
             await self._report.undone(job, entry, entry.plan)
@@ -136,7 +139,10 @@ class Rewinds:
             return Outcome(requeue_after=0.0)
         if entry is None and not job.spec.dry_run and (why := await self._trail.forgotten(job)) is not None:
             return await self._refuse(job, why)
-        observed = await observe(admin, rewind, found.positions, entries.snapshot, times=False)
+        snapshot = await self._goal(job, admin, ledger)
+        if isinstance(snapshot, NoSnapshot):
+            return await self._refuse(job, snapshot.why)
+        observed = await observe(admin, rewind, found.positions, snapshot, times=False)
         if (why := new_positions.refusal(rewind, observed)) is not None:
             return await self._refuse(job, why)
         who = busy(observed.group, observed.members)
@@ -147,7 +153,7 @@ class Rewinds:
         plan = _still_right(entry, RewindState.PLANNED, observed)
         if plan is None:
             if rewind.to.time is not None:
-                observed = await observe(admin, rewind, found.positions, entries.snapshot)
+                observed = await observe(admin, rewind, found.positions, snapshot)
             planned = new_positions.make(rewind, job.name, observed, now)
             if planned.plan is None:
                 return await self._refuse(job, planned.refusal or "")
@@ -171,6 +177,13 @@ class Rewinds:
                 return waiting
             await ledger.keep(snapshot_key(job.namespace, plan.snapshot), self._snapshot(plan, observed))
         return await self._commit(job, admin, ledger, entry, plan)
+
+    async def _goal(self, job: ReplayJob, admin: KafkaAdmin, ledger: RewindLedger) -> Snapshot | NoSnapshot | None:
+        """The snapshot that the Rewind goes to; None if it has another kind of goal."""
+        if (reference := new_positions.snapshot_reference(job.spec.rewind)) is None:
+            return None
+        topic = SnapshotTopic(admin, self._context.fence)
+        return (await look_up(ledger, topic, job.namespace, [reference], self._context.clock()))[reference]
 
     def _snapshot(self, plan: RewindPlan, observed: Observed) -> Snapshot:
         names = {place.topic for place in observed.positions} & set(observed.topics)

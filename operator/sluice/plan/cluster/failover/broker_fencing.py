@@ -3,7 +3,7 @@
 While a node lives, its supervisor keeps word of it where the kubelet looks when the container ends (``brokerEpoch``,
 ``quorumEpoch``; broker_image/README.md). So the status of a pod whose container was killed names the very registration
 that died, whoever reads it and whenever: fencing that one can't fence the broker's next life. A supervisor that lives
-longer than its broker sends the will itself, and leaves a sentence instead.
+longer than its broker fences it itself, and leaves a sentence instead.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ _TOO_LATE: Final = timedelta(minutes=5)
 
 
 @dataclass(frozen=True)
-class Will:
+class DeadNode:
     """To be sent in the name of a node that died.
 
     Attributes:
@@ -42,13 +42,13 @@ class Will:
 
 
 @dataclass(frozen=True)
-class NoWill:
+class NoFencing:
     """Nothing will be sent, and why."""
 
     why: str
 
 
-def read(pod: Mapping[str, Any], known: Container[str], now: datetime) -> Will | NoWill:
+def read(pod: Mapping[str, Any], known: Container[str], now: datetime) -> DeadNode | NoFencing:
     """The fencing request for a dead container, read from its pod's status, or the reason that there is none.
 
     Args:
@@ -58,21 +58,21 @@ def read(pod: Mapping[str, Any], known: Container[str], now: datetime) -> Will |
     """
     node = (pod["metadata"].get("labels") or {}).get(labels.NODE_ID, "")
     if not node.isdecimal():
-        return NoWill("it is neither a broker nor a controller")
+        return NoFencing("it is neither a broker nor a controller")
     ended = _ended(pod)
     if ended is None:
-        return NoWill("its container hasn't ended")
+        return NoFencing("its container hasn't ended")
     container = str(ended.get("containerID") or "")
     if not container or container in known:
-        return NoWill("this failure has been handled already" if container else "its container never ran")
+        return NoFencing("this failure has been handled already" if container else "its container never ran")
     epochs = _epochs(ended.get("message"))
     if epochs is None:
-        return NoWill("it left no termination message: it was told to stop, or announced its end to Kafka itself")
+        return NoFencing("it left no termination message: it was told to stop, or announced its end to Kafka itself")
     finished = ended.get("finishedAt")
     if not finished or now - datetime.fromisoformat(finished) > _TOO_LATE:
-        return NoWill("it died so long ago that Kafka has noticed")
+        return NoFencing("it died so long ago that Kafka has noticed")
     how = f"{ended.get('reason') or 'ended'}, exit code {ended.get('exitCode')}"
-    return Will(int(node), container, *epochs, how)
+    return DeadNode(int(node), container, *epochs, how)
 
 
 def _ended(pod: Mapping[str, Any]) -> Mapping[str, Any] | None:

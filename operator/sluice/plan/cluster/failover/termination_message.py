@@ -39,18 +39,18 @@ _SO: Final[Mapping[DiskTrouble, str]] = {
         "its disk is full ({said}): raise storage.size of its pool. Kafka starts again as soon as there is room"
     ),
     DiskTrouble.UNWRITABLE: (
-        "its disk can't be written ({said}): check the volume and the machine, then delete the pod. The next one "
-        "mounts the volume again"
+        "its disk can't be written ({said}): check the volume and the machine, then delete the pod. The next pod"
+        " mounts the volume again"
     ),
     DiskTrouble.FAILED: (
-        "its disk fails ({said}): replace the volume, if other replicas of its partitions are in sync. "
-        "Until then a new pod tries this one again"
+        "its disk fails ({said}): replace the volume, if other replicas of its partitions are in sync. Until then a"
+        " new pod tries the same volume again"
     ),
 }
 
 
 @dataclass(frozen=True)
-class LastWords:
+class TerminationMessage:
     """The termination message of the latest container that ended. ``said``: a sentence, or empty."""
 
     said: str = ""
@@ -66,7 +66,7 @@ class LastWords:
         return _SO[self.disk].format(said=self.detail) if self.disk is not None else ""
 
 
-def last_words(container: Mapping[str, Any]) -> LastWords:
+def termination_message(container: Mapping[str, Any]) -> TerminationMessage:
     """Those in the status of a container, of its present run or the one before."""
     return _read(str(latest_end(container).get("message") or ""))
 
@@ -74,7 +74,7 @@ def last_words(container: Mapping[str, Any]) -> LastWords:
 def excused(pod: Mapping[str, Any] | None) -> datetime | None:
     """The time at which Kafka's container last ended, if its disk or its machine was the cause; else None."""
     container = kafka_status(pod)
-    ended, words = latest_end(container), last_words(container)
+    ended, words = latest_end(container), termination_message(container)
     if words.disk is None and words.said != _DISK_AGAIN and ended.get("reason") != _UNSEEN:
         return None
     return datetime.fromisoformat(ended["finishedAt"])
@@ -82,7 +82,7 @@ def excused(pod: Mapping[str, Any] | None) -> datetime | None:
 
 def how_ended(container: Mapping[str, Any]) -> str:
     """Error that Kafka ended with, or the reason that Kubernetes gives; empty if the container never ended."""
-    ended, words = latest_end(container), last_words(container)
+    ended, words = latest_end(container), termination_message(container)
     if words.error or not ended:
         return words.error
     if words.said.startswith(_REFUSED):
@@ -98,12 +98,12 @@ def latest_end(container: Mapping[str, Any]) -> Mapping[str, Any]:
     return next((state["terminated"] for state in states if state.get("terminated")), {})
 
 
-def _read(message: str) -> LastWords:
+def _read(message: str) -> TerminationMessage:
     first = message.partition("\n")[0].strip()
     first_line = "" if first.startswith("{") else first
     fatal = _FATAL.search(message)
     error = fatal[1] if fatal else ""
     match = _DISK.search(message)
     if match is None or match[1] not in set(DiskTrouble):
-        return LastWords(first_line, error=error)
-    return LastWords(first_line, DiskTrouble(match[1]), match[2], error)
+        return TerminationMessage(first_line, error=error)
+    return TerminationMessage(first_line, DiskTrouble(match[1]), match[2], error)

@@ -72,7 +72,7 @@ def judge(consent: UncleanElection, seen: Candidates | None, serving: AbstractSe
             " the permanent loss of records that no other broker has"
         )
         if complete
-        else "no replica is known to have all of its records. To continue with those that are left"
+        else "no replica is known to have all of its records. To continue with the records that are left"
     )
     return Refused(
         (

@@ -118,7 +118,10 @@ def failures(
     if also := sorted(failing.keys() & set(others)):
         return Verdict(
             Judgement.UNKNOWN,
-            [f"the probe fails through broker {', '.join(map(str, [*ill, *also]))}: upgraded ones and others alike"],
+            [
+                f"the probe fails through broker {', '.join(map(str, [*ill, *also]))}: both through upgraded brokers"
+                " and through brokers that aren't upgraded"
+            ],
         )
     alike = len(ill) > 1 and not others and set(ill) == set(upgraded)
     return Verdict(

@@ -220,8 +220,8 @@ def _unlike(wanted: Sequence[Stretch], last: Earlier) -> str:
         alone = f"To copy {some(new)} alone, create a ReplayJob of another name for that. " if new else ""
         return f"this ReplayJob copied {last.offsets:,} offsets with another spec {last.when}. {again}. {alone}{_WHOLE}"
     ways = [
-        *(["apply the earlier spec again, which continues there"] if last.open else []),
-        "begin the range there",
+        *(["apply the earlier spec again, which continues where it stopped"] if last.open else []),
+        "begin the range at those offsets",
         "set another spec.runId, which copies the whole range",
     ]
     return (

@@ -7,10 +7,12 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, Final
 
+from sluice.api.choices import OnExpired
 from sluice.api.replay import Mode, ReplayJobSpec
 from sluice.api.replay_plan import PartitionRange, ReplayPlan, TopicPlan
 from sluice.api.replay_target import TargetPartitioning
 from sluice.manifests.names import content_hash
+from sluice.plan.group.snapshot_choice import Snapshots
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.replay.ledger_key import records_asked_for
 from sluice.plan.replay.planning import key_memory, ordering, range, redrive, selection
@@ -22,7 +24,7 @@ from sluice.plan.replay.planning.observed import (
     SourcePartition,
     milliseconds_or_none,
 )
-from sluice.plan.replay.planning.range import Asked, Snapshots
+from sluice.plan.replay.planning.range import Asked
 from sluice.plan.replay.planning.shortfall import shortfalls
 from sluice.plan.replay.planning.warnings import Ranges
 from sluice.plan.replay.repartition import share_out
@@ -106,6 +108,7 @@ class _Frozen:
     def _warnings(self, look: Observed, now: datetime) -> list[str]:
         of = f"{look.source.name}: " if self.several else ""
         return [
+            *range.snapshots_by_time(self.spec.source.range, look.snapshots),
             *(f"{of}{warning}" for warning in replay_warnings.range_warnings(self.asked, look, now)),
             *(f"{of}{warning}" for warning in shortfalls(self.asked, look, self.ranges)),
             *(f"{of}{warning}" for warning in replay_warnings.transaction_warnings(self.asked, look, self.ranges, now)),
@@ -197,8 +200,8 @@ def with_schemas_of(spec: ReplayJobSpec, plan: ReplayPlan, later: ReplayPlan) ->
         return plan
     warning = f"the schemas of topics have changed since plan {plan.hash} was made: this plan uses the new ones"
     changed = topic_schemas[0] if plan.topics is None else {"topics": topics}
-    anew = plan.model_copy(update={**changed, "warnings": [*plan.warnings, warning]})
-    return hashed(spec, anew)
+    updated = plan.model_copy(update={**changed, "warnings": [*plan.warnings, warning]})
+    return hashed(spec, updated)
 
 
 def hashed(spec: ReplayJobSpec, plan: ReplayPlan) -> ReplayPlan:
@@ -301,6 +304,10 @@ def _refusal(spec: ReplayJobSpec, observed: Observed) -> str | None:
         return problem
     if problem := range.refusal(spec.source.range, source, observed.snapshots):
         return problem
+    earliest = {number: partition.earliest for number, partition in observed.partitions.items()}
+    gone = range.start_gone(spec.source.range, source.name, earliest, observed.snapshots)
+    if gone is not None and spec.source.on_expired is OnExpired.FAIL:
+        return gone
     if problem := redrive.refusal(spec, wanted, source, target):
         return problem
     dead = observed.dead_letters

@@ -7,8 +7,8 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from typing import Final
 
+from sluice.plan.group.snapshot_choice import Snapshots
 from sluice.plan.kafka_types import TopicDescription, TransactionDescription
-from sluice.plan.replay.planning.range import Snapshots
 from sluice.plan.replay.planning.range_end import Tail
 from sluice.plan.replay.planning.redrive import TargetTopic
 from sluice.plan.replay.planning.residency import ANYWHERE, Boundary

@@ -20,7 +20,7 @@ def refusal(spec: ReplayJobSpec, target: str, config: Mapping[str, str], writers
             "copied ones, and SkipSuperseded can't compare them: set spec.ordering to AcceptReordering, or "
             "the topic's message.timestamp.type to CreateTime"
         )
-    remedy = "; if its consumers can handle that, set spec.ordering to AcceptReordering"
+    remedy = "; if the topic's consumers can handle reordered values, set spec.ordering to AcceptReordering"
     if spec.mode is not Mode.REDRIVE:
         remedy += ", or to SkipSuperseded, which leaves those old values out"
     if "compact" in config.get("cleanup.policy", ""):
@@ -28,7 +28,7 @@ def refusal(spec: ReplayJobSpec, target: str, config: Mapping[str, str], writers
     if writers:
         return (
             f"topic {target} is being written to, so old values would come after newer ones: {'; '.join(writers[:5])}"
-            f" (a producer counts for {LIVE_WITHIN.seconds // 60} minutes after it last wrote). Stop the writers"
-            f"{remedy}"
+            f" (a producer counts as active for {LIVE_WITHIN.seconds // 60} minutes after it last wrote). Stop the"
+            f" writers{remedy}"
         )
     return None

@@ -8,14 +8,22 @@ from datetime import datetime, timedelta
 from typing import Any, Final, TypeVar
 
 from sluice.api.duration import milliseconds
+from sluice.api.group_snapshots import GroupSnapshotAt
 from sluice.api.replay_range import End, Range, RangeOverride, Start
 from sluice.plan.group.snapshot import Snapshot
+from sluice.plan.group.snapshot_choice import (
+    NoSnapshot,
+    Reference,
+    Snapshots,
+    needs_its_records,
+    records_gone,
+    stands_for,
+    unknown,
+)
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.text import count
 from sluice.plan.times import FIRST_TIME, utc
 
-Snapshots = Mapping[str, Snapshot]
-"""Snapshots that a range names, by these names, as far as they are there."""
 _BOUNDS: Final = ("from_", "to")
 Comparable = TypeVar("Comparable", int, datetime)
 
@@ -35,9 +43,28 @@ def numbers(chosen: Range, source: TopicDescription) -> list[int]:
     return sorted(set(chosen.partitions)) or [partition.id for partition in source.partitions]
 
 
-def snapshots(chosen: Range) -> set[str]:
-    """Names of snapshots that the range speaks of."""
-    return {bound.snapshot for bound in _each(chosen) if bound.snapshot is not None}
+def snapshots(chosen: Range) -> list[Reference]:
+    """Snapshots that the range refers to."""
+    return list(dict.fromkeys(one for bound in _each(chosen) if (one := _reference(bound)) is not None))
+
+
+def snapshots_by_time(chosen: Range, known: Snapshots) -> list[str]:
+    """Sentences that say which snapshots stand for the range's times."""
+    return [stands_for(_found(one, known), one.time) for one in snapshots(chosen) if not isinstance(one, str)]
+
+
+def start_gone(chosen: Range, topic: str, earliest: Mapping[int, int], known: Snapshots) -> str | None:
+    """The reason to refuse a start at a snapshot whose records are deleted; ``earliest``: by partition."""
+    for reference in filter(needs_its_records, snapshots(chosen)):
+        starts = {}
+        for number, first in earliest.items():
+            place, (start, end) = TopicPartition(topic, number), _said(chosen, number)
+            if _reference(start) == reference:
+                last = _offset(end, place, known)
+                starts[place] = first if last is None else min(first, last)
+        if (why := records_gone(_found(reference, known), starts, "spec.source.onExpired")) is not None:
+            return why
+    return None
 
 
 def asked(chosen: Range, place: TopicPartition, now: datetime, known: Snapshots) -> Asked:
@@ -84,25 +111,21 @@ def refusal(chosen: Range, source: TopicDescription, known: Snapshots) -> str | 
         )
     if strange := sorted({override.partition for override in chosen.overrides} - set(wanted)):
         return f"partition {strange[0]} isn't replayed: correct {field}.overrides"
-    for name in sorted(snapshots(chosen)):
-        if (snapshot := known.get(name)) is None:
-            return (
-                f"snapshot {name} doesn't exist in this namespace: use the name in status.rewind.snapshot of the "
-                "Rewind that took it"
-            )
+    for reference in snapshots(chosen):
+        if isinstance(snapshot := known.get(reference) or unknown(str(reference)), NoSnapshot):
+            return snapshot.why
         if snapshot.topic_ids.get(source.name, source.id) != source.id:
             return (
-                f"topic {source.name} was deleted and created again after snapshot {name} was taken, so its "
-                f"offsets belong to other records now: set another bound in {field}"
+                f"topic {source.name} was deleted and created again after snapshot {snapshot.name} was taken, so the "
+                f"snapshot's offsets belong to other records now: set another bound in {field}"
             )
     for number in wanted:
         for bound in _said(chosen, number):
             place = TopicPartition(source.name, number)
-            if bound.snapshot is not None and place not in known[bound.snapshot].positions:
-                group = known[bound.snapshot].group
+            if (one := _reference(bound)) is not None and place not in (taken := _found(one, known)).positions:
                 return (
-                    f"group {group} had no position in partition {number} of {source.name} when snapshot "
-                    f"{bound.snapshot} was taken: leave the partition out of {field}.partitions, or set a bound for "
+                    f"group {taken.group} had no position in partition {number} of {source.name} when snapshot "
+                    f"{taken.name} was taken: leave the partition out of {field}.partitions, or set a bound for "
                     f"it in {field}.overrides"
                 )
     return None
@@ -146,9 +169,20 @@ def _each(chosen: Range) -> Iterable[Start | End]:
     yield from (bound for override in chosen.overrides for bound in (override.from_, override.to) if bound is not None)
 
 
+def _reference(bound: Start | End) -> Reference | None:
+    return bound.snapshot or bound.snapshot_at
+
+
+def _found(reference: Reference, known: Snapshots) -> Snapshot:
+    snapshot = known[reference]
+    if isinstance(snapshot, NoSnapshot):
+        raise LookupError(f"{snapshot.why}: the range is refused before it is used")
+    return snapshot
+
+
 def _offset(bound: Start | End, place: TopicPartition, known: Snapshots) -> int | None:
-    if bound.snapshot is not None:
-        return known[bound.snapshot].positions[place]
+    if (reference := _reference(bound)) is not None:
+        return _found(reference, known).positions[place]
     return bound.offset
 
 
@@ -167,6 +201,8 @@ def _plain(bound: Start | End) -> Start | End:
         changes["time"] = utc(bound.time)
     if bound.ago is not None:
         changes["ago"] = f"{milliseconds(bound.ago)}ms"
+    if (at := bound.snapshot_at) is not None:
+        changes["snapshot_at"] = GroupSnapshotAt(group=at.group, time=utc(at.time))
     return bound.model_copy(update=changes)
 
 

@@ -189,9 +189,9 @@ def warnings(spec: ReplayJobSpec) -> list[str]:
         messages.append("the range is read twice, and records without a key are left out (spec.select.latestPerKey)")
     if spec.ordering is Ordering.SKIP_SUPERSEDED:
         messages.append(
-            "records without a key are always copied. Records that other producers write to the target "
-            "during a transaction of the replay, about a second, aren't compared with it (spec.ordering: "
-            "SkipSuperseded)"
+            "records without a key are always copied. Records that other producers write to the target during one"
+            " transaction of the replay (about a second) aren't compared with that transaction's records"
+            " (spec.ordering: SkipSuperseded)"
         )
     if spec.skip_present is not None and spec.skip_present.field is not None:
         messages.append(f"records without {spec.skip_present.field} are always copied (spec.skipPresent)")

@@ -124,7 +124,7 @@ def _ends(asked: Mapping[int, Asked], observed: Observed, ranges: Mapping[int, t
             far.append(f"offset {end} of partition {number}, where the next record is {after} later than the range")
         if tail.early is not None and end - start > _MANY:
             offset, time_ms = tail.early
-            long.append(f"partition {number} ({end - start:,} offsets; offset {offset} is of {day(time_ms)})")
+            long.append(f"partition {number} ({end - start:,} offsets; offset {offset} is dated {day(time_ms)})")
     messages = []
     if far:
         messages.append(
@@ -141,4 +141,4 @@ def _ends(asked: Mapping[int, Asked], observed: Observed, ranges: Mapping[int, t
 
 def _more(places: Sequence[str]) -> str:
     count = len(places) - 1
-    return "" if not count else f" (and so in {count} more partition{'' if count == 1 else 's'})"
+    return "" if not count else f" (likewise in {count} more partition{'' if count == 1 else 's'})"

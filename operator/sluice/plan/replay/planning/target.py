@@ -138,10 +138,10 @@ def warnings(target: Target, wanted: Sequence[int], found: TopicDescription) -> 
     if target.partitioning is TargetPartitioning.BY_KEY:
         return [
             (
-                f"records are distributed by key over the {count(len(found.partitions), 'partition')} that topic "
-                f"{found.name} has now, like with Kafka's default partitioner. Records of a key stay in order if "
-                "they come from one source partition. Producers with another partitioner write the same key to another "
-                "partition of the target (spec.target.partitioning)"
+                f"records are distributed by key over the {count(len(found.partitions), 'partition')} that topic"
+                f" {found.name} has now, as by Kafka's default partitioner. Records of a key stay in order if they come"
+                " from one source partition. Producers with another partitioner write the same key to another"
+                " partition of the target (spec.target.partitioning)"
             )
         ]
     where = chosen(target, wanted)

@@ -24,7 +24,7 @@ _A_DAY: Final = timedelta(days=1)
 _MILLISECOND: Final = timedelta(milliseconds=1)
 CURTAILED: Final = {
     _HELD: "records behind transactions that were open when the range was frozen were left out",
-    _ENDS: "the range has a later end than its partitions had when the plan was made",
+    _ENDS: "the range reaches beyond the end that its partitions had when the plan was made",
     _DELETED: "the beginning of the range was already deleted",
 }
 """Phrases that identify warnings about a shortened range, each with its text for the replay's outcome."""

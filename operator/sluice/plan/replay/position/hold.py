@@ -73,8 +73,8 @@ def holding(pace: Pace | None, holds: Iterable[Hold | None]) -> str | None:
     if first.why is Why.UNREAD:
         return f"the lag of group {group.group} can't be read, so the replay waits: {first.detail}"
     behind = (
-        f"group {group.group} is {count(first.number, 'record')} behind; the replay continues at "
-        f"{group.resume:,} or fewer"
+        f"group {group.group} is {count(first.number, 'record')} behind; the replay continues when the lag is"
+        f" {group.resume:,} or less"
     )
     if first.why is Why.LAG:
         return behind

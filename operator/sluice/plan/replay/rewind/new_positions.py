@@ -9,8 +9,11 @@ from datetime import UTC, datetime, timedelta
 from enum import Enum
 from typing import Any, Final
 
+from sluice.api.choices import OnExpired
+from sluice.api.group_snapshots import GroupSnapshotAt, SnapshotAt
 from sluice.api.replay_rewind import RESERVED_GROUPS, Edge, Rewind
 from sluice.plan.group.snapshot import Positions, Snapshot, places_of
+from sluice.plan.group.snapshot_choice import Reference, needs_its_records, records_gone, stands_for, unknown
 from sluice.plan.group.start_positions import inexact_starts
 from sluice.plan.kafka_types import SHARE, STREAMS, TopicPartition
 from sluice.plan.numbers import as_time, written
@@ -52,8 +55,10 @@ def snapshot_name(job: str, plan: RewindPlan) -> str:
 
 
 def identity(rewind: Rewind) -> dict[str, Any]:
-    """The settings that make two Rewinds the same; the time to wait for an inactive group isn't among them."""
+    """The settings that make two Rewinds the same; consents and the time to wait aren't among them."""
     to = rewind.to
+    if to.snapshot_at is not None:
+        to = to.model_copy(update={"snapshot_at": SnapshotAt(time=utc(to.snapshot_at.time))})
     normalized = rewind.model_copy(
         update={
             "to": to if to.time is None else to.model_copy(update={"time": utc(to.time)}),
@@ -64,8 +69,14 @@ def identity(rewind: Rewind) -> dict[str, Any]:
         }
     )
     return normalized.model_dump(
-        mode="json", by_alias=True, exclude_defaults=True, exclude={"wait_for_inactive_seconds": True}
+        mode="json", by_alias=True, exclude_defaults=True, exclude={"wait_for_inactive_seconds", "on_expired"}
     )
+
+
+def snapshot_reference(rewind: Rewind) -> Reference | None:
+    """The snapshot that a Rewind goes to, as its spec refers to it."""
+    at = rewind.to.snapshot_at
+    return rewind.to.snapshot if at is None else GroupSnapshotAt(group=rewind.group, time=at.time, within=at.within)
 
 
 def wanted(rewind: Rewind, positions: Positions, snapshot: Snapshot | None, topics: Topics) -> list[TopicPartition]:
@@ -88,14 +99,13 @@ def refusal(rewind: Rewind, observed: Observed) -> str | None:
     if observed.group.protocol_type == SHARE:
         return f"{group} is a share group, which has no positions that could be moved: name a consumer group"
     snapshot = observed.snapshot
-    if rewind.to.snapshot is not None:
-        if snapshot is None:
-            return (
-                f"snapshot {rewind.to.snapshot} doesn't exist in this namespace: use the name in "
-                "status.rewind.snapshot of the Rewind that took it"
-            )
+    if snapshot is not None:
         if snapshot.group != group:
             return f"snapshot {snapshot.name} is of group {snapshot.group}, not of {group}: choose another one"
+        if not snapshot.positions:
+            return f"group {group} had no position when snapshot {snapshot.name} was taken: choose another one"
+    elif rewind.to.snapshot is not None:
+        return unknown(rewind.to.snapshot).why
     elif not observed.positions:
         return (
             f"group {group} has no committed position, so there is nothing to move: correct "
@@ -116,18 +126,30 @@ def refusal(rewind: Rewind, observed: Observed) -> str | None:
             return f"{whose} has no position in topic {named.topic}: correct spec.rewind.topics"
     if not places:
         return f"every topic in which group {group} has a position was deleted: there is nothing to move"
-    anew = {} if snapshot is None else snapshot.topic_ids
-    if again := sorted({p.topic for p in places if anew.get(p.topic, topics[p.topic].id) != topics[p.topic].id}):
-        return (
-            f"topic {again[0]} was deleted and created again after snapshot {rewind.to.snapshot} was taken, "
-            "so its offsets belong to other records now: list the other topics in spec.rewind.topics"
-        )
+    if snapshot is not None and (why := _outdated(rewind, snapshot, observed, places)) is not None:
+        return why
     if sum(_ENTRY_BYTES + len(group) + len(place.topic) for place in places) > MAX_COMMIT_BYTES:
         return (
             f"{count(len(places), 'position', 'are')} more than Kafka can move at once: split them among several "
             "ReplayJobs with spec.rewind.topics"
         )
     return None
+
+
+def _outdated(rewind: Rewind, snapshot: Snapshot, observed: Observed, places: Sequence[TopicPartition]) -> str | None:
+    """The reason why a snapshot's offsets no longer lead to the records that they led to, or None."""
+    ids = _ids(observed.topics, places)
+    if again := [name for name, id_ in ids.items() if snapshot.topic_ids.get(name, id_) != id_]:
+        return (
+            f"topic {again[0]} was deleted and created again after snapshot {snapshot.name} was taken, "
+            "so the snapshot's offsets belong to other records now: list the other topics in spec.rewind.topics"
+        )
+    by_default = rewind.on_expired is None and needs_its_records(snapshot_reference(rewind) or "")
+    if not by_default and rewind.on_expired is not OnExpired.FAIL:
+        return None
+    # A group that hasn't moved in a partition gets no record of it again, whether or not the records are there.
+    moved = [place for place in places if observed.positions.get(place) != snapshot.positions[place]]
+    return records_gone(snapshot, {place: observed.bounds[place].start for place in moved}, "spec.rewind.onExpired")
 
 
 def make(rewind: Rewind, job: str, observed: Observed, now: datetime) -> Planned:
@@ -139,7 +161,9 @@ def make(rewind: Rewind, job: str, observed: Observed, now: datetime) -> Planned
     moves = [Move(place, observed.positions.get(place), _goal(rewind, place, observed, notes)) for place in places]
     now = now.replace(microsecond=0)
     back = any(move.way < 0 for move in moves)
+    at = rewind.to.snapshot_at
     warnings = [
+        *([stands_for(observed.snapshot, at.time)] if at and observed.snapshot else []),
         *_ends(rewind, notes),
         *inexact_starts({p: start for p in places if (start := observed.bounds[p].at_time) is not None}),
         *_warnings(rewind, observed, places),
@@ -175,7 +199,9 @@ def undo(done: RewindPlan, observed: Observed, now: datetime) -> RewindPlan:
     if gone:
         messages.append(f"{places_of(gone)} were deleted, or created again, since then: their positions aren't moved")
     if none:
-        messages.append(f"the group had no position in {places_of(none)} before the Rewind: it keeps its present one")
+        messages.append(
+            f"the group had no position in {places_of(none)} before the Rewind: it keeps its present position there"
+        )
     if cut:
         messages.append(f"the former offsets in {places_of(cut)} no longer exist: the nearest ones are used")
     if again:
@@ -221,7 +247,7 @@ def _goal(rewind: Rewind, place: TopicPartition, observed: Observed, notes: _Not
         if after > unread and rewind.only_back:
             notes.stay.append(place)
             return unread
-        if after > unread and rewind.to.snapshot is None:  # a snapshot's positions had been reached before
+        if after > unread and observed.snapshot is None:  # a snapshot's positions had been reached before
             notes.skipped[place.topic] += after - unread
     if sent_to is None:
         notes.ends[_End.TOO_LATE].append(place)
@@ -267,12 +293,12 @@ def _ends(rewind: Rewind, notes: _Notes) -> Iterable[str]:
 
 def _warnings(rewind: Rewind, observed: Observed, places: Collection[TopicPartition]) -> Iterable[str]:
     held = [place for place in places if observed.bounds[place].stable < observed.bounds[place].latest]
-    if held and rewind.to.snapshot is None:
+    if held and observed.snapshot is None:
         yield f"open transactions hold {places_of(held)} back: the last stable offset counts as their end"
-    gone = sorted(place for place in observed.positions if not exists(place, observed.topics))
+    has = observed.snapshot.positions if observed.snapshot is not None else observed.positions
+    gone = sorted(place for place in {*observed.positions, *has} if not exists(place, observed.topics))
     if gone and not rewind.topics:
         yield f"{places_of(gone)} no longer exist: their positions aren't moved"
-    has = observed.snapshot.positions if observed.snapshot is not None else observed.positions
     named = [TopicPartition(t.topic, n) for t in rewind.topics for n in t.partitions]
     if without := sorted(place for place in named if place not in has):
         yield (

@@ -80,7 +80,7 @@ async def test_of_credentials_that_are_not_its_own_it_is_said_that_they_are_left
     _, message = condition(here, "Failed")
     assert "by an unknown user: its key leaked" in message
     assert message.endswith(
-        "The revocation stopped its workers, but their access remains: the external cluster knows no credentials:"
+        "The revocation stopped its workers, but their access remains: the external cluster requires no credentials:"
         " anybody may read and write"
     )
 

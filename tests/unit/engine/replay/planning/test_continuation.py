@@ -199,7 +199,10 @@ async def test_another_expression_waits_for_people_to_choose_and_both_ways_work(
     here.apply(uid="1", select=other)
     await here.reconcile()
     assert here.status["phase"] == "Refused"
-    assert "apply the earlier spec again, which continues there; or begin the range there" in message(here)
+    assert (
+        "apply the earlier spec again, which continues where it stopped; or begin the range at those offsets"
+        in message(here)
+    )
     await delete(here)
     here.apply(uid="2", select=before)
     await here.reconcile()

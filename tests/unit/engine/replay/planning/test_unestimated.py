@@ -46,7 +46,10 @@ def judged_by(monkeypatch: pytest.MonkeyPatch, folder: Path, script: str) -> Non
 async def test_that_judging_records_took_too_long(here: Stage, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     judged_by(monkeypatch, tmp_path, "import signal; signal.pause()")
     monkeypatch.setattr(estimate, "_SECONDS", 0.1)
-    assert "judging some of the records took more than 0.1 s. The operator may be short of CPU" in await warning(here)
+    assert (
+        "the trial run on some of the records took more than 0.1 s. The operator may be short of CPU"
+        in await warning(here)
+    )
 
 
 async def test_that_judging_records_failed_and_nothing_of_what_is_in_them(
@@ -54,13 +57,13 @@ async def test_that_judging_records_failed_and_nothing_of_what_is_in_them(
 ) -> None:
     judged_by(monkeypatch, tmp_path, "raise SystemExit('can\\'t judge alice')")
     found = await warning(here)
-    assert "the process that judges some of the records failed. The operator's log says why" in found
+    assert "the trial run on some of the records failed. The operator's log says why" in found
     assert "alice" not in found
 
 
 async def test_that_no_process_can_be_started(here: Stage, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setattr(sys, "executable", str(tmp_path / "missing"))
-    assert "the process that judges some of the records failed" in await warning(here)
+    assert "the trial run on some of the records failed" in await warning(here)
 
 
 async def test_that_the_source_refuses_to_be_read(here: Stage, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from sluice.plan.cluster.failover.termination_message import DiskTrouble, how_ended, last_words
+from sluice.plan.cluster.failover.termination_message import DiskTrouble, how_ended, termination_message
 
 FENCED = (
     "the broker ended by itself with exit code 1; its registration (epoch 42) was fenced by controller c:1 within 9 ms"
@@ -27,13 +27,13 @@ def ended(message: str | None) -> dict[str, Any]:
     ids=["the will was sent", "nobody took the will", "Kafka wasn't started"],
 )
 def test_a_disk_that_was_to_blame_is_named_with_what_to_do(message: str) -> None:
-    words = last_words(ended(message))
+    words = termination_message(ended(message))
     assert words.disk is DiskTrouble.FULL
     assert words.about_disk.startswith("its disk is full (12 MiB of 1024 MiB are free): raise storage.size")
 
 
 def test_each_trouble_has_its_advice() -> None:
-    told = {last_words(ended(f"disk {trouble}: so it is")).about_disk for trouble in DiskTrouble}
+    told = {termination_message(ended(f"disk {trouble}: so it is")).about_disk for trouble in DiskTrouble}
     assert len(told) == len(DiskTrouble)
     assert all("(so it is)" in one for one in told)
 
@@ -49,12 +49,12 @@ def test_each_trouble_has_its_advice() -> None:
     ],
 )
 def test_other_words_blame_no_disk(message: str | None, said: str) -> None:
-    words = last_words(ended(message))
+    words = termination_message(ended(message))
     assert (words.said, words.disk, words.about_disk) == (said, None, "")
 
 
 def test_the_error_that_kafka_ended_with_is_told_beside_its_last_will() -> None:
-    words = last_words(ended(f"{FENCED}\nfatal: Invalid value zwei for configuration log.segment.bytes   \n"))
+    words = termination_message(ended(f"{FENCED}\nfatal: Invalid value zwei for configuration log.segment.bytes   \n"))
     assert (words.said, words.error) == (FENCED, "Invalid value zwei for configuration log.segment.bytes")
 
 
@@ -78,4 +78,4 @@ def test_how_a_container_ended_is_told_by_whoever_knows_most(message: str | None
 
 
 def test_a_container_that_never_ended_has_said_nothing() -> None:
-    assert last_words({"state": {"running": {}}}).said == ""
+    assert termination_message({"state": {"running": {}}}).said == ""

@@ -49,7 +49,7 @@ def continued(range_: Mapping[str, Any], then: SourcePartition, now: SourceParti
     ("range_", "then", "why"),
     [
         ({}, replace(WHOLE, stable=500), "behind transactions that were open"),
-        ({"to": {"offset": 800}}, replace(WHOLE, stable=500, latest=500), "has a later end"),
+        ({"to": {"offset": 800}}, replace(WHOLE, stable=500, latest=500), "reaches beyond the end"),
     ],
 )
 def test_what_the_first_plan_left_out_is_told_though_it_would_be_there_now(

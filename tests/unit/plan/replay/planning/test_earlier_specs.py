@@ -229,8 +229,8 @@ def test_another_selection_after_a_part_was_copied_is_refused_with_all_ways_on()
     assert refusal(applied(spec(select=AMOUNT), plan((0, 100), (50, 100)), before)) == (
         "this ReplayJob had started with another spec, and copied 160 of 204 offsets: partition 0 up to "
         "60, partition 1 up to 100. This spec would copy 110 of them again, so nothing was copied. "
-        "Delete this ReplayJob, and apply the earlier spec again, which continues there; or begin the "
-        "range there; or set another spec.runId, which copies the whole range"
+        "Delete this ReplayJob, and apply the earlier spec again, which continues where it stopped; or begin the "
+        "range at those offsets; or set another spec.runId, which copies the whole range"
     )
     begins_there = plan((60, 100), (100, 100))
     assert ranges(applied(spec(select=AMOUNT), begins_there, before)) == [(60, 100), (100, 100)]

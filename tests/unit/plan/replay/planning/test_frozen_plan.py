@@ -240,8 +240,8 @@ def held_back(*by: OpenTransaction) -> str:
     ("range_", "partition", "told"),
     [
         ({}, {"latest": 950}, "behind transactions that were open when"),
-        ({"to": {"offset": 950}}, {}, "a later end than its partitions had"),
-        ({"to": {"time": "2062-12-01T00:00:00Z"}}, {}, "a later end than its partitions had"),
+        ({"to": {"offset": 950}}, {}, "beyond the end that its partitions had"),
+        ({"to": {"time": "2062-12-01T00:00:00Z"}}, {}, "beyond the end that its partitions had"),
         ({"from": {"offset": 3}}, {"earliest": 5}, "the beginning of the range was already deleted"),
         ({"from": {"time": "2013-01-01T00:00:00Z"}}, {"earliest": 5, "from_time": 5}, "was already deleted"),
     ],

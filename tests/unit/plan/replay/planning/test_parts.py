@@ -132,9 +132,9 @@ def test_each_target_has_its_own_number_of_partitions_to_choose_among() -> None:
     [
         ({"topics": [{"topic": "a"}]}, {"topic": "b"}, "needs an entry in target.topics"),
         ({"topics": [{"topic": "a"}]}, {"topics": [{"source": "b", "topic": "c"}]}, "needs an entry in target.topics"),
-        ({"topic": "a", "topics": [{"topic": "a"}]}, {"topic": "b"}, "source needs either"),
-        ({}, {"topic": "b"}, "source needs either"),
-        ({"topic": "a"}, {}, "target needs either"),
+        ({"topic": "a", "topics": [{"topic": "a"}]}, {"topic": "b"}, "source needs exactly one"),
+        ({}, {"topic": "b"}, "source needs exactly one"),
+        ({"topic": "a"}, {}, "target needs exactly one"),
         (
             {"topics": [{"topic": "a"}, {"topic": "b"}]},
             {"topics": [{"source": "a", "topic": "c"}, {"source": "b", "topic": "c"}]},
@@ -143,7 +143,7 @@ def test_each_target_has_its_own_number_of_partitions_to_choose_among() -> None:
         (
             {"topics": [{"topic": "a"}], "range": {"overrides": [{"partition": 0, "from": {"offset": 1}}]}},
             {"topics": [{"source": "a", "topic": "c"}]},
-            "overrides are for one topic",
+            "overrides can't be used with source.topics",
         ),
     ],
 )

@@ -91,4 +91,4 @@ def test_what_was_not_read_is_told_briefly_when_the_replay_is_done() -> None:
 
 def test_a_long_read_because_of_the_order_of_records_says_so() -> None:
     long = replace(FULL, stable=5_000_000, latest=5_000_000, from_time=0, tail=Tail(5_000_000, early=(4_000_000, 0)))
-    assert "partition 0 (5,000,000 offsets; offset 4000000 is of 1970-01-01)" in " ".join(warnings(DAY, long))
+    assert "partition 0 (5,000,000 offsets; offset 4000000 is dated 1970-01-01)" in " ".join(warnings(DAY, long))

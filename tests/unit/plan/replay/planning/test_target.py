@@ -94,7 +94,7 @@ def test_several_into_one_is_said() -> None:
     ],
 )
 def test_partitions_are_said_where_they_are_explicit_and_only_there(target: dict[str, Any]) -> None:
-    with pytest.raises(ValidationError, match=r"target\.partitioning Explicit needs partition"):
+    with pytest.raises(ValidationError, match=r"target\.partitioning Explicit needs either target\.partition"):
         to(**target)
 
 

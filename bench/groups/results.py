@@ -1,0 +1,30 @@
+"""The figures of consumer groups, beside what is wanted."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import ClassVar
+
+from bench.objects.results import Results
+
+
+class GroupResults(Results):
+    """No other tool publishes such figures."""
+
+    wanted: ClassVar[Mapping[str, float]] = {
+        "core_percent_1000": 5,
+        "core_percent_10000": 50,
+        "rss_mb_1000": 200,
+        "rss_mb_10000": 450,
+        "requests_per_scan": 3,
+        "lag_error_s": 15,
+        "producer_errors": 0,
+        "lag_bounded": 0.2,
+    }
+    strimzi: ClassVar[Mapping[str, str]] = {}
+
+    def add_worst(self, count: int, **figures: float) -> None:
+        """Keep figures of one number of groups, and under their plain names the worst of all numbers."""
+        self.add(**{f"{name}_{count}": value for name, value in figures.items()})
+        for name in figures:
+            self.add(**{name: max(value for one, value in self.figures().items() if one.startswith(f"{name}_"))})

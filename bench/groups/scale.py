@@ -1,0 +1,147 @@
+"""The operator's CPU time, memory and requests for many groups, and the error of the lag that it reports."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+import time
+from collections import Counter
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from bench.groups.results import GroupResults
+from bench.groups.traffic import LONGEST_DELAY, TOPICS, Group, Traffic
+from bench.objects.clients import PATIENCE, side_by_side
+from bench.objects.operator import PAUSE
+from bench.objects.stage import CLUSTER, NAMESPACE, OperatorProcess, stage
+from sluice.api.base import API_VERSION
+from sluice.engine.group.reconciler import REFRESH_SECONDS
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.settings import ConnectionSettings
+from sluice.kube.client import Kube
+from sluice.plan.kafka_types import TopicPartition
+
+SCANS: Final = 6
+"""Scans that are measured."""
+_BROKER: Final = {"group.initial.rebalance.delay.ms": "0", "log.index.size.max.bytes": "65536"}
+_OBJECTIVE: Final = {"maxRecords": 100_000, "maxSeconds": 600, "targetPercent": 99.9}
+_AGE: Final = re.compile(
+    r'^sluice_consumer_group_lag_seconds\{.*group="(\w+)".*partition="(\d+)",topic="(\w+)"\} (\S+)$', re.MULTILINE
+)
+_REQUESTS: Final = re.compile(r'^sluice_kafka_requests_total\{type="(\w+)"\} (\S+)$', re.MULTILINE)
+_OF_THE_CLUSTER: Final = "DescribeCluster"
+"""The request by which the operator looks after an external cluster, also without groups."""
+
+Say = Callable[[str], None]
+
+
+async def scale(count: int, folder: Path, results: GroupResults, say: Say) -> None:
+    """Measure with this many groups."""
+    with stage(folder, config=_BROKER) as here:
+        kube = await Kube.connect(kubeconfig=str(here.kubeconfig), field_manager="bench")
+        admin = KafkaAdmin(ConnectionSettings(tuple(here.kafka.bootstrap.split(","))))
+        try:
+            # The probe's requests can't be told from those of scans.
+            await here.prepare(kube, probe={"enabled": False})
+            traffic, stop = Traffic(admin, count), asyncio.Event()
+            await traffic.prepare()
+            say(f"{count} groups have joined")
+            with here.operator() as operator:
+                async with asyncio.timeout(PATIENCE), asyncio.TaskGroup() as tasks:
+                    producing = tasks.create_task(traffic.produce())
+                    committing = tasks.create_task(traffic.commit(stop))
+                    watched = await _create(kube, operator, traffic)
+                    say(f"{count} ConsumerGroups are ready")
+                    # Until then groups stand at records that arrived before the operator watched their partitions.
+                    await asyncio.sleep(watched + LONGEST_DELAY - time.monotonic())
+                    await _cost(operator, traffic, results, say)
+                    stop.set()
+                    await committing
+                    results.add_worst(count, lag_error_s=await _error(operator, traffic))
+                    results.add(**{f"rss_mb_{count}": operator.peak_mb})
+                    producing.cancel()
+        finally:
+            await admin.close()
+            await kube.close()
+
+
+async def _create(kube: Kube, operator: OperatorProcess, traffic: Traffic) -> float:
+    """Create the objects, and wait until the operator has scanned them all; returns when it had seen every topic."""
+
+    async def create(group: Group) -> None:
+        spec = {"clusterRef": {"name": CLUSTER}, "topics": [group.topic], "lagObjective": _OBJECTIVE}
+        metadata = {"name": group.name, "namespace": NAMESPACE}
+        await kube.create({"apiVersion": API_VERSION, "kind": "ConsumerGroup", "metadata": metadata, "spec": spec})
+
+    await _reconciled(operator, "MessagingCluster", 1)
+    operator.process.send_signal(PAUSE)
+    await side_by_side(partial(create, group) for group in traffic.groups[:TOPICS])
+    await _reconciled(operator, "ConsumerGroup", TOPICS)
+    watched = time.monotonic()
+    await side_by_side(partial(create, group) for group in traffic.groups[TOPICS:])
+    while (await operator.metrics("sluice_object_ready")).count('kind="ConsumerGroup"') < len(traffic.groups):  # noqa: ASYNC110 - nothing tells
+        await asyncio.sleep(5)
+    return watched
+
+
+async def _cost(operator: OperatorProcess, traffic: Traffic, results: GroupResults, say: Say) -> None:
+    """CPU time and requests from the end of one scan to the end of a later one, while Prometheus would read."""
+    count = len(traffic.groups)
+    for _ in range(2):
+        await _next_scan(operator, count)
+    scanned, writes = await operator.reconciled("ConsumerGroup"), await operator.writes()
+    requests, commits = await _requests(operator), traffic.commits
+    cpu, begun = operator.cpu_seconds, time.monotonic()
+    for scan in range(1, SCANS + 1):
+        await operator.metrics(None)
+        await asyncio.sleep(begun + scan * REFRESH_SECONDS - 3 - time.monotonic())
+    await _reconciled(operator, "ConsumerGroup", scanned + SCANS * count)
+    cpu, took = operator.cpu_seconds - cpu, time.monotonic() - begun
+    requests = await _requests(operator) - requests
+    say(f"{SCANS} scans in {took:.0f} s: {cpu:.1f} s of CPU, requests {dict(requests)}")
+    say(f"meanwhile {traffic.commits - commits} commits, and {await operator.writes() - writes} writes to Kubernetes")
+    del requests[_OF_THE_CLUSTER]
+    # By the time that the scans are meant to take: a busy machine, on which they take longer, gains nothing.
+    results.add(**{f"core_percent_{count}": 100 * cpu / (SCANS * REFRESH_SECONDS)})
+    results.add_worst(count, requests_per_scan=requests.total() / SCANS)
+
+
+async def _error(operator: OperatorProcess, traffic: Traffic) -> float:
+    """The largest difference between reported and true lag in seconds, in the first scan after the last commits.
+
+    Raises:
+        RuntimeError: a lag isn't reported.
+    """
+    begun = await _next_scan(operator, len(traffic.groups))
+    found = _AGE.findall(await operator.metrics("sluice_consumer_group_lag_seconds"))
+    reported = {(group, TopicPartition(topic, int(number))): float(age) for group, number, topic, age in found}
+    truth = {(group, place): age for group, place, age in traffic.ages(begun)}
+    if missing := truth.keys() - reported.keys():
+        raise RuntimeError(f"{len(missing)} of {len(truth)} lags aren't reported")
+    return max(abs(reported[series] - age) for series, age in truth.items())
+
+
+async def _next_scan(operator: OperatorProcess, count: int) -> float:
+    """Wait for the end of a scan that begins from now on; returns the time at which it asked for committed offsets."""
+    before = (await _requests(operator))["OffsetFetch"]
+    scanned = await operator.reconciled("ConsumerGroup")
+    while True:
+        so_far, asked = await operator.reconciled("ConsumerGroup"), time.time()
+        if (await _requests(operator))["OffsetFetch"] > before:
+            break
+        scanned = so_far
+        await asyncio.sleep(0.1)
+    await _reconciled(operator, "ConsumerGroup", scanned + count, pause=0.2)
+    return asked
+
+
+async def _reconciled(operator: OperatorProcess, kind: str, times: float, pause: float = 1.0) -> None:
+    while await operator.reconciled(kind) < times:  # noqa: ASYNC110 - nothing tells
+        await asyncio.sleep(pause)
+
+
+async def _requests(operator: OperatorProcess) -> Counter[str]:
+    found = _REQUESTS.findall(await operator.metrics("sluice_kafka_requests_total"))
+    return Counter({name: int(float(number)) for name, number in found})

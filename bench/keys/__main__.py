@@ -1,0 +1,62 @@
+"""``python -m bench.keys``: three brokers on the local Kubernetes, whose keys are rotated and revoked.
+
+A part replaces its earlier figures in ``--output`` when it ends. The operator is killed in the part ``rotations``.
+"""
+
+from __future__ import annotations
+
+import argparse
+import signal
+from collections.abc import Callable
+from pathlib import Path
+from typing import Final
+
+from rich.console import Console
+
+from bench.common import tell
+from bench.keys.attempts import attempts
+from bench.keys.fleet import client_image
+from bench.keys.results import Results
+from bench.keys.rotations import minutes, quorum, rotations
+from bench.keys.scene import Scene, set_up, timed
+from e2e.support.environment import prepare
+from e2e.support.kubectl import Body
+
+RESULTS: Final = Path(__file__).parents[1] / "results" / "keys.json"
+_FAULTS: Final = ("client_errors", "lost_records", "attempts_allowed", "controls_refused")
+
+
+def main() -> None:
+    """Run it. The exit code is 1 if a part ended early, a client failed, or an attempt was allowed."""
+    # In this order: the last part leaves the cluster with short lifetimes.
+    parts: dict[str, Callable[[Scene], Body]] = {
+        "rotations": lambda scene: rotations(scene, options.rotations),
+        "quorum": quorum,
+        "attempts": lambda scene: attempts(scene, options.revocations),
+        "minutes": lambda scene: minutes(scene, options.minutes, options.lifetime),
+    }
+    parser = argparse.ArgumentParser(prog="python -m bench.keys", description=__doc__)
+    parser.add_argument("--rotations", type=int, default=10, help="how often everything is rotated")
+    parser.add_argument("--minutes", type=float, default=30, help="how long the brokers have certificates of minutes")
+    parser.add_argument("--lifetime", default="8m", help="of these certificates")
+    parser.add_argument("--revocations", type=int, default=10, help="how often a User is revoked")
+    parser.add_argument("--only", choices=parts, action="append", help="measure this part alone (may be repeated)")
+    parser.add_argument("--output", type=Path, default=RESULTS, help="file of the results")
+    options = parser.parse_args()
+    if min(options.rotations, options.minutes, options.revocations) <= 0:
+        parser.error("--rotations, --minutes and --revocations must be above 0: choose parts with --only")
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    console, results = Console(markup=False), Results(options.output)
+    environment, unfinished = prepare(), False
+    with set_up(environment, client_image(), timed(lambda line: print(line, flush=True))) as scene:
+        for name in (name for name in parts if name in (options.only or parts)):
+            scene.say(f"part {name}")
+            results.add(name, parts[name](scene))
+            if unfinished := "unfinished" in results.parts[name]:
+                break
+    tell(console, results, options.output)
+    raise SystemExit(int(unfinished or any(results.figures().get(name) for name in _FAULTS)))
+
+
+if __name__ == "__main__":
+    main()

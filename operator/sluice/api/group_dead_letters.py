@@ -1,0 +1,74 @@
+"""A ConsumerGroup's dead-letter topic: its limits, and what is known of the records in it."""
+
+from __future__ import annotations
+
+from pydantic import Field
+
+from sluice.api.base import Model, cel, rules, worded
+from sluice.api.choices import DeadLetterFormat
+from sluice.api.record_text import RecordText
+from sluice.api.replay_target import RESERVED_TOPICS
+from sluice.api.topic import NOT_A_TOPIC_NAME, TOPIC_NAME
+
+
+class DeadLetters(Model):
+    """The topic with the records that the group failed to process."""
+
+    model_config = rules(
+        cel(
+            " && ".join(f"!self.topic.startsWith('{prefix}')" for prefix in RESERVED_TOPICS),
+            "deadLetters.topic can't start with __ or sluice-: such names are reserved for Kafka and Sluice",
+        ),
+    )
+
+    topic: str = Field(
+        min_length=1,
+        max_length=249,
+        pattern=TOPIC_NAME,
+        json_schema_extra=worded(f"deadLetters.topic {NOT_A_TOPIC_NAME}"),
+        description="Name in Kafka of the dead-letter topic. The group's members write to it; for a share group, the brokers write to it.",
+    )
+    format: DeadLetterFormat | None = Field(
+        default=None,
+        description="Format of the dead letters' headers, with the same values as a ReplayJob's `redrive.format`. Sluice reads from these headers why each record failed. Default: `ShareGroup` for a share group; otherwise no reasons are read.",
+    )
+    max_records: int | None = Field(
+        default=None,
+        ge=0,
+        description="Highest allowed number of waiting dead letters. A dead letter is waiting if it is in the topic and no completed Redrive has read it.",
+    )
+    max_seconds: int | None = Field(
+        default=None, ge=0, description="Highest allowed age of the oldest waiting dead letter, in seconds."
+    )
+    max_per_hour: int | None = Field(
+        default=None, ge=0, description="Highest allowed number of waiting dead letters that arrived in the last hour."
+    )
+
+
+class DeadLettersReport(Model):
+    """Numbers of a dead-letter topic at one moment."""
+
+    request: str = Field(description="Value of the annotation that requested this report.")
+    records: int = Field(description="Number of waiting dead letters, counted in offsets.")
+    seconds: int | None = Field(default=None, description="Age of the oldest waiting dead letter, in seconds.")
+    last_hour: int = Field(description="Number of waiting dead letters that arrived in the last hour.")
+
+
+class DeadLettersStatus(Model):
+    """Observed state of a dead-letter topic, without its ever-changing numbers (those are metrics)."""
+
+    topic_id: str = Field(description="Kafka's id of the dead-letter topic.")
+    redriven: dict[str, int] | None = Field(
+        default=None, description="By partition, the first offset that no completed Redrive has read."
+    )
+    oldest: str | None = Field(
+        default=None, description="Timestamp of the oldest waiting dead letter. Missing if none is waiting."
+    )
+    reasons: list[RecordText] | None = Field(
+        default=None,
+        description="The most frequent reasons among the latest waiting dead letters, from their headers: five at most.",
+    )
+    report: DeadLettersReport | None = Field(
+        default=None,
+        description="Number and age of the waiting dead letters. Present only while `kubectl sluice group show` asks for them.",
+    )

@@ -1,0 +1,84 @@
+"""Status of a ConsumerGroup: members, stuck partitions, the error budget, and lag on request."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from pydantic import Field
+
+from sluice.api.base import GROUP, Model, Timestamp
+
+REPORT_ANNOTATION: Final = f"{GROUP}/report-lag"
+"""Each new value has the operator write the present lag into ``status.lagReport``."""
+
+
+class MemberStatus(Model):
+    """A client in the group."""
+
+    client_id: str = Field(description="The client's `client.id`.")
+    host: str = Field(description="The client's address, as the broker sees it.")
+    instance_id: str | None = Field(default=None, description="`group.instance.id` of a static member.")
+    partitions: dict[str, str] = Field(
+        default_factory=dict, description="Partitions that are assigned to the member, by topic, such as `0-3,7`."
+    )
+
+
+class MembershipStatus(Model):
+    """State and members of the group."""
+
+    state: str = Field(description="Kafka's state of the group, such as `Stable` or `Empty`.")
+    protocol: str = Field(description="The group's protocol: `classic`, `consumer`, `share` or `streams`.")
+    count: int | None = Field(
+        default=None, description="Number of members. Present only for the protocols `classic` and `consumer`."
+    )
+    members: list[MemberStatus] = Field(default_factory=list, description="The first 100 members.")
+    time: Timestamp = Field(description="When Sluice recorded this state.")
+
+
+class StuckPartition(Model):
+    """A partition in which the group's members commit nothing while records arrive."""
+
+    topic: str = Field(description="Name of the topic.")
+    partition: int = Field(description="Number of the partition.")
+    offset: int | None = Field(default=None, description="The committed offset, if there is one.")
+    since: Timestamp = Field(description="Since when records have been waiting there.")
+
+
+class Breach(Model):
+    """A time in which the lag was above the objective."""
+
+    start: Timestamp = Field(description="When the lag rose above the objective.")
+    end: Timestamp | None = Field(
+        default=None, description="When the lag was within the objective again. Missing while the breach lasts."
+    )
+    seconds: int | None = Field(
+        default=None, description="Seconds above the objective, if several breaches were merged into this one."
+    )
+
+
+class PartitionLag(Model):
+    """Lag of the group in one partition."""
+
+    topic: str = Field(description="Name of the topic.")
+    partition: int = Field(description="Number of the partition.")
+    committed: int | None = Field(default=None, description="The committed offset, if there is one.")
+    end: int | None = Field(default=None, description="The partition's end offset, if known.")
+    records: int | None = Field(default=None, description="Lag in offsets, if known.")
+    seconds: int | None = Field(
+        default=None, description="Age in seconds of the next record that the group has to consume, if known."
+    )
+    client_id: str | None = Field(
+        default=None, description="`client.id` of the member that the partition is assigned to."
+    )
+
+
+class LagReport(Model):
+    """Lag of the group at one time."""
+
+    request: str = Field(description="Value of the annotation that requested this report.")
+    time: Timestamp = Field(description="When the lag was measured.")
+    count: int = Field(description="Number of the group's partitions.")
+    records: int | None = Field(
+        default=None, description="Total lag in offsets. Missing if the lag of any partition is unknown."
+    )
+    partitions: list[PartitionLag] = Field(default_factory=list, description="The 500 partitions furthest behind.")

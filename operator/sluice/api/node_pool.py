@@ -1,0 +1,124 @@
+"""Node pools of a MessagingCluster: roles, volumes and Java options of nodes that are alike."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+from typing import Annotated
+
+from pydantic import Field
+
+from sluice.api.base import Model, cel, rules, worded
+from sluice.api.kubernetes import ResourceRequirements
+from sluice.api.pods import PodTemplate
+
+
+class Role(StrEnum):
+    """KRaft process roles."""
+
+    CONTROLLER = "controller"
+    BROKER = "broker"
+
+
+class Encryption(StrEnum):
+    """Whether volumes have to be encrypted at rest."""
+
+    REQUIRED = "Required"
+
+
+class Storage(Model):
+    """A node's volume."""
+
+    model_config = rules(
+        cel(
+            "has(self.storageClassName) == has(oldSelf.storageClassName) && (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName)",
+            "storageClassName can't be changed: Kubernetes has no way to move a volume. Add a pool with the other class, and remove this one",
+        ),
+    )
+
+    size: str = Field(
+        pattern=r"^[0-9]+(\.[0-9]+)?(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)?$",
+        max_length=30,
+        json_schema_extra={
+            **worded("size has to be a Kubernetes quantity such as 100Gi, without a sign"),
+            "x-kubernetes-validations": [
+                cel("!isQuantity(self) || quantity(self).isGreaterThan(quantity('0'))", "size has to be above zero"),
+            ],
+        },
+        description="Size, as a Kubernetes quantity. Can be raised if the storage class allows it, but never lowered.",
+    )
+    storage_class_name: str | None = Field(
+        default=None,
+        min_length=1,
+        max_length=253,
+        description="Storage class. Default: the Kubernetes cluster's default class.",
+    )
+    encryption: Encryption | None = Field(
+        default=None,
+        description="`Required`: Sluice creates volumes only with a storage class that is known to encrypt them, and reports volumes that aren't known to be encrypted. Setting it restarts nothing.",
+    )
+
+
+class Jvm(Model):
+    """The Java virtual machine of a node."""
+
+    heap: str | None = Field(
+        default=None,
+        pattern=r"^[1-9][0-9]{0,9}[kKmMgG]$",
+        max_length=11,
+        json_schema_extra=worded("heap has to be a number and k, m or g, such as 2g"),
+        description="Heap size (-Xms and -Xmx), such as `2g`. Default: half of the memory limit, at most 6 GiB.",
+    )
+    options: list[
+        Annotated[
+            str,
+            Field(
+                pattern=r"^[^ \t\r\n]+$",
+                max_length=1000,
+                json_schema_extra=worded("each entry of jvm.options has to be one word, without spaces or line breaks"),
+            ),
+        ]
+    ] = Field(default_factory=list, max_length=50, description="Further options of `java`, one word each.")
+
+
+class NodePool(Model):
+    """Nodes that are alike: same roles, storage, rack and resources."""
+
+    model_config = rules(
+        cel("self.roles == oldSelf.roles", "roles of a pool can't be changed: add another pool"),
+    )
+
+    name: str = Field(
+        pattern=r"^[a-z]([a-z0-9-]{0,18}[a-z0-9])?$",
+        max_length=20,
+        json_schema_extra=worded(
+            "the name of a pool may have lower-case letters, digits and - only, has to start with a letter and can't end with a hyphen"
+        ),
+        description="Name of the pool; part of the names of its nodes.",
+    )
+    roles: list[Role] = Field(
+        min_length=1,
+        max_length=2,
+        description="`controller`, `broker` or both.",
+        json_schema_extra={"x-kubernetes-list-type": "set"},
+    )
+    replicas: int = Field(ge=1, le=100, description="Number of nodes.")
+    storage: Storage = Field(description="Each node's volume.")
+    rack: str | None = Field(
+        default=None,
+        min_length=1,
+        description="Rack (zone) of these nodes. Kafka gets it as `broker.rack`. The pods run only on Kubernetes nodes that have this value in the label that `rackTopologyKey` names.",
+    )
+    rack_topology_key: str = Field(
+        default="topology.kubernetes.io/zone", description="Label of Kubernetes nodes that names the rack."
+    )
+    resources: ResourceRequirements | None = Field(
+        default=None, description="Requests and limits of the Kafka container."
+    )
+    jvm: Jvm = Field(default=Jvm(), description="The Java virtual machine.")
+    template: PodTemplate | None = Field(default=None, description="Replaces `spec.template` for this pool.")
+    termination_grace_period_seconds: int | None = Field(
+        default=None,
+        ge=45,
+        le=7200,
+        description="Seconds that a node gets for stopping, before Kubernetes kills it. The node gets the same time for checking its logs when it starts. 45 unless set; brokers with thousands of partitions may need more.",
+    )

@@ -1,0 +1,188 @@
+"""``sluice group show``: the operator measures a group's lag on request, so that a kubeconfig is enough."""
+
+from __future__ import annotations
+
+import asyncio
+import secrets
+import time
+from collections.abc import Iterable, Iterator, Sequence
+from datetime import UTC, datetime
+from typing import Final
+
+import typer
+from rich.table import Table
+from rich.text import Text
+
+from sluice.api.base import API_VERSION, ConditionType
+from sluice.api.group_lag import REPORT_ANNOTATION, LagReport, MembershipStatus
+from sluice.api.objects import ConsumerGroup
+from sluice.api.reasons import Reason
+from sluice.cli.group_dead_letters import dead_letter_lines
+from sluice.cli.kubernetes import annotate, current_namespace, kubernetes, one
+from sluice.cli.printing import lasting, printed, show
+from sluice.kube.client import Kube
+from sluice.kube.errors import ForbiddenError
+from sluice.plan.group.budget import allowance, breaches_after, budget_of
+from sluice.plan.group.lag import condition_of, unknown_since
+from sluice.plan.group.start_positions import group_id
+from sluice.plan.text import count
+
+ANSWER_SECONDS: Final = 30.0
+_LOOK_SECONDS: Final = 0.2
+_RECOVERY_SECONDS: Final = 1.0
+"""Time for an answer in spite of the condition Ready: the cluster may have recovered since the last scan."""
+_NO_CLUSTER: Final = (
+    Reason.CLUSTER_NOT_FOUND,
+    Reason.CLUSTER_NOT_READY,
+    Reason.CLUSTER_REFUSES_NAMESPACE,
+    Reason.KAFKA_UNREACHABLE,
+)
+
+
+def run_show(name: str, output: str | None, namespace: str | None, context: str | None) -> int:
+    """Print a group's lag and members; 1 if the lag couldn't be measured."""
+    group, missing = asyncio.run(_read(name, namespace or current_namespace(context), context))
+    report = None if missing else group.status.lag_report
+    if output is not None:
+        print(printed(group.status.model_copy(update={"lag_report": report}).manifest(), output))
+    else:
+        print("\n".join(map(_printable, summary(group, report, datetime.now(UTC)))))
+        for table in tables(group, report):
+            print()
+            show(table)
+    if missing:
+        typer.echo(f"the lag of each partition is missing: {missing}", err=True)
+    return 1 if missing else 0
+
+
+async def _read(name: str, namespace: str, context: str | None) -> tuple[ConsumerGroup, str | None]:
+    """The group with a new report, or without one and the reason."""
+    async with kubernetes(context) as kube:
+        group: ConsumerGroup = await one(kube, "ConsumerGroup", namespace, name)
+        if group.paused:
+            return group, "the ConsumerGroup is paused"
+        try:
+            await annotate(kube, group, {REPORT_ANNOTATION: secrets.token_hex(4)})
+        except ForbiddenError:
+            return group, (
+                "you need the right to patch the ConsumerGroup, because this command asks the operator by an annotation"
+            )
+        try:
+            return await _answer(kube, group)
+        finally:
+            patch = {"metadata": {"annotations": {REPORT_ANNOTATION: None}}}
+            await kube.patch(API_VERSION, group.key.kind, namespace, name, patch)
+
+
+async def _answer(kube: Kube, asked: ConsumerGroup) -> tuple[ConsumerGroup, str | None]:
+    began = time.monotonic()
+    while True:
+        group: ConsumerGroup = await one(kube, asked.key.kind, asked.namespace, asked.name)
+        if group.status.lag_report not in (None, asked.status.lag_report):
+            return group, None
+        waited = time.monotonic() - began
+        if waited >= _RECOVERY_SECONDS and (cause := _without_cluster(group)) is not None:
+            return group, cause
+        if waited > ANSWER_SECONDS:
+            return group, (
+                f"the operator didn't answer within {ANSWER_SECONDS:g} s. The condition Ready says whether it can read"
+                " the group; if it can, the operator may not be running, or be an earlier release"
+            )
+        if REPORT_ANNOTATION not in group.annotations:  # the same command of somebody else has ended
+            await annotate(kube, group, {REPORT_ANNOTATION: secrets.token_hex(4)})
+        await asyncio.sleep(_LOOK_SECONDS)
+
+
+def _without_cluster(group: ConsumerGroup) -> str | None:
+    """The reason that the operator can't reach the group's cluster, if it has reported one for the present spec."""
+    ready = condition_of(group, ConditionType.READY)
+    if ready is None or ready.reason not in _NO_CLUSTER or ready.observed_generation not in (None, group.generation):
+        return None
+    return _printable(ready.message or ready.reason)
+
+
+def summary(group: ConsumerGroup, report: LagReport | None, now: datetime) -> Iterator[str]:
+    """The lines above the tables."""
+    yield f"Group:         {group_id(group)}{_state(group.status.membership)}"
+    if report is not None:
+        yield f"Lag:           {_lag(report)}"
+    objective = group.spec.lag_objective
+    if objective is not None:
+        limits = {"maxRecords": objective.max_records, "maxSeconds": objective.max_seconds}
+        said = ", ".join(f"{name} {limit:,}" for name, limit in limits.items() if limit is not None)
+        yield f"Objective:     {said or 'none'}"
+    if objective and objective.target_percent and condition_of(group, ConditionType.WITHIN_ERROR_BUDGET):
+        breaches = group.status.breaches
+        if (since := unknown_since(group)) is not None:
+            breaches = breaches_after(breaches, None, now, unknown_since=since)
+        budget = budget_of(breaches, objective.target_percent, now)
+        rates = ", ".join(f"{rate:.1f} ({window})" for window, rate in budget.rates.items())
+        yield f"Error budget:  {max(budget.left, 0):.1%} of {allowance(objective.target_percent)} is left"
+        yield f"Burn rate:     {rates}"
+    yield from dead_letter_lines(group, measured=report is not None)
+
+
+def tables(group: ConsumerGroup, report: LagReport | None) -> Iterator[Table]:
+    """Conditions, partitions and members, as far as there are any."""
+    status = group.status
+    if status.conditions:
+        rows = ((one.type, one.status, one.message or one.reason) for one in status.conditions)
+        yield _table(("CONDITION", "STATUS", "MESSAGE"), rows)
+    if report is not None and report.partitions:
+        stuck = {(one.topic, one.partition): (report.time - one.since).total_seconds() for one in status.stuck}
+        yield _table(
+            ("PARTITION", "COMMITTED", "END", "RECORDS", "AGE", "MEMBER", "STUCK"),
+            (
+                (
+                    f"{part.topic}-{part.partition}",
+                    "none" if part.committed is None else part.committed,
+                    part.end,
+                    part.records,
+                    None if part.seconds is None else lasting(part.seconds),
+                    "none" if part.client_id is None else part.client_id,
+                    lasting(int(stuck[part.topic, part.partition])) if (part.topic, part.partition) in stuck else "",
+                )
+                for part in report.partitions
+            ),
+        )
+    if status.membership is not None and status.membership.members:
+        yield _table(
+            ("MEMBER", "HOST", "INSTANCE", "PARTITIONS"),
+            (
+                (one.client_id, one.host, one.instance_id or "", "; ".join(map(": ".join, one.partitions.items())))
+                for one in status.membership.members
+            ),
+        )
+
+
+def _state(membership: MembershipStatus | None) -> str:
+    if membership is None:
+        return ""
+    members = "" if membership.count is None else f", {count(membership.count, 'member')}"
+    listed = f" ({len(membership.members)} are listed)" if len(membership.members) < (membership.count or 0) else ""
+    return f": {membership.state}{members}{listed}, protocol {membership.protocol}"
+
+
+def _lag(report: LagReport) -> str:
+    text = "unknown" if report.records is None else count(report.records, "record")
+    text += f" in {count(report.count, 'partition')}"
+    if len(report.partitions) < report.count:
+        text += f" (the {len(report.partitions)} furthest behind are listed)"
+    oldest = max(report.partitions, key=lambda part: part.seconds or 0, default=None)
+    if oldest is not None and oldest.seconds:
+        text += f"; the next record in {oldest.topic}-{oldest.partition} is {lasting(oldest.seconds)} old"
+    return text
+
+
+def _table(headers: Sequence[str], rows: Iterable[Sequence[object]]) -> Table:
+    table = Table(*headers, box=None, pad_edge=False)
+    for column in table.columns:
+        column.overflow = "fold"
+    for row in rows:
+        table.add_row(*(Text("unknown" if cell is None else _printable(str(cell))) for cell in row))
+    return table
+
+
+def _printable(text: str) -> str:
+    """Text of clients without the characters that steer a terminal."""
+    return "".join(char if char.isprintable() else repr(char)[1:-1] for char in text)

@@ -1,0 +1,130 @@
+"""``kubectl sluice group snapshot`` and ``snapshots``. They use the ConsumerGroup, and need no access to Kafka."""
+
+from __future__ import annotations
+
+import asyncio
+import secrets
+import time
+from collections.abc import Iterable, Mapping
+from datetime import UTC, datetime
+from typing import Any, Final
+
+import typer
+from rich.table import Table
+
+from sluice.api.base import API_VERSION, PAUSED_ANNOTATION, Condition, ConditionType
+from sluice.api.group_snapshots import SNAPSHOT_ANNOTATION
+from sluice.api.objects import ConsumerGroup, cluster_key, clusters_of
+from sluice.api.reasons import Reason
+from sluice.cli.kubernetes import annotate, current_namespace, kubernetes, one
+from sluice.cli.printing import lasting, show
+from sluice.kube.client import Kube
+from sluice.kube.errors import ForbiddenError
+from sluice.plan.group.snapshot_names import cause_of, time_of
+from sluice.plan.group.snapshot_schedule import NONE_OF_SHARE_GROUPS, partitions_hash
+from sluice.plan.group.start_positions import group_id
+from sluice.plan.replay.control import token
+from sluice.plan.times import stamp
+
+_PAUSE: Final = 0.2
+
+
+def run_snapshot(name: str, seconds: int, namespace: str | None, context: str | None) -> int:
+    """Ask for a snapshot; the exit code says whether Kafka has stored it."""
+
+    async def run() -> int:
+        async with kubernetes(context) as kube:
+            return await request(kube, await one(kube, "ConsumerGroup", where, name), seconds)
+
+    where = namespace or current_namespace(context)
+    return asyncio.run(run())
+
+
+def run_snapshots(name: str, namespace: str | None, context: str | None) -> int:
+    """List a group's snapshots."""
+
+    async def run() -> int:
+        async with kubernetes(context) as kube:
+            return await listing(kube, await one(kube, "ConsumerGroup", where, name), datetime.now(UTC))
+
+    where = namespace or current_namespace(context)
+    return asyncio.run(run())
+
+
+async def request(kube: Kube, group: ConsumerGroup, seconds: float) -> int:
+    """As `run_snapshot`, for a ConsumerGroup that was read."""
+    if (why := _refusal(group)) is not None:
+        typer.echo(f"{group.name}: {why}", err=True)
+        return 1
+    value = token(datetime.now(UTC), secrets.token_hex(4))
+    await annotate(kube, group, {SNAPSHOT_ANNOTATION: value})
+    end = time.monotonic() + seconds
+    while (status := group.status.snapshots) is None or status.request != value:
+        if time.monotonic() >= end:
+            trouble = _trouble(group)
+            why = f"The ConsumerGroup says: {trouble.message}" if trouble else "Check that the operator runs"
+            typer.echo(
+                f"{group.name}: no snapshot within {seconds:g} s. The request stays, and Sluice keeps trying. {why}",
+                err=True,
+            )
+            return 1
+        await asyncio.sleep(_PAUSE)
+        group = await one(kube, "ConsumerGroup", group.namespace, group.name)
+    if status.partitions_hash == partitions_hash(()):
+        typer.echo(
+            f"{group.name}: snapshot {status.requested} is empty, because group {group_id(group)} has no committed"
+            " offsets. If its consumers have committed some, they use another group id: set that in spec.groupId of a"
+            " new ConsumerGroup",
+            err=True,
+        )
+        return 1
+    typer.echo(f"{group.name}: its offsets are kept as snapshot:{status.requested}")
+    return 0
+
+
+async def listing(kube: Kube, group: ConsumerGroup, now: datetime) -> int:
+    """As `run_snapshots`, for a ConsumerGroup that was read."""
+    names = list(group.status.snapshots.kept if group.status.snapshots else ())
+    try:
+        names += _of_rewinds(group, await kube.list(API_VERSION, "ReplayJob", group.namespace))
+    except ForbiddenError:
+        typer.echo("you may not list ReplayJobs, so the snapshots of Rewinds are left out", err=True)
+    if names:
+        table = Table("NAME", "TAKEN", "AGE", "CAUSE", box=None, pad_edge=False)
+        for taken, name in sorted((time_of(name), name) for name in set(names)):
+            table.add_row(name, stamp(taken), lasting(max(0, int((now - taken).total_seconds()))), cause_of(name))
+        show(table)
+    elif group.spec.is_share:
+        typer.echo(f"{group.name}: {NONE_OF_SHARE_GROUPS}", err=True)
+    else:
+        remedy = f"set spec.snapshots, or run kubectl sluice group snapshot {group.name}"
+        typer.echo(f"{group.name} lists no snapshots" + ("" if group.spec.snapshots else f": {remedy}"), err=True)
+    if (trouble := _trouble(group)) is not None:
+        typer.echo(f"warning: {trouble.message}", err=True)
+    return 0
+
+
+def _of_rewinds(group: ConsumerGroup, jobs: Iterable[Mapping[str, Any]]) -> list[str]:
+    cluster = cluster_key(group.spec.cluster_ref, group.namespace)
+    return [
+        name
+        for job in jobs
+        if (job["spec"].get("rewind") or {}).get("group") == group_id(group) and cluster in clusters_of(job)
+        if (name := ((job.get("status") or {}).get("rewind") or {}).get("snapshot"))
+    ]
+
+
+def _refusal(group: ConsumerGroup) -> str | None:
+    if group.spec.is_share:
+        return NONE_OF_SHARE_GROUPS
+    if group.paused:
+        return f"no snapshot is taken, because the ConsumerGroup is paused: remove its annotation {PAUSED_ANNOTATION}"
+    trouble = _trouble(group)
+    lasts = trouble is not None and trouble.type == ConditionType.SNAPSHOTS_TAKEN and trouble.reason == Reason.READ_ONLY
+    return trouble.message if trouble and lasts else None
+
+
+def _trouble(group: ConsumerGroup) -> Condition | None:
+    """The condition that says why snapshots may be missing."""
+    by_type = {one.type: one for one in group.status.conditions if one.status != "True"}
+    return by_type.get(ConditionType.SNAPSHOTS_TAKEN) or by_type.get(ConditionType.READY)

@@ -1,0 +1,337 @@
+"""The commands ``kubectl sluice replay …`` and ``kubectl sluice audit``."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Annotated
+
+import typer
+
+from sluice.cli.durations import seconds
+from sluice.cli.kubectl_flags import Group
+from sluice.cli.user_commands import Context, Namespace, Output, add
+
+Job = Annotated[str, typer.Argument(metavar="JOB", help="Name of the ReplayJob.")]
+Start = Annotated[
+    str | None,
+    typer.Option(
+        "--from",
+        help="Start of the range, inclusive: Earliest, an offset, a time (RFC 3339, or 2026-11-01 for 00:00 "
+        "UTC), 6h or 7d (ago), snapshot:NAME, or snapshot:GROUP@TIME (where the group was then).",
+        show_default="Earliest",
+    ),
+]
+End = Annotated[
+    str | None,
+    typer.Option(
+        "--to",
+        help="End of the range, exclusive: Latest, or as for --from. With --rewind the new position of the "
+        "group: also Earliest, or +N or -N offsets from where it is.",
+        show_default="Latest",
+    ),
+]
+AuditUser = Annotated[
+    str | None,
+    typer.Option(
+        "--user",
+        metavar="[NAMESPACE/]NAME",
+        help="User whose credentials read the audit log; it needs an ACL for Read.",
+    ),
+]
+AuditConfig = Annotated[
+    Path | None,
+    typer.Option(
+        "--config", help="Instead of --user: file with librdkafka's configuration as JSON, as in Users' Secrets."
+    ),
+]
+
+
+def register(app: typer.Typer) -> None:
+    """Add the commands to ``app``."""
+    add(app, audit)
+    replay = typer.Typer(cls=Group, no_args_is_help=True, help="Create, watch and control replays.")
+    add(replay, create, plan, approve, watch, suspend, resume, cancel, revoke, undo, report)
+    app.add_typer(replay, name="replay")
+
+
+def audit(
+    job: Annotated[
+        str | None, typer.Argument(metavar="JOB", help="Show only this job: NAME, or NAMESPACE/NAME.")
+    ] = None,
+    user: AuditUser = None,
+    config: AuditConfig = None,
+    as_json: Annotated[bool, typer.Option("--json", help="Print each entry as a line of JSON.")] = False,
+    namespace: Namespace = None,
+    context: Context = None,
+) -> None:
+    """Show who did what with replays, from the cluster's audit log. This command has to reach the brokers."""
+    from sluice.cli.replay.audit import Reader, run_audit
+
+    raise typer.Exit(run_audit(job, Reader(user, config), as_json, namespace, context))
+
+
+def report(
+    job: Job,
+    user: AuditUser = None,
+    config: AuditConfig = None,
+    namespace: Namespace = None,
+    context: Context = None,
+) -> None:
+    """Print what happened to a replay, in order: from the audit log or, without it, from its status and Events."""
+    from sluice.cli.replay.audit import Reader, run_report
+
+    raise typer.Exit(run_report(job, Reader(user, config), namespace, context))
+
+
+def plan(
+    job: Job,
+    output: Annotated[
+        Output | None,
+        typer.Option(
+            "--output", "-o", help="Print the plan in a machine-readable format, as it is in the object's status."
+        ),
+    ] = None,
+    namespace: Namespace = None,
+    context: Context = None,
+) -> None:
+    """Show the plan of a replay: the range of each partition or, for a Rewind, the old and the new position."""
+    from sluice.cli.replay.show import run_plan
+
+    raise typer.Exit(run_plan(job, namespace, context, output.value if output else None))
+
+
+def watch(job: Job, namespace: Namespace = None, context: Context = None) -> None:
+    """Follow a replay to its end; exit code 0 if it completed, 1 if it failed, was refused or cancelled."""
+    from sluice.cli.replay.watch import run_watch
+
+    raise typer.Exit(run_watch(job, namespace, context))
+
+
+def create(
+    job: Job,
+    cluster: Annotated[str, typer.Option(help="The MessagingCluster: NAME, or NAMESPACE/NAME.")],
+    source: Annotated[str | None, typer.Option(help="Topic to read from.")] = None,
+    target: Annotated[str | None, typer.Option(help="Topic to write to.")] = None,
+    target_cluster: Annotated[
+        str | None,
+        typer.Option(help="The MessagingCluster of the target, if it is another one: NAME, or NAMESPACE/NAME."),
+    ] = None,
+    start: Start = None,
+    end: End = None,
+    rewind: Annotated[
+        str | None, typer.Option(metavar="GROUP", help="Copy nothing: move the positions of this consumer group.")
+    ] = None,
+    redrive: Annotated[
+        str | None,
+        typer.Option(
+            metavar="FORMAT",
+            help="Send dead letters back to the topics that their headers name. Format of the headers: Connect,"
+            " Spring, Sluice, ShareGroup or SmallRye.",
+        ),
+    ] = None,
+    dead_letters_of: Annotated[
+        str | None,
+        typer.Option(
+            metavar="GROUP",
+            help="Redrive this ConsumerGroup's dead letters. The ConsumerGroup provides the defaults for --redrive and"
+            " --topic.",
+        ),
+    ] = None,
+    topic: Annotated[
+        list[str] | None,
+        typer.Option(
+            help="Can be repeated. SOURCE=TARGET copies several topics, instead of --source and --target. With "
+            "--rewind, TOPIC: move positions only in this topic. With --redrive, ORIGIN: send back dead letters that "
+            "came from this topic; ORIGIN=TARGET sends them to TARGET instead."
+        ),
+    ] = None,
+    only_back: Annotated[
+        bool, typer.Option("--only-back", help="With --rewind: move positions back only, so that no record is skipped.")
+    ] = False,
+    yes: Annotated[
+        bool, typer.Option("--yes", "-y", help="With --rewind: skip unread records without asking.")
+    ] = False,
+    read_to_end: Annotated[
+        bool, typer.Option("--read-to-end", help="If --to is a time: read each partition to its end.")
+    ] = False,
+    skip_expired: Annotated[
+        bool,
+        typer.Option("--skip-expired", help="Go on with what is left if Kafka has deleted records that are needed."),
+    ] = False,
+    wait: Annotated[
+        int | None,
+        typer.Option(
+            parser=seconds,
+            metavar="DURATION",
+            help="With --rewind: how long to wait until the group has no members: 10m, or seconds.",
+        ),
+    ] = None,
+    dry_run: Annotated[bool, typer.Option("--dry-run", help="Only make a plan: nothing is copied or moved.")] = False,
+    accept_reordering: Annotated[
+        bool,
+        typer.Option("--accept-reordering", help="Accept that old values may come after newer ones in the target."),
+    ] = False,
+    run_id: Annotated[
+        str | None, typer.Option(help="A new id of your choice, to repeat a replay that was completed or cancelled.")
+    ] = None,
+    parallelism: Annotated[int | None, typer.Option(min=1, max=100, help="Workers.")] = None,
+    records_per_second: Annotated[
+        int | None, typer.Option(min=1, help="Most records per second, of all workers together.")
+    ] = None,
+    bytes_per_second: Annotated[
+        int | None, typer.Option(min=1024, help="Most bytes of record batches per second.")
+    ] = None,
+    key: Annotated[list[str] | None, typer.Option(help="Only records with this key; can be repeated.")] = None,
+    key_prefix: Annotated[list[str] | None, typer.Option(help="Only keys with this prefix; can be repeated.")] = None,
+    key_regex: Annotated[
+        str | None, typer.Option(help="Only keys in which this regular expression (RE2) matches.")
+    ] = None,
+    key_share: Annotated[str | None, typer.Option(help="Only this percentage of all keys: 10, or 10-20.")] = None,
+    header: Annotated[
+        list[str] | None,
+        typer.Option(help="Only records with this header: NAME, or NAME=VALUE. If repeated, records need all of them."),
+    ] = None,
+    exclude_replayed: Annotated[
+        bool, typer.Option("--exclude-replayed", help="Leave out records that a replay has written, by their headers.")
+    ] = False,
+    provenance: Annotated[
+        bool, typer.Option("--provenance", help="Add headers that say where each record comes from.")
+    ] = False,
+    latest_per_key: Annotated[
+        bool, typer.Option("--latest-per-key", help="Only the last record of each key in the range.")
+    ] = False,
+    skip_superseded: Annotated[
+        bool, typer.Option("--skip-superseded", help="Leave out records whose key has a newer one in the target.")
+    ] = False,
+    skip_present: Annotated[
+        str | None,
+        typer.Option(
+            help="Leave out records that the target has already, recognised by: provenance (the header that "
+            "--provenance adds), header:NAME, or field:value.ID."
+        ),
+    ] = None,
+    where: Annotated[
+        str | None,
+        typer.Option(metavar="CEL", help="Only records for which this expression (CEL) is true: value.a > 1."),
+    ] = None,
+    on_invalid: Annotated[
+        str | None,
+        typer.Option(
+            metavar="WHAT",
+            help="Validate values with the target's schema, and handle invalid ones by: Fail, Skip, or "
+            "DeadLetter=TOPIC.",
+        ),
+    ] = None,
+    output: Annotated[
+        Output | None, typer.Option("--output", "-o", help="Print the manifest, and create nothing.")
+    ] = None,
+    namespace: Namespace = None,
+    context: Context = None,
+) -> None:
+    """Create a replay, or print its manifest for Git with -o yaml.
+
+    Exit code 1 if it isn't created, and 2 if a number could be an offset or a time and there is no terminal to ask on.
+    """
+    from sluice.cli.replay.create import Request, Selected, run_create
+
+    chosen = Selected(
+        key or (),
+        key_prefix or (),
+        key_regex,
+        key_share,
+        header or (),
+        exclude_replayed,
+        provenance,
+        latest_per_key,
+        skip_present,
+        on_invalid,
+        where,
+    )
+    request = Request(
+        job,
+        cluster,
+        source,
+        target,
+        start,
+        end,
+        dry_run,
+        run_id,
+        parallelism,
+        accept_reordering,
+        skip_superseded,
+        rewind,
+        redrive,
+        tuple(topic or ()),
+        wait,
+        chosen,
+        records_per_second,
+        bytes_per_second,
+        target_cluster,
+        only_back,
+        read_to_end,
+        skip_expired,
+        dead_letters_of,
+    )
+    raise typer.Exit(run_create(request, output.value if output else None, namespace, context, yes=yes))
+
+
+def approve(
+    job: Job,
+    plan: Annotated[str | None, typer.Option(help="Approve only if the plan has this hash.")] = None,
+    break_glass: Annotated[
+        str | None,
+        typer.Option(
+            metavar="REASON",
+            help="Start without the approvals that the replay needs; an Event and the audit log record it.",
+        ),
+    ] = None,
+    namespace: Namespace = None,
+    context: Context = None,
+) -> None:
+    """Approve the plan of a replay that somebody else requested."""
+    from sluice.cli.replay.control import run_approve
+
+    raise typer.Exit(run_approve(job, break_glass, plan, namespace, context))
+
+
+def suspend(job: Job, namespace: Namespace = None, context: Context = None) -> None:
+    """Stop a replay's workers. The replay keeps its positions, and continues when it is resumed."""
+    _act("suspend", job, namespace, context)
+
+
+def resume(job: Job, namespace: Namespace = None, context: Context = None) -> None:
+    """Continue a suspended replay from its positions, with the same plan."""
+    _act("resume", job, namespace, context)
+
+
+def cancel(job: Job, namespace: Namespace = None, context: Context = None) -> None:
+    """Cancel a replay. Copied records stay in the target. Applying the same spec again doesn't restart it."""
+    _act("cancel", job, namespace, context)
+
+
+def revoke(
+    job: Job,
+    reason: Annotated[str, typer.Option(help="Reason; it is shown, and kept in the audit log.")],
+    namespace: Namespace = None,
+    context: Context = None,
+) -> None:
+    """Revoke a replay's credentials at once, whatever its workers do, and cancel the replay."""
+    from sluice.cli.replay.control import run_act
+    from sluice.plan.replay.control import Act
+
+    raise typer.Exit(run_act(Act.REVOKE, job, namespace, context, reason))
+
+
+def undo(job: Job, namespace: Namespace = None, context: Context = None) -> None:
+    """Put a group back to where it was before a completed Rewind.
+
+    This is possible only one time, and only while the group has no members.
+    """
+    _act("undo", job, namespace, context)
+
+
+def _act(act: str, job: str, namespace: str | None, context: str | None) -> None:
+    from sluice.cli.replay.control import run_act
+    from sluice.plan.replay.control import Act
+
+    raise typer.Exit(run_act(Act(act), job, namespace, context))

@@ -1,0 +1,112 @@
+"""Asks for new certificates or CAs of a cluster by annotations, and waits for the cluster's status."""
+
+from __future__ import annotations
+
+import asyncio
+import secrets
+import time
+from collections.abc import Sequence
+from datetime import UTC, datetime
+from typing import Final
+
+import typer
+
+from sluice.api.base import PAUSED_ANNOTATION, ConditionType
+from sluice.api.certificates import NOUNS, KeysStatus, Subject
+from sluice.api.objects import Cluster
+from sluice.cli.kubernetes import annotate, current_namespace, kubernetes, one
+from sluice.kube.client import Kube
+from sluice.plan.replay.control import token
+
+_PAUSE: Final = 0.5
+_SLOW: Final = (Subject.CA, Subject.QUORUM_CA)
+"""Replacements that take an overlap or restarts. Unless told to wait, the command ends when they have begun."""
+
+
+def run_rotation(
+    name: str,
+    subjects: Sequence[Subject],
+    reason: str,
+    seconds: int,
+    namespace: str | None,
+    context: str | None,
+    *,
+    wait: bool,
+) -> int:
+    """Ask for it; the exit code says whether it was done."""
+
+    async def run() -> int:
+        async with kubernetes(context) as kube:
+            cluster: Cluster = await one(kube, "MessagingCluster", where, name)
+            return await rotate(kube, cluster, subjects, reason, seconds, wait=wait)
+
+    where = namespace or current_namespace(context)
+    return asyncio.run(run())
+
+
+async def rotate(
+    kube: Kube, cluster: Cluster, subjects: Sequence[Subject], reason: str, seconds: float, *, wait: bool
+) -> int:
+    """As `run_rotation`, for a cluster that was read."""
+    if (why := refusal(cluster)) is not None:
+        typer.echo(f"{cluster.name}: nothing was changed: {why}", err=True)
+        return 1
+    value = " ".join([token(datetime.now(UTC), secrets.token_hex(4)), *reason.split()])
+    await annotate(kube, cluster, {subject.annotation: value for subject in subjects})
+    end = time.monotonic() + seconds
+    while not all(_answered(cluster, subject, value, wait=wait) for subject in subjects) and time.monotonic() < end:
+        await asyncio.sleep(_PAUSE)
+        cluster = await one(kube, "MessagingCluster", cluster.namespace, cluster.name)
+    failed = False
+    for subject in subjects:
+        answered, status = _answered(cluster, subject, value, wait=wait), (cluster.status.keys or KeysStatus())
+        refused = status.of(subject).refused if answered else None
+        told = refused or (_state(status, subject) if answered else _unconfirmed(cluster, subject, value, seconds))
+        typer.echo(f"{cluster.name}: {told}", err=not answered or bool(refused))
+        failed |= not answered or bool(refused)
+    return int(failed)
+
+
+def refusal(cluster: Cluster) -> str | None:
+    """The reason that the operator wouldn't act on a request."""
+    if cluster.spec.external is not None:
+        return "the cluster is external, so Sluice doesn't have its certificates"
+    if cluster.paused:
+        return f"the cluster is paused: remove its annotation {PAUSED_ANNOTATION} first"
+    if cluster.status.keys is not None:
+        return None
+    if cluster.spec.keys is None:
+        return "the cluster has no spec.keys: add keys: {} to its spec, which restarts each node twice"
+    return "its brokers can't reload certificates yet: wait until the restarts for spec.keys are complete"
+
+
+def _under_way(status: KeysStatus, subject: Subject) -> str | None:
+    """The present step. Every change but the quorum's ends with brokers that load files."""
+    loading = None if subject is Subject.QUORUM_CA else status.certificates.under_way
+    return status.of(subject).under_way or loading
+
+
+def _answered(cluster: Cluster, subject: Subject, value: str, *, wait: bool) -> bool:
+    status = cluster.status.keys or KeysStatus()
+    if status.of(subject).request != value:
+        return False
+    if status.of(subject).refused or _under_way(status, subject) is None:
+        return True
+    return not wait and subject in _SLOW and (subject is not Subject.CA or status.ca.signs_at is not None)
+
+
+def _state(status: KeysStatus, subject: Subject) -> str:
+    if (step := _under_way(status, subject)) is not None:
+        return f"Sluice is replacing {NOUNS[subject]}: {step}"
+    return f"Sluice has replaced {NOUNS[subject]}"
+
+
+def _unconfirmed(cluster: Cluster, subject: Subject, value: str, seconds: float) -> str:
+    status = cluster.status.keys or KeysStatus()
+    if status.of(subject).request == value:
+        why = _state(status, subject)
+    else:
+        ready = [one.message for one in cluster.status.conditions if one.type == ConditionType.READY.value]
+        says = f". The cluster's condition Ready says: {ready[0]}" if ready else ""
+        why = f"Sluice hasn't begun to replace {NOUNS[subject]}. Check that the operator runs{says}"
+    return f"not complete within {seconds:g} s. The request stays. {why}"

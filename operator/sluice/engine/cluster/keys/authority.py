@@ -1,0 +1,224 @@
+"""The Secret of a CA: created, checked, and given a new CA when that is requested or due."""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Mapping
+from datetime import datetime, timedelta
+from typing import Final
+
+from sluice.api.certificates import NOUNS, KeyStatus, Subject
+from sluice.api.reasons import Reason
+from sluice.engine.cluster.objects import ClusterObjects
+from sluice.engine.runtime.errors import UserError
+from sluice.engine.runtime.reconciler import Context
+from sluice.kube import pki
+from sluice.kube.pki import KeyPair
+from sluice.manifests import labels, names
+from sluice.manifests.metadata import decode, encode
+from sluice.plan.cluster.keys.rotations import History, open_request, rotated, status_before
+from sluice.plan.cluster.keys.schedule import Life, Policy
+from sluice.plan.problem import Problem
+
+_KINDS: Final = {Subject.CA: "cluster", Subject.CLIENTS_CA: "clients", Subject.QUORUM_CA: "quorum"}
+"""The word in a CA's common name."""
+_FIELDS: Final = {
+    Subject.CA: "caLifetime",
+    Subject.CLIENTS_CA: "clientsCaLifetime",
+    Subject.QUORUM_CA: "quorumCaLifetime",
+}
+SOURCE: Final = "source"
+"""The Secret from which a CA was copied. It tells a copy from a CA that somebody has put there."""
+_LONGEST_NAME: Final = 64
+
+
+class KeySecret:
+    """A Secret that outlives its cluster, with the history of a subject. One write changes both."""
+
+    def __init__(self, objects: ClusterObjects, name: str, subject: Subject) -> None:
+        self._objects = objects
+        self.name = name
+        self.subject = subject
+        self.before = status_before(subject, objects.cluster.annotations, objects.cluster.status.keys)
+        """The subject's status before this look."""
+
+    @property
+    def exists(self) -> bool:
+        """Whether there is such a Secret."""
+        return self._objects.get("Secret", self.name) is not None
+
+    @property
+    def data(self) -> dict[str, str]:
+        """Its values."""
+        return decode(self._objects.get("Secret", self.name))
+
+    @property
+    def pair(self) -> KeyPair:
+        """Its CA, which may be unusable."""
+        return KeyPair(self.data.get("ca.crt", ""), self.data.get("ca.key", ""))
+
+    @property
+    def history(self) -> History:
+        """The subject's history."""
+        meta = (self._objects.get("Secret", self.name) or {}).get("metadata") or {}
+        return History.read((meta.get("annotations") or {}).get(labels.ROTATIONS_ANNOTATION))
+
+    @property
+    def has_own_name(self) -> bool:
+        """Whether its CA is named as those that Sluice creates."""
+        facts, own = pki.inspect(self.pair, self.pair.cert_pem), _common_name(self._objects.cluster.name, self.subject)
+        return facts is not None and facts.common_name.startswith(own)
+
+    @property
+    def life(self) -> Life | None:
+        """The life of its CA. Only those that Sluice creates are known to be backdated."""
+        if self.has_own_name or (facts := pki.inspect(self.pair, self.pair.cert_pem)) is None:
+            return life_of(self.pair.cert_pem)
+        return Life(facts.not_before, facts.not_after)
+
+    @property
+    def why_kept(self) -> str | None:
+        """The reason not to replace a CA that Sluice hasn't created: the Secret may have the only copy of its key."""
+        if self.subject not in _KINDS:
+            return None
+        if (source := self.data.get(SOURCE)) is None and self.has_own_name:
+            return None
+        return (
+            f"{NOUNS[self.subject]} in Secret {source or self.name} is your own, so Sluice doesn't replace it: "
+            "supply its successor yourself"
+        )
+
+    def unkept_lifetime(self) -> list[Problem]:
+        """The problem of a lifetime in the spec for a CA that Sluice doesn't replace."""
+        if Policy.of(self._objects.cluster.spec).said(self.subject) is None or (why := self.why_kept) is None:
+            return []
+        return [Problem(Reason.INVALID_SPEC, f"{why}, and remove spec.keys.{_FIELDS[self.subject]}")]
+
+    def due(self, renew_at: datetime | None, now: datetime) -> History | None:
+        """The history to write with a replacement, if one is requested or due."""
+        if self.why_kept is not None:
+            return None
+        return rotated(self.subject, self._objects.cluster.annotations, self.history, self.before, renew_at, now)
+
+    async def write(self, changes: Mapping[str, str | None], history: History | None = None) -> None:
+        """Set or remove (None) values, if the Secret is still as it was seen. Other values stay."""
+        values = {key: value for key, value in changes.items() if value is not None}
+        body = self._objects.get("Secret", self.name)
+        if body is None:
+            body = await self._objects.create(self._objects.retained_secret(self.name, values))
+        self._objects.refuse_foreign(body)
+        held = decode(body)
+        if history is not None or any(held.get(key) != value for key, value in changes.items()):
+            notes = {} if history is None else {labels.ROTATIONS_ANNOTATION: history.model_dump_json()}
+            data = {**dict.fromkeys(changes), **encode(values)}
+            await self._objects.patch(body, {"metadata": {"annotations": notes}, "data": data})
+
+    def status(self, life: Life | None, renew_at: datetime | None, under_way: str | None = None) -> KeyStatus:
+        """The subject's status. Rotations count once the audit log has them."""
+        annotations, kept = self._objects.cluster.annotations, self.why_kept
+        request, refused = self.before.request, self.before.refused
+        if (asked := annotations.get(self.subject.annotation)) and asked == self.history.request:
+            request, refused = asked, None
+        elif kept and open_request(self.subject, annotations, self.history, self.before):
+            request = asked
+            refused = f"{kept}. To clear this refusal, remove the cluster's annotation {self.subject.annotation}"
+        return KeyStatus(
+            since=life and life.since.replace(microsecond=0),
+            expires=life and life.ends,
+            renew_at=renew_at.replace(microsecond=0) if renew_at and not kept else None,
+            under_way=under_way,
+            rotations=self.before.rotations,
+            request=request,
+            refused=refused,
+        )
+
+
+class WantedAuthority:
+    """The CA that should sign brokers' or Users' certificates. Whoever puts another one there begins a handover.
+
+    Attributes:
+        secret: its Secret.
+        problems: parts of the spec that aren't done.
+    """
+
+    def __init__(self, context: Context, objects: ClusterObjects, name: str, subject: Subject) -> None:
+        self._context = context
+        self._cluster = objects.cluster
+        self._policy = Policy.of(objects.cluster.spec)
+        self._subject = subject
+        self.secret = KeySecret(objects, name, subject)
+        self.problems: list[Problem] = []
+
+    async def ensure(self, signing: KeyPair | None) -> KeyPair:
+        """The CA to hand over to. That is ``signing``, the one in force, if the Secret has none that can sign.
+
+        Raises:
+            UserError: neither can sign.
+        """
+        now, secret = self._context.clock(), self.secret
+        if not secret.exists:
+            if signing is not None:
+                message = f"Secret {secret.name} was missing: Sluice has created it again, with the CA that signs now"
+                self._context.events.publish(self._cluster, "Warning", Reason.IDENTITY_MISMATCH, message)
+            await secret.write(as_data(signing or self._new(now)))
+        elif (history := secret.due(self._renew_at(), now)) is not None:
+            new, others = self._new(now), pki.certificates_in(secret.pair.cert_pem)[1:]
+            await secret.write({"ca.crt": "".join([new.cert_pem, *others]), "ca.key": new.key_pem}, history)
+        if (why := why_unusable(secret.pair, now)) is not None:
+            if signing is None or why_unusable(signing, now) is not None:
+                raise unusable(secret.name, why)
+            message = f"{unusable(secret.name, why).message}. Until then, the present CA signs"
+            self.problems.append(Problem(Reason.IDENTITY_MISMATCH, message))
+            return signing
+        self.problems += secret.unkept_lifetime()
+        return secret.pair
+
+    def status(self, under_way: str | None) -> KeyStatus:
+        """Its status."""
+        return self.secret.status(self.secret.life, self._renew_at(), under_way)
+
+    def _renew_at(self) -> datetime | None:
+        life = self.secret.life
+        return self._policy.renew_at(self._subject, life, self._context.clock()) if life else None
+
+    def _new(self, now: datetime) -> KeyPair:
+        return new_authority(self._cluster.name, self._subject, now, self._policy.lifetime(self._subject))
+
+
+def new_authority(cluster: str, subject: Subject, now: datetime, lifetime: timedelta) -> KeyPair:
+    """A CA with a name of its own: some clients tell the CAs of a bundle apart by name only."""
+    return pki.make_authority(f"{_common_name(cluster, subject)} {secrets.token_hex(4)}"[:_LONGEST_NAME], now, lifetime)
+
+
+def _common_name(cluster: str, subject: Subject) -> str:
+    return f"{cluster} {_KINDS[subject]} CA"
+
+
+def as_data(pair: KeyPair, stem: str = "ca") -> dict[str, str]:
+    """A certificate and its key as values of a Secret."""
+    return {f"{stem}.crt": pair.cert_pem, f"{stem}.key": pair.key_pem}
+
+
+def life_of(pem: str) -> Life | None:
+    """The life of the first certificate in a text; None if there is no readable certificate."""
+    since, ends = pki.start_of(pem), pki.end_of(pem)
+    return None if since is None or ends is None else Life(since, ends)
+
+
+def why_unusable(authority: KeyPair, now: datetime) -> str | None:
+    """The reason that a CA can't sign."""
+    try:
+        pki.issue(authority, names.HANDSHAKE_PRINCIPAL, (), now)
+    except pki.AuthorityError as error:
+        return str(error)
+    return None if pki.certificates_in(authority.cert_pem) else "ca.crt must contain certificates only"
+
+
+def unusable(secret: str, why: str) -> UserError:
+    """The error for a CA that can't sign."""
+    return UserError(Reason.IDENTITY_MISMATCH, f"Secret {secret}: {why}. Restore ca.crt and ca.key, or replace both")
+
+
+def bundle(*texts: str) -> str:
+    """The certificates of several texts, each once, in an order that doesn't change when another CA signs."""
+    return "".join(sorted({one for text in texts for one in pki.certificates_in(text)}))

@@ -1,0 +1,240 @@
+"""The files that brokers reload while they run: one Secret for each broker, which the kubelet updates in its pod.
+
+Every change comes with a new certificate of Sluice's own, so a handshake shows whether a broker has the latest files.
+Until it has shown them, the Secret has `labels.UNLOADED_ANNOTATION`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+from datetime import datetime, timedelta
+from typing import Final
+
+from sluice.api.reasons import Reason
+from sluice.engine.cluster.objects import ClusterObjects
+from sluice.engine.runtime.reconciler import Context
+from sluice.kafka.handshake import Handshake
+from sluice.kube import pki
+from sluice.kube.pki import KeyPair
+from sluice.manifests import labels, names, node_files, revision
+from sluice.manifests.metadata import Body, decode, encode
+from sluice.manifests.node import Node
+from sluice.manifests.statefulset import files_of
+from sluice.plan.cluster import broker_config
+from sluice.plan.cluster.broker_config import keystore_file
+from sluice.plan.cluster.kafka_pod import serves
+from sluice.plan.cluster.keys.handover import BrokerKeys
+from sluice.plan.problem import Problem
+from sluice.plan.times import stamp
+
+OWN: Final = keystore_file(names.REPLICATION_LISTENER)
+"""The keystore that always has a certificate of Sluice's own."""
+_MOMENT: Final = timedelta(minutes=5)
+
+ShakeHands = Callable[[str, int, str, str], Awaitable[Handshake]]
+
+
+@dataclass(frozen=True)
+class BrokerWants:
+    """The spec's demands on a broker's files.
+
+    Attributes:
+        node: the broker.
+        names: names at which it is reached.
+        config_map: name of the ConfigMap that it should run with.
+        keystores: key and chain by listener name, for listeners that don't present Sluice's own certificate.
+    """
+
+    node: Node
+    names: frozenset[str]
+    config_map: str
+    keystores: Mapping[str, KeyPair] = field(default_factory=dict)
+
+
+@dataclass(frozen=True)
+class Held:
+    """The Secret of one broker."""
+
+    body: Body
+
+    @property
+    def id(self) -> int:
+        """The broker's id."""
+        return int(self.body["metadata"]["labels"][labels.NODE_ID])
+
+    @property
+    def node(self) -> str:
+        """The broker's name."""
+        marks = self.body["metadata"]["labels"]
+        return names.node(marks[labels.CLUSTER], marks[labels.POOL], self.id)
+
+    @property
+    def files(self) -> dict[str, str]:
+        """Its files."""
+        return decode(self.body)
+
+    @property
+    def pair(self) -> KeyPair:
+        """Sluice's own certificate; empty if it can't be read."""
+        return pki.pair_in(self.files.get(OWN, "")) or KeyPair("", "")
+
+    def note(self, name: str) -> str | None:
+        """Value of an annotation."""
+        value: str | None = (self.body["metadata"].get("annotations") or {}).get(name)
+        return value
+
+    @property
+    def loaded(self) -> bool:
+        """Whether the broker has shown these files, or can only start with them."""
+        return self.note(labels.UNLOADED_ANNOTATION) is None
+
+    def keys(self, wanted: KeyPair) -> BrokerKeys:
+        """Its certificate and the CAs that it trusts among brokers, on the way to the CA ``wanted``."""
+        in_use = pki.in_use(self.pair, self.files.get("cluster-ca.pem", ""), wanted.cert_pem)
+        if in_use is None:
+            return BrokerKeys(self.node, self.loaded, frozenset(), None)
+        return BrokerKeys(self.node, self.loaded, in_use.trusts, in_use.issuer)
+
+
+Leaf = Callable[[int, Held | None, frozenset[str], bool], KeyPair]
+"""Gives a broker's own certificate: by its id, its Secret, the names that it needs, and whether other files change."""
+
+
+class ListenerFiles:
+    """The Secrets of all brokers.
+
+    Attributes:
+        asked: ids of the brokers that serve, and hadn't shown their files when this look began.
+        failures: what a broker has shown instead of its files, by the node's name.
+        presented_ends: expiry of the certificate that such a broker presents to other brokers, by the node's name.
+        problems: files that weren't written.
+    """
+
+    def __init__(self, context: Context, objects: ClusterObjects, shake_hands: ShakeHands) -> None:
+        self._context = context
+        self._objects = objects
+        self._cluster = objects.cluster
+        self._shake_hands = shake_hands
+        self.asked: list[int] = []
+        self.failures: dict[str, str] = {}
+        self.presented_ends: dict[str, datetime] = {}
+        self.problems: list[Problem] = []
+
+    def all(self) -> list[Held]:
+        """The Secrets as they are now."""
+        marked = [(body, body["metadata"].get("labels") or {}) for body in self._objects.all("Secret")]
+        return [Held(body) for body, marks in marked if marks.get(labels.PART) == node_files.LISTENERS_PART]
+
+    async def confirm(self, peers_ca: KeyPair, clients_ca: KeyPair) -> None:
+        """Shake hands with every listener of the brokers that haven't shown their files, as a client of these CAs."""
+        if not (unloaded := [held for held in self.all() if not held.loaded]):
+            return
+        now = self._context.clock()
+        peer, client = (pki.issue(ca, names.HANDSHAKE_PRINCIPAL, (), now, _MOMENT) for ca in (peers_ca, clients_ca))
+        failures = await asyncio.gather(*(self._failure(held, peer, client) for held in unloaded))
+        for held, failure in zip(unloaded, failures, strict=True):
+            if failure is None:
+                await self._objects.patch(held.body, {"metadata": {"annotations": {labels.UNLOADED_ANNOTATION: None}}})
+            else:
+                self.failures[held.node] = failure
+
+    async def ensure(self, wants: Sequence[BrokerWants], trusted: Mapping[str, str], leaf: Leaf, rotation: int) -> None:
+        """Write the files of these brokers, and renew those of other brokers that still exist.
+
+        Args:
+            wants: the brokers that the spec asks for.
+            trusted: the truststores, by file name.
+            leaf: gives Sluice's own certificates.
+            rotation: number of the latest request for new certificates.
+        """
+        present, wanted = {held.id: held for held in self.all()}, {one.node.id: one for one in wants}
+        for broker in sorted(present.keys() | wanted.keys()):
+            held, want = present.get(broker), wanted.get(broker)
+            if held is not None:
+                self._objects.refuse_foreign(held.body)
+            before = held.files if held else {}
+            files, hosts = self._files(held, want)
+            files |= trusted
+            others = {name: before.get(OWN) if text is None else text for name, text in files.items()}
+            renewed = held is not None and (held.note(labels.ROTATIONS_ANNOTATION) or "0") != str(rotation)
+            own = node_files.keystore(leaf(broker, held, hosts, renewed or others != before))
+            data = {name: own if text is None else text for name, text in files.items()}
+            if data != before:
+                await self._write(held, want, data, rotation)
+
+    def _files(self, held: Held | None, want: BrokerWants | None) -> tuple[dict[str, str | None], frozenset[str]]:
+        """Files by name (None: Sluice's own keystore), and the names for that certificate.
+
+        A broker that runs with another configuration, or could be rolled back to one, keeps what that needs.
+        """
+        files: dict[str, str | None] = {OWN: None}
+        hosts, before = want.names if want else frozenset(), held.files if held else {}
+        kept = {name: None if text == before.get(OWN) else text for name, text in before.items()}
+        if held is not None and (want is None or not all(want.config_map in used for used in self._mounts(held.node))):
+            files = kept | files
+            facts = pki.inspect(held.pair, held.pair.cert_pem)
+            hosts |= facts.names if facts else frozenset()
+        if want is None:
+            return files, hosts
+        for listener in self._cluster.spec.listeners:
+            name, given = keystore_file(listener.name), want.keystores.get(listener.name)
+            if given is not None and (why := pki.why_no_keystore(given, self._context.clock())) is not None:
+                message = f"listener {listener.name} of {want.node.name} keeps its certificate, since the new one {why}"
+                self.problems.append(Problem(Reason.INVALID_SPEC, message))
+                files[name] = kept.get(name)
+            else:
+                files[name] = node_files.keystore(given) if given else None
+        return files, hosts
+
+    async def _write(self, held: Held | None, want: BrokerWants | None, data: Mapping[str, str], rotation: int) -> None:
+        node = held.node if held else want.node.name if want else ""
+        notes = {labels.ROTATIONS_ANNOTATION: str(rotation)}
+        if self._may_read(node):
+            since = held and held.note(labels.UNLOADED_ANNOTATION)
+            notes[labels.UNLOADED_ANNOTATION] = since or stamp(self._context.clock())
+        if held is not None:
+            patch = {"metadata": {"annotations": notes}, "data": {**dict.fromkeys(held.files), **encode(data)}}
+            await self._objects.patch(held.body, patch)
+        elif want is not None:
+            owner = self._cluster.owner_reference()
+            await self._objects.create(node_files.listeners_secret(want.node, data, notes, owner))
+
+    def _mounts(self, node: str) -> list[set[str]]:
+        """ConfigMaps and Secrets of a node's pod, of its template, and of the one that it could be rolled back to."""
+        bodies = filter(None, [self._objects.get("Pod", names.pod(node)), self._objects.get("StatefulSet", node)])
+        return [files_of(template) for body in bodies for template in revision.templates_of(body)]
+
+    def _may_read(self, node: str) -> bool:
+        """Whether a pod has the node's Secret, or is being created with it."""
+        pod, stateful_set = self._objects.get("Pod", names.pod(node)), self._objects.get("StatefulSet", node)
+        wanted = stateful_set if stateful_set is not None and stateful_set["spec"].get("replicas") != 0 else None
+        return any(names.listeners_secret(node) in files_of(body) for body in (pod, wanted) if body is not None)
+
+    async def _failure(self, held: Held, peer: KeyPair, client: KeyPair) -> str | None:
+        """The reason that a broker does not count as having its files; None if it has shown them."""
+        if not self._may_read(held.node):
+            return None
+        pod = self._objects.get("Pod", names.pod(held.node))
+        if pod is None or not serves(pod) or names.listeners_secret(held.node) not in files_of(pod):
+            return "it isn't ready"
+        self.asked.append(held.id)
+        configs = (self._objects.get("ConfigMap", name) for name in files_of(pod))
+        properties = "".join(body["data"].get("server.properties", "") for body in configs if body is not None)
+        host = names.node_host(self._cluster.name, self._cluster.namespace, held.node)
+        ports = {names.REPLICATION_LISTENER: names.REPLICATION_PORT} | broker_config.broker_ports(properties)
+        for listener, port in ports.items():
+            among_peers = listener == names.REPLICATION_LISTENER
+            pair = peer if among_peers else client
+            shown = await self._shake_hands(host, port, pair.cert_pem, pair.key_pem)
+            if shown.certificate is None:
+                return f"listener {listener.lower()} can't be reached: {shown.failure}"
+            if among_peers and (end := pki.end_of(shown.certificate)) is not None:
+                self.presented_ends[held.node] = end
+            expected = pki.certificates_in(held.files.get(keystore_file(listener), ""))[:1]
+            if pki.certificates_in(shown.certificate) != expected:
+                return f"listener {listener.lower()} presents an earlier certificate"
+            if shown.failure:
+                return f"listener {listener.lower()} refuses a client of the new CA: {shown.failure}"
+        return None

@@ -1,0 +1,189 @@
+"""The CA of connections to the controllers. Kafka reads these files only when it starts, so they live long.
+
+Nodes trust the CA, its successor and its predecessor. So one restart of each node replaces the CA.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from datetime import datetime, timedelta
+from typing import Final
+
+from sluice.api.certificates import KeyStatus, Subject
+from sluice.engine.cluster.certificates_in_use import running_keys
+from sluice.engine.cluster.keys.authority import (
+    KeySecret,
+    as_data,
+    bundle,
+    new_authority,
+    unusable,
+    why_unusable,
+)
+from sluice.engine.cluster.objects import ClusterObjects
+from sluice.engine.runtime.errors import UserError
+from sluice.engine.runtime.reconciler import Context
+from sluice.kube import pki
+from sluice.kube.pki import KeyPair
+from sluice.manifests import names, revision
+from sluice.manifests.metadata import Body, decode
+from sluice.manifests.node import Node
+from sluice.plan import certificates
+from sluice.plan.certificates import Trust
+from sluice.plan.cluster.keys.schedule import Life, Policy
+from sluice.plan.text import named
+
+_FORMER: Final = "former.crt"
+_AS_ITS_CA: Final = timedelta(days=36_500)
+"""No certificate outlives its CA: those of the quorum end with it."""
+
+
+class Quorum:
+    """The quorum's CA, and the certificates with which nodes start."""
+
+    def __init__(self, context: Context, objects: ClusterObjects) -> None:
+        self._context = context
+        self._objects = objects
+        self._cluster = objects.cluster
+        self._policy = Policy.of(objects.cluster.spec)
+        self._trust = Trust()
+        self.error: UserError | None = None
+        """Set if the CA can't sign."""
+        self.secret = KeySecret(objects, names.quorum_ca_secret(objects.cluster.name), Subject.QUORUM_CA)
+        self._running = running_keys(objects, self.secret.pair.cert_pem)
+
+    async def prepare(self) -> str:
+        """Create the CA and its successor, if they are missing. Returns both certificates."""
+        now, secret = self._context.clock(), self.secret
+        if not secret.exists:
+            await secret.write(as_data(self._new(now, 1)) | as_data(self._new(now, 2), "next"))
+        elif why_unusable(self._next, now) is not None:
+            await secret.write(as_data(self._new(now, 2), "next"))
+        return bundle(secret.pair.cert_pem, self._next.cert_pem)
+
+    async def ensure(self) -> None:
+        """Let the successor take over if that is requested or due, and the last replacement is complete.
+
+        If the CA can't sign, nodes keep their files, and brokers' certificates are still renewed.
+        """
+        await self.prepare()
+        now, secret = self._context.clock(), self.secret
+        if not self._behind(now) and (history := secret.due(self._renew_at(), now)) is not None:
+            successors = as_data(self._next) | as_data(self._new(now, 2), "next")
+            await secret.write({**successors, _FORMER: secret.pair.cert_pem}, history)
+        if (why := why_unusable(secret.pair, now)) is not None:
+            self.error = unusable(secret.name, why)
+            return
+        self._trust = certificates.trust(self._authority, (one.among_peers for one in self._running.values()), now)
+        if not set(self._trust.former) <= set(pki.certificates_in(secret.data.get(_FORMER, ""))):
+            # Written down, because dropping it with the last certificate would restart every node again.
+            await secret.write({_FORMER: bundle(*self._trust.former)})
+
+    @property
+    def settled(self) -> bool:
+        """Whether every node trusts the CA, so that a new node could join."""
+        return self._trust.settled and self.error is None
+
+    @property
+    def trusted(self) -> str:
+        """The CAs that nodes and the operator trust."""
+        return bundle(self.secret.pair.cert_pem, self._next.cert_pem, self.secret.data.get(_FORMER, ""))
+
+    @property
+    def node_ends(self) -> dict[str, datetime]:
+        """Expiry of the certificate that each node runs with, by the node's name."""
+        return {name: one.among_peers.not_after for name, one in self._running.items()}
+
+    def for_operator(self, held: Sequence[KeyPair]) -> KeyPair:
+        """The operator's certificate. While nodes don't trust the CA yet, a node's will do if it has lost its own."""
+        known = [*held, *(one.pair for one in self._running.values())]
+        return self._leaf(known, names.OPERATOR_PRINCIPAL, frozenset())
+
+    async def ensure_nodes(
+        self, nodes: Sequence[Node], kept: Collection[int], expired: Mapping[str, datetime]
+    ) -> dict[int, KeyPair]:
+        """A certificate for each node, by id.
+
+        Args:
+            nodes: the nodes.
+            kept: ids of other nodes, whose certificates stay as they are.
+            expired: when the certificate that a broker's listeners present has expired, by the node's name. Kafka
+                doesn't reload then. Another certificate for the quorum has the gate restart that broker.
+        """
+        name = names.node_tls_secret(self._cluster.name)
+        held = decode(self._objects.get("Secret", name))
+        data = {key: value for key, value in held.items() if key.partition(".")[0] in set(map(str, kept))}
+        pairs = {}
+        for node in nodes:
+            known = [KeyPair(held.get(f"{node.id}.crt", ""), held.get(f"{node.id}.key", ""))]
+            known += [self._running[node.name].pair] if node.name in self._running else []
+            since = pki.start_of(known[0].cert_pem)
+            if self.settled and since is not None and node.name in expired and since < expired[node.name]:
+                known = []
+            pairs[node.id] = self._leaf(known, names.NODE_PRINCIPAL, certificates.node_names(node, (), ()))
+            data |= as_data(pairs[node.id], str(node.id))
+        await self._objects.ensure(self._objects.owned_secret(name, data))
+        return pairs
+
+    def as_started(self, nodes: Sequence[Node]) -> dict[int, Body]:
+        """The Secrets that nodes have now, by id, for as long as the CA can't sign.
+
+        Raises:
+            UserError: a node has none.
+        """
+        secrets = {}
+        for node in nodes:
+            stateful_set = self._objects.get("StatefulSet", node.name)
+            name = revision.tls_secret_of(stateful_set["spec"]["template"]) if stateful_set else None
+            if (body := self._objects.get("Secret", name or "")) is None:
+                raise self.error or unusable(self.secret.name, "it can't sign")
+            secrets[node.id] = body
+        return secrets
+
+    def status(self) -> KeyStatus:
+        """Its status."""
+        behind, under_way = self._behind(self._context.clock()), None
+        if self.error is not None:
+            under_way = None
+        elif not self.settled:
+            under_way = "nodes are restarted twice: to trust the new CA, and then to use it"
+        elif behind:
+            under_way = f"{named('node', behind, 'are')} still to be restarted with a certificate of the new CA"
+        ends = [pki.end_of(one) for one in pki.certificates_in(self.secret.data.get(_FORMER, ""))]
+        status = self.secret.status(self._life(), self._renew_at(), under_way)
+        return status.model_copy(update={"former_trusted_until": max(filter(None, ends), default=None)})
+
+    @property
+    def _next(self) -> KeyPair:
+        return KeyPair(self.secret.data.get("next.crt", ""), self.secret.data.get("next.key", ""))
+
+    @property
+    def _authority(self) -> str:
+        return next(iter(pki.certificates_in(self.secret.pair.cert_pem)), "")
+
+    def _behind(self, now: datetime) -> list[str]:
+        """Nodes that run with a valid certificate of another CA."""
+        in_use = {name: one.among_peers for name, one in self._running.items()}
+        return [name for name, keys in in_use.items() if keys.issuer != self._authority and keys.not_after > now]
+
+    def _life(self) -> Life | None:
+        """A successor's age counts from when it took over."""
+        life = self.secret.life
+        return life and Life(max(life.since, self.secret.history.latest or life.since), life.ends)
+
+    def _renew_at(self) -> datetime | None:
+        life = self._life()
+        return self._policy.renew_at(Subject.QUORUM_CA, life, self._context.clock()) if life else None
+
+    def _new(self, now: datetime, lifetimes: int) -> KeyPair:
+        lifetime = self._policy.lifetime(Subject.QUORUM_CA) * lifetimes
+        return new_authority(self._cluster.name, Subject.QUORUM_CA, now, lifetime)
+
+    def _leaf(self, known: Sequence[KeyPair], common_name: str, wanted: frozenset[str]) -> KeyPair:
+        """The first known certificate if it will do, or a new one; one of a former CA while nodes would refuse that."""
+        now, authority = self._context.clock(), self.secret.pair
+        for pair in () if self.settled else known:
+            if (keys := pki.in_use(pair, bundle(*self._trust.former))) and keys.issuer and keys.not_after > now:
+                return pair
+        if known and not certificates.why_renew(pki.inspect(known[0], authority.cert_pem), common_name, wanted, now):
+            return known[0]
+        return pki.issue(authority, common_name, wanted, now, _AS_ITS_CA)

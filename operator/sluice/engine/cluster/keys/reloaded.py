@@ -1,0 +1,217 @@
+"""Keys of a cluster whose brokers reload them. Each write relies only on those before it, so any may be the last."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import replace
+from datetime import UTC, datetime
+
+from sluice.api.certificates import KeysStatus, KeyStatus, Subject
+from sluice.api.reasons import Reason
+from sluice.engine.cluster.clients_ca import ClientsIssuer
+from sluice.engine.cluster.keys.authority import WantedAuthority, as_data, bundle, life_of, unusable
+from sluice.engine.cluster.keys.company_ca import CompanyAuthorities
+from sluice.engine.cluster.keys.company_listeners import ListenerCertificates, Presented
+from sluice.engine.cluster.keys.listener_files import BrokerWants, Held, ListenerFiles
+from sluice.engine.cluster.keys.listeners_ca import ListenersAuthority
+from sluice.engine.cluster.keys.quorum import Quorum
+from sluice.engine.cluster.keys.report import files_view, loading, measure
+from sluice.engine.cluster.keys.trust_bundle import listeners_roots
+from sluice.engine.cluster.keys.view import KeysView
+from sluice.engine.cluster.objects import ClusterObjects
+from sluice.engine.runtime.errors import UserError
+from sluice.engine.runtime.reconciler import Context
+from sluice.kube import pki
+from sluice.kube.pki import KeyPair
+from sluice.manifests import names, node_files
+from sluice.manifests.metadata import Body, decode
+from sluice.manifests.node import Node
+from sluice.plan import certificates
+from sluice.plan.certificates import KeysInUse
+from sluice.plan.cluster.addresses import Addresses
+from sluice.plan.cluster.keys.schedule import Life, Policy
+from sluice.plan.problem import Problem
+
+
+class ReloadedKeys:
+    """Three CAs, the operator's certificates, and the files of the nodes."""
+
+    reloads = True
+
+    def __init__(self, context: Context, objects: ClusterObjects, files: ListenerFiles) -> None:
+        self._context = context
+        self._objects = objects
+        self._cluster = objects.cluster
+        self._policy = Policy.of(objects.cluster.spec)
+        self._files = files
+        self._quorum = Quorum(context, objects)
+        self._company = CompanyAuthorities(objects, context.clock())
+        self._presented = Presented()
+        self._ca = ListenersAuthority(
+            context, objects, lambda trusted: "".join([self._company.above(trusted), *listeners_roots(objects)])
+        )
+        self._clients_ca = WantedAuthority(
+            context, objects, names.clients_ca_secret(objects.cluster.name), Subject.CLIENTS_CA
+        )
+        self._trusted_clients = ""
+
+    async def ensure_authorities(self) -> None:
+        """Take the next step with each CA, by what brokers show in handshakes.
+
+        Raises:
+            UserError: there is no CA that can sign.
+        """
+        await self._company.ensure()
+        now, ca, issuer = self._context.clock(), self._ca, ClientsIssuer(self._context, self._objects, pruning=True)
+        if ca.signing is None and not ca.wanted.secret.exists and self._files.all():
+            raise UserError(
+                Reason.IDENTITY_MISMATCH,
+                f"Secret {ca.wanted.secret.name} with the CA that brokers and clients trust is missing, and so is its"
+                f" copy in {ca.issuer.name}: restore one of them from a backup, or create Secret"
+                f" {ca.wanted.secret.name} with another CA",
+            )
+        wanted = await ca.wanted.ensure(ca.signing)
+        for_clients = await self._clients_ca.ensure(issuer.pair)
+        await self._files.confirm(wanted, for_clients)
+        brokers = self._files.all()
+        ends = [life.last_moment for held in brokers if (life := life_of(held.pair.cert_pem))]
+        await ca.hand_over(wanted, [held.keys(wanted) for held in brokers], min(ends, default=None))
+        # Users' certificates end with their CA: one broker that is down must not lock them out of all the others.
+        signs = life_of(issuer.pair.cert_pem) if issuer.pair else None
+        patient = signs is None or now < signs.last_moment
+        in_use = [_among_clients(held, for_clients) for held in brokers if held.loaded or patient]
+        self._trusted_clients = bundle(await issuer.hand_over(for_clients, in_use))
+        if (history := ca.issuer.due(None, now)) is not None and ca.signing is not None:
+            await ca.issuer.write({}, history)
+        await self._quorum.ensure()
+        await self._ensure_operator()
+
+    @property
+    def settled(self) -> bool:
+        """Whether a new node could join: all others would accept its certificates."""
+        return self._quorum.settled and self._ca.signing is not None
+
+    @property
+    def node_ends(self) -> dict[str, datetime]:
+        """Expiry of the first certificate that each node is known to run with, by the node's name."""
+        ends = self._quorum.node_ends
+        return ends | {name: min(end, ends.get(name, end)) for name, end in self._files.presented_ends.items()}
+
+    async def tls_secrets(
+        self, nodes: Sequence[Node], _hosts: Mapping[int, frozenset[str]], kept: Collection[int]
+    ) -> dict[int, Body]:
+        """The Secret that each node is to start with, by id: its keys for the quorum."""
+        if self._quorum.error is not None:
+            return self._quorum.as_started(nodes)
+        now = self._context.clock()
+        expired = {name: end for name, end in self._files.presented_ends.items() if end <= now}
+        pairs = await self._quorum.ensure_nodes(nodes, kept, expired)
+        owner, trusted = self._cluster.owner_reference(), self._quorum.trusted
+        return {node.id: node_files.quorum_secret(node, pairs[node.id], trusted, owner) for node in nodes}
+
+    async def presented(self, brokers: Sequence[Node], where: Addresses) -> Presented:
+        """Listeners' own certificates."""
+        reloaded = all(held.loaded for held in self._files.all())
+        own = ListenerCertificates(self._context, self._objects)
+        self._presented = await own.ensure(brokers, where, reloaded=reloaded)
+        return self._presented
+
+    async def ensure_listeners(self, wants: Sequence[BrokerWants]) -> None:
+        """Write the files that brokers reload."""
+
+        def leaf(broker: int, held: Held | None, hosts: frozenset[str], changed: bool) -> KeyPair:
+            return self._company.chained(self._leaf(broker, held, hosts, changed), self._ca.trusted)
+
+        trusted = node_files.truststores(self._ca.trusted, self._trusted_clients)
+        await self._files.ensure(wants, trusted, leaf, self._ca.issuer.history.number)
+
+    def view(self) -> KeysView:
+        """The result of this look."""
+        now = self._context.clock()
+        status = KeysStatus(
+            certificates=self._certificates_status(),
+            ca=self._ca.status(),
+            clients_ca=self._clients_status(),
+            quorum_ca=self._quorum.status(),
+        )
+        secrets = (self._ca.issuer, self._ca.wanted.secret, self._clients_ca.secret, self._quorum.secret)
+        measure(self._context, self._objects, status, self._files, self._presented.lives)
+        view = replace(files_view(self._files, now), awaited=[*self._presented.notes, *self._company.notes()])
+        return view.with_authorities(
+            status,
+            {one.subject: one.history.unaudited(one.before) for one in secrets},
+            [
+                *self._company.problems,
+                *self._ca.wanted.problems,
+                *self._clients_ca.problems,
+                *(Problem(one.reason, one.message) for one in [self._quorum.error] if one),
+                *([] if self._quorum.error else self._quorum.secret.unkept_lifetime()),
+            ],
+            now,
+        )
+
+    async def _ensure_operator(self) -> None:
+        """Its certificate has the usual year, since every new one makes it connect again."""
+        now, signing, name = self._context.clock(), self._ca.signing, names.operator_secret(self._cluster.name)
+        held = decode(self._objects.get("Secret", name))
+        pair = before = KeyPair(held.get("tls.crt", ""), held.get("tls.key", ""))
+        if signing is not None:
+            since, asked = pki.start_of(pair.cert_pem), self._ca.issuer.history.latest
+            why = certificates.why_renew(pki.inspect(pair, signing.cert_pem), names.OPERATOR_PRINCIPAL, (), now)
+            if why or (since and asked and since < asked.replace(microsecond=0)):
+                pair = pki.issue(signing, names.OPERATOR_PRINCIPAL, (), now)
+        elif not pair.cert_pem:
+            pair = next((one.pair for one in self._files.all()), pair)  # brokers accept each other's
+        trusted = bundle(self._ca.trusted, self._company.above(self._ca.trusted))
+        data = {**held, **as_data(pair, "tls"), "ca.crt": trusted}
+        if self._quorum.error is None:
+            known = [KeyPair(held.get("quorum.crt", ""), held.get("quorum.key", "")), before]
+            data |= {**as_data(self._quorum.for_operator(known), "quorum"), "quorum-ca.crt": self._quorum.trusted}
+        await self._objects.ensure(self._objects.owned_secret(name, data))
+        if data != held:
+            self._context.clusters.changed(self._cluster.key)
+
+    def _leaf(self, _broker: int, held: Held | None, hosts: frozenset[str], changed: bool) -> KeyPair:
+        now, signing = self._context.clock(), self._ca.signing
+        if signing is None:
+            if held is None:
+                raise unusable(self._ca.issuer.name, "the CA that brokers trust is missing, and a broker needs it")
+            return held.pair
+        if held is not None and not changed:
+            facts, renew_at = pki.inspect(held.pair, signing.cert_pem), self._renew_at(held)
+            fits = facts is not None and not certificates.why_renew(
+                facts, names.NODE_PRINCIPAL, hosts, facts.not_before
+            )
+            if fits and renew_at is not None and now < renew_at:
+                return held.pair
+        return pki.issue(signing, names.NODE_PRINCIPAL, hosts, now, self._policy.lifetime(Subject.CERTIFICATES))
+
+    def _renew_at(self, held: Held) -> datetime | None:
+        life, signing = life_of(held.pair.cert_pem), self._ca.signing
+        if life is None:
+            return None
+        if signing is not None and life.ends == pki.end_of(signing.cert_pem):
+            # It ends with its CA, and so would the next: renewals would come at ever shorter intervals.
+            life = Life(life.since, life.since + self._policy.lifetime(Subject.CERTIFICATES))
+        return self._policy.renew_at(Subject.CERTIFICATES, life, self._context.clock())
+
+    def _certificates_status(self) -> KeyStatus:
+        brokers = self._files.all()
+        lives = filter(None, (life_of(held.pair.cert_pem) for held in brokers))
+        renew_at = min(filter(None, map(self._renew_at, brokers)), default=None)
+        oldest = min(lives, key=lambda life: life.ends, default=None)
+        status = self._ca.issuer.status(oldest, renew_at, loading(self._files))
+        return status.model_copy(update={"signs_at": self._presented.switch_at})
+
+    def _clients_status(self) -> KeyStatus:
+        issuer = ClientsIssuer(self._context, self._objects)
+        waits = issuer.pair != self._clients_ca.secret.pair and not self._clients_ca.problems
+        status = self._clients_ca.status("the new CA signs as soon as every broker trusts it" if waits else None)
+        return status.model_copy(update={"former_trusted_until": issuer.former_until})
+
+
+def _among_clients(held: Held, wanted: KeyPair) -> KeysInUse:
+    """The clients' CAs that a broker trusts. The wanted one counts only once the broker has shown its files."""
+    trusts = frozenset(pki.certificates_in(held.files.get("clients-ca.pem", "")))
+    keys = KeysInUse(trusts, None, datetime.max.replace(tzinfo=UTC))
+    return keys if held.loaded else replace(keys, trusts=trusts.difference(pki.certificates_in(wanted.cert_pem)[:1]))

@@ -1,0 +1,86 @@
+"""The report on brokers' files: which aren't loaded yet, and when they expire."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from datetime import datetime, timedelta
+from typing import Final
+
+from sluice.api.certificates import KeysStatus
+from sluice.api.reasons import Reason
+from sluice.engine.cluster.keys.listener_files import Held, ListenerFiles
+from sluice.engine.cluster.keys.view import KeysView
+from sluice.engine.cluster.objects import ClusterObjects
+from sluice.engine.runtime.reconciler import Context
+from sluice.kube import pki
+from sluice.manifests import labels, names
+from sluice.manifests.metadata import decode
+from sluice.plan.cluster.keys.schedule import Life
+from sluice.plan.problem import Problem
+from sluice.plan.text import named
+
+_SOON: Final = 1.0
+_LATER: Final = 10.0
+_USUAL: Final = timedelta(seconds=30)
+"""Time in which a broker usually has its files."""
+_OVERDUE: Final = timedelta(minutes=3)
+"""Twice the time that a kubelet takes to update a mounted Secret if nobody hurries it."""
+
+
+def files_view(files: ListenerFiles, now: datetime) -> KeysView:
+    """The view of the brokers' files."""
+    unloaded = {held.node: _unloaded_since(held, now) for held in files.all() if not held.loaded}
+    serving = {held.node for held in files.all() if held.id in files.asked}
+    problems = [
+        Problem(
+            Reason.CERTIFICATES_NOT_LOADED,
+            f"{node} hasn't loaded its new certificates: {files.failures[node]}. Look for the cause in the log of its "
+            f"pod. A restart loads them too: delete pod {names.pod(node)}",
+            waiting=True,
+        )
+        for node, since in unloaded.items()
+        if node in serving and node in files.failures and now - since > _OVERDUE
+    ]
+    again = min((_SOON if now - since < _USUAL else _LATER for since in unloaded.values()), default=math.inf)
+    return KeysView(unloaded=unloaded, reload=files.asked, problems=[*files.problems, *problems], again=again)
+
+
+def _unloaded_since(held: Held, now: datetime) -> datetime:
+    try:
+        return datetime.fromisoformat(held.note(labels.UNLOADED_ANNOTATION) or "").astimezone(now.tzinfo)
+    except ValueError:
+        return now - _OVERDUE * 2
+
+
+def loading(files: ListenerFiles) -> str | None:
+    """The brokers that haven't shown their files, in words."""
+    unloaded = [held.node for held in files.all() if not held.loaded]
+    return f"{named('broker', unloaded, 'load')} new certificates" if unloaded else None
+
+
+def measure(
+    context: Context, objects: ClusterObjects, status: KeysStatus, files: ListenerFiles, provided: Mapping[str, Life]
+) -> None:
+    """Export when certificates expire, and when they are renewed. ``provided``: listeners' own, by their Secret."""
+    cluster, metrics = objects.cluster, context.metrics
+    own = names.operator_secret(cluster.name)
+    ends = {own: pki.end_of(decode(objects.get("Secret", own)).get("tls.crt", ""))}
+    renewals = {own: status.ca.renew_at}
+    for secret, subject in (
+        (names.cluster_ca_secret(cluster.name), status.ca),
+        (names.clients_ca_secret(cluster.name), status.clients_ca),
+        (names.quorum_ca_secret(cluster.name), status.quorum_ca),
+    ):
+        ends[secret], renewals[secret] = subject.expires, subject.renew_at
+    for held in files.all():
+        secret = names.listeners_secret(held.node)
+        ends[secret] = files.presented_ends.get(held.node) or pki.end_of(held.pair.cert_pem)
+        renewals[secret] = status.certificates.renew_at if held.loaded else _unloaded_since(held, context.clock())
+    for secret, life in provided.items():
+        # (Later than Sluice and cert-manager renew theirs, so that the alert means that something is wrong.)
+        ends[secret], renewals[secret] = life.ends, life.since + (life.ends - life.since) * 3 / 4
+    whose = (cluster.key.kind, cluster.namespace, cluster.name)
+    for gauge, times in ((metrics.certificate_end, ends), (metrics.certificate_renewal, renewals)):
+        values: dict[tuple[str, ...], float] = {(*whose, name): at.timestamp() for name, at in times.items() if at}
+        metrics.replace(cluster.key, gauge, values)

@@ -1,0 +1,162 @@
+"""Keeps the public keys of tokens' issuers current in the ConfigMap that brokers mount.
+
+Brokers never ask an issuer themselves, so they start and accept tokens while it is down.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import ssl
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Final, TypeVar
+
+import aiohttp
+
+from sluice.api.listener import Listener
+from sluice.api.objects import Key
+from sluice.api.tokens import Oidc
+from sluice.engine.cluster.objects import ClusterObjects
+from sluice.engine.runtime.reconciler import Context
+from sluice.kube.errors import KubeError
+from sluice.manifests import names
+from sluice.manifests.metadata import decode
+from sluice.manifests.tokens import keys_config_map
+from sluice.observability.http_pages import FetchError, fetch
+from sluice.plan.cluster.token_keys import (
+    KeyFiles,
+    Published,
+    UnusableError,
+    issuer_in,
+    key_files,
+    keys_url,
+    public_keys,
+)
+from sluice.plan.cluster.token_listeners import ISSUER_KEY, files_named
+from sluice.plan.token_realms import token_listeners
+
+T = TypeVar("T")
+_DISCOVERY: Final = "/.well-known/openid-configuration"
+_FRESH_SECONDS: Final = 30.0
+"""Age up to which an answer is used again. A cluster is looked at every minute, and more often during a restart."""
+_ANSWER_SECONDS: Final = 10.0
+_PATIENCE_SECONDS: Final = 1.0
+"""Time that a look waits for issuers. A later answer causes another look."""
+
+
+@dataclass(frozen=True)
+class _Reading:
+    """A request to a listener's issuer, and the answer to the request before it."""
+
+    listener: Listener
+    begun: datetime
+    task: asyncio.Task[Published | str]
+    former: Published | str | None
+
+    @property
+    def answer(self) -> Published | str | None:
+        return self.task.result() if self.task.done() else self.former
+
+
+class TokenKeys:
+    """Reads issuers' keys beside the looks at clusters, so that a slow issuer delays no failover."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self._readings: dict[Key, dict[str, _Reading]] = {}
+
+    def forget(self, key: Key) -> None:
+        """Stop reading for a cluster."""
+        for reading in self._readings.pop(key, {}).values():
+            reading.task.cancel()
+
+    async def ensure(self, objects: ClusterObjects) -> KeyFiles:
+        """Write the ConfigMap, or delete it once no node needs it. A cluster without tokens costs no request."""
+        cluster, present = objects.cluster, keys_in(objects)
+        readings = await self._read(cluster.key, token_listeners(cluster), issuer_known=ISSUER_KEY in present)
+        in_use = [
+            file
+            for body in objects.all("ConfigMap")
+            for file in files_named((body.get("data") or {}).get("server.properties", ""))
+        ]
+        files = key_files([(reading.listener, reading.answer) for reading in readings], present, in_use)
+        if files.data:
+            await objects.ensure(
+                keys_config_map(cluster.name, cluster.namespace, files.data, cluster.owner_reference())
+            )
+        elif (body := objects.get("ConfigMap", names.token_keys(cluster.name))) is not None:
+            await objects.delete(body)
+        return files
+
+    async def _read(self, key: Key, listeners: list[Listener], *, issuer_known: bool) -> list[_Reading]:
+        before, now = self._readings.get(key, {}), self._context.clock()
+        readings, begun = {}, []
+        for listener in listeners:
+            last = before.get(listener.name)
+            last = last if last is not None and last.listener == listener else None
+            if last is None or (last.task.done() and not 0 <= (now - last.begun).total_seconds() < _FRESH_SECONDS):
+                task = asyncio.create_task(self._published(key.namespace, listener.oidc), name="keys of tokens")
+                last = _Reading(listener, now, task, last.answer if last else None)
+                begun.append(last)
+            readings[listener.name] = last
+        for name, reading in before.items():
+            if readings.get(name) is not reading:
+                reading.task.cancel()
+        self._readings[key] = readings
+        # The API server's issuer is part of the nodes' configuration: to learn it later would restart them.
+        if not issuer_known and (first := [one.task for one in begun if one.listener.oidc is None]):
+            await asyncio.wait(first)
+        if begun:
+            _, late = await asyncio.wait([one.task for one in begun], timeout=_PATIENCE_SECONDS)
+            for task in late:
+                task.add_done_callback(lambda _: self._context.enqueue(key))
+        return list(readings.values())
+
+    async def _published(self, namespace: str, oidc: Oidc | None) -> Published | str:
+        """The issuer's keys, or why they can't be read."""
+        try:
+            return await (self._of_kubernetes() if oidc is None else self._of_issuer(namespace, oidc))
+        except (KubeError, UnusableError) as error:
+            return str(error)
+
+    async def _of_kubernetes(self) -> Published:
+        kube = self._context.kube
+        return Published(issuer_in(await kube.page(_DISCOVERY)), public_keys(await kube.page("/openid/v1/jwks")))
+
+    async def _of_issuer(self, namespace: str, oidc: Oidc) -> Published:
+        connector = aiohttp.TCPConnector(ssl=await self._trusted(namespace, oidc))
+        async with aiohttp.ClientSession(
+            connector=connector, timeout=aiohttp.ClientTimeout(total=_ANSWER_SECONDS)
+        ) as session:
+            discovery = oidc.issuer.removesuffix("/") + _DISCOVERY
+            if (url := oidc.jwks_uri) is None:
+                url = await _page(session, discovery, lambda answer: keys_url(answer, oidc.issuer))
+            return Published(oidc.issuer, await _page(session, url, public_keys))
+
+    async def _trusted(self, namespace: str, oidc: Oidc) -> ssl.SSLContext | bool:
+        reference = oidc.ca_secret_ref
+        if reference is None:
+            return True
+        pem = decode(await self._context.kube.get("v1", "Secret", namespace, reference.name)).get(reference.key)
+        if not pem:
+            raise UnusableError(f"Secret {reference.name} is missing, or has no key {reference.key}")
+        try:
+            return ssl.create_default_context(cadata=pem)
+        except (ssl.SSLError, ValueError, TypeError) as error:
+            raise UnusableError(f"{reference.key} of Secret {reference.name} has no certificate in PEM") from error
+
+
+def keys_in(objects: ClusterObjects) -> Mapping[str, str]:
+    """Data of the cluster's ConfigMap with keys; empty if there is none."""
+    return (objects.get("ConfigMap", names.token_keys(objects.cluster.name)) or {}).get("data") or {}
+
+
+async def _page(session: aiohttp.ClientSession, url: str, read: Callable[[bytes], T]) -> T:
+    try:
+        status, answer = await fetch(session, url, ())
+        if status != 200:
+            raise UnusableError(f"it answers with status {status}")
+        return read(answer)
+    except (FetchError, UnusableError) as error:
+        raise UnusableError(f"{url}: {error}") from error

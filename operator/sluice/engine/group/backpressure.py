@@ -1,0 +1,169 @@
+"""The step that decides how far a group slows its producers. It writes only the group's status; Users follow that."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from typing import Final
+
+from sluice.api.backpressure import Backpressure, BackpressureStatus, Cause
+from sluice.api.base import ConditionType
+from sluice.api.objects import Cluster, ConsumerGroup, Key, User
+from sluice.api.reasons import Reason
+from sluice.api.storage_status import Room
+from sluice.engine.group.step import Departure, Observed, Report, Reports, Scan
+from sluice.engine.group.write_rates import LONGEST, SHORTEST, WriteRates
+from sluice.engine.runtime.bulk import readable
+from sluice.engine.runtime.conditions import condition, write_fields
+from sluice.engine.runtime.reconciler import Context
+from sluice.kafka.errors import KafkaError
+from sluice.plan.backpressure.quota import STEP, floor_of, named_users, own_rate
+from sluice.plan.backpressure.report import obstacle, summary, unwatched
+from sluice.plan.backpressure.steps import Producer, Situation, in_force, next_step, slowed_users, waiting_time
+from sluice.plan.backpressure.write_rate import also_writes
+from sluice.plan.user.changes import desired_acls, user_name
+
+_AHEAD: Final = timedelta(seconds=45)
+"""Time before the first step from which rates are measured."""
+
+
+@dataclass(frozen=True)
+class _Look:
+    """A group with backpressure in one scan; ``users`` are those that it may slow, ``problems`` about the others."""
+
+    observed: Observed
+    wanted: Backpressure
+    before: BackpressureStatus
+    situation: Situation
+    users: dict[Key, User]
+    problems: dict[Key, str]
+
+    def to_measure(self, now: datetime) -> list[User]:
+        """Users that are about to be slowed, or may be released."""
+        slowed = {Key("User", user.namespace, user.name) for user in slowed_users(self.before)}
+        if self.situation.cause is None:
+            return [user for key, user in self.users.items() if key in slowed]
+        start = (self.before.behind_since or now) + waiting_time(self.wanted)
+        soon = self.situation.disk_low or now >= start - _AHEAD
+        return [user for key, user in self.users.items() if soon and key not in slowed]
+
+
+class BackpressureStep:
+    """See `sluice.engine.group.step.Step`. It asks Kafka only while a cause is present, or Users are slowed."""
+
+    fields = ("backpressure",)
+    conditions = (ConditionType.BACKPRESSURE,)
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self._rates = WriteRates()
+        self._lags: dict[Key, list[tuple[datetime, int]]] = {}
+        """Recent lag of each group in records, the oldest first."""
+
+    def wants(self, group: ConsumerGroup) -> bool:
+        """Whether the group has backpressure."""
+        return group.spec.backpressure is not None
+
+    async def run(self, scan: Scan) -> Reports:
+        """The next step of each group."""
+        looks = [self._look(scan, one, wanted) for one in scan.groups if (wanted := one.group.spec.backpressure)]
+        users = {user.key: user for look in looks for user in look.to_measure(scan.now)}
+        try:
+            errors = await self._rates.measure(scan, list(users.values()))
+        except KafkaError as error:  # limits rise and end without a rate, too
+            errors = dict.fromkeys(users, error)
+        return {look.observed.key: self._report(scan, look, errors) for look in looks}
+
+    async def leave(self, key: Key, group: ConsumerGroup | None, why: Departure) -> None:
+        """Forget the group, and remove its limits from the status. Users notice a pause or deletion by themselves."""
+        self._lags.pop(key, None)
+        if group is not None and not group.deleting and group.status.backpressure is not None:
+            kept = [one.manifest() for one in group.status.conditions if one.type != self.conditions[0].value]
+            await write_fields(self._context, group, {"backpressure": None, "conditions": kept})
+
+    def _look(self, scan: Scan, observed: Observed, wanted: Backpressure) -> _Look:
+        group = observed.group
+        before = in_force(group.status.backpressure, scan.now)
+        causes = wanted.causes or list(Cause)
+        verdict = observed.verdict if Cause.LAG in causes else None
+        situation = Situation(
+            behind=False if verdict is None else None if verdict.within is None else not verdict.within,
+            disk_low=Cause.DISK in causes and _disk_low(scan.cluster, before),
+            lag=sum(lag.records or 0 for lag in observed.lags.values()),
+            lag_change=self._lag_change(observed, scan.now),
+            near=verdict is not None and _near(observed),
+        )
+        users, problems = {}, {}
+        for key in named_users(wanted, group.namespace):
+            user = readable(self._context, key)
+            if (problem := obstacle(key, user, group, read_only=scan.read_only)) is not None:
+                problems[key] = problem
+            elif user is not None:
+                users[key] = user
+        return _Look(observed, wanted, before, situation, users, problems)
+
+    def _lag_change(self, observed: Observed, now: datetime) -> float | None:
+        """Growth of the lag a second since a step ago, or the first measurement; None if a partition's is unknown."""
+        records = [lag.records for lag in observed.lags.values() if lag.records is not None]
+        if len(records) < len(observed.lags) or not observed.lags:
+            return None
+        known = [(at, lag) for at, lag in self._lags.get(observed.key, ()) if now - at <= LONGEST]
+        while len(known) > 1 and now - known[1][0] >= STEP:
+            del known[0]
+        self._lags[observed.key] = [*known, (now, sum(records))]
+        then, former = known[0] if known else (now, 0)
+        return (sum(records) - former) / (now - then).total_seconds() if now - then >= SHORTEST else None
+
+    def _report(self, scan: Scan, look: _Look, errors: Mapping[Key, KafkaError]) -> Report:
+        group = look.observed.group
+        producers = self._producers(scan, look)
+        state = next_step(look.wanted, look.before, look.situation, producers, scan.now)
+        whys = dict.fromkeys(errors[user.key].message for user in look.to_measure(scan.now) if user.key in errors)
+        notes = [unwatched(look.wanted, group, scan.cluster)]
+        notes += [f"Sluice can't measure how fast Users write: {why}" for why in whys]
+        reason, message = summary(look.wanted, state, look.situation, producers, scan.now, list(filter(None, notes)))
+        slows = bool(slowed_users(state))
+        former = next((one for one in group.status.conditions if one.type == self.conditions[0].value), None)
+        was_slowing = bool(slowed_users(group.status.backpressure or BackpressureStatus()))
+        if slows and not was_slowing:
+            self._context.events.publish(group, "Warning", Reason.SLOWED, message)
+        elif was_slowing and not slows:
+            self._context.events.publish(group, "Normal", Reason.RELEASED, message)
+        elif reason is Reason.CANNOT_SLOW and former is not None and former.reason != reason.value:
+            self._context.events.publish(group, "Warning", reason, message)
+        return Report({"backpressure": state}, [condition(self.conditions[0], slows, reason, message)])
+
+    def _producers(self, scan: Scan, look: _Look) -> Sequence[Producer]:
+        group, external = look.observed.group, scan.cluster.spec.external is not None
+
+        def producer(user: User) -> Producer:
+            slowed = user.status.slowed
+            return Producer(
+                key=user.key,
+                floor=floor_of(user, look.wanted),
+                also_writes=also_writes(desired_acls(user.spec, user_name(user)), group.spec.topics, external=external),
+                rate=self._rates.rate(user.key, scan.now),
+                limit=slowed.bytes_per_second if slowed is not None and slowed.lowered_at else own_rate(user),
+            )
+
+        return [
+            producer(look.users[key]) if key in look.users else Producer(key, problem=look.problems[key])
+            for key in named_users(look.wanted, group.namespace)
+        ]
+
+
+def _disk_low(cluster: Cluster, before: BackpressureStatus) -> bool | None:
+    """Whether a disk is nearly full. A paused cluster doesn't measure them: its status may be of any age."""
+    if cluster.paused or not cluster.status.storage:
+        return None if before.cause is Cause.DISK else False
+    return any(disk.room is Room.LOW for disk in cluster.status.storage)
+
+
+def _near(observed: Observed) -> bool:
+    """Whether the lag is above half of the objective."""
+    objective, lags = observed.group.spec.lag_objective, observed.lags.values()
+    records = sum(lag.records or 0 for lag in lags)
+    seconds = max((lag.seconds or 0.0 for lag in lags), default=0.0)
+    limits = ((records, objective.max_records), (seconds, objective.max_seconds)) if objective else ()
+    return any(limit is not None and lag > limit / 2 for lag, limit in limits)

@@ -1,0 +1,63 @@
+"""The step that keeps the error budget of a lag objective."""
+
+from __future__ import annotations
+
+from datetime import datetime
+from typing import Final
+
+from sluice.api.base import ConditionType
+from sluice.api.objects import ConsumerGroup, Key
+from sluice.engine.group.objective import metric_labels, report_of
+from sluice.engine.group.step import Departure, Observed, Report, Reports, Scan
+from sluice.engine.runtime.bulk import paced
+from sluice.engine.runtime.conditions import write_fields
+from sluice.engine.runtime.reconciler import Context
+from sluice.plan.group.budget import WINDOWS, breaches_after, budget_of, budget_verdict
+from sluice.plan.group.lag import condition_of, unknown_since
+
+_WINDOW_LABELS: Final = tuple((name,) for name in WINDOWS)
+
+
+class BudgetStep:
+    """Records breaches in the status, so that they outlast the operator, and reports burn rates from them."""
+
+    fields = ("breaches",)
+    conditions = (ConditionType.WITHIN_ERROR_BUDGET,)
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+
+    def wants(self, group: ConsumerGroup) -> bool:
+        """See `Step`."""
+        return _target(group) is not None or condition_of(group, ConditionType.WITHIN_ERROR_BUDGET) is not None
+
+    async def run(self, scan: Scan) -> Reports:
+        """See `Step`."""
+        return {observed.key: self._report(observed, scan.now) async for observed in paced(scan.groups)}
+
+    async def leave(self, key: Key, group: ConsumerGroup | None, why: Departure) -> None:
+        """End the breach of a paused group, whose lag nobody measures."""
+        if group is not None and why is Departure.PAUSED and any(one.end is None for one in group.status.breaches):
+            ended = breaches_after(
+                group.status.breaches, None, self._context.clock(), unknown_since=unknown_since(group)
+            )
+            await write_fields(self._context, group, {"breaches": [breach.manifest() for breach in ended]})
+
+    def _report(self, observed: Observed, now: datetime) -> Report:
+        group, metrics, target = observed.group, self._context.metrics, _target(observed.group)
+        if target is None or observed.verdict is None:
+            metrics.group_burn_rate.forget(group.key)
+            metrics.group_budget_left.forget(group.key)
+            return Report()
+        breaches = breaches_after(
+            group.status.breaches, observed.verdict.within, now, unknown_since=unknown_since(group)
+        )
+        budget, labels = budget_of(breaches, target, now), metric_labels(observed)
+        metrics.set_bulk(group.key, metrics.group_burn_rate, labels, _WINDOW_LABELS, tuple(budget.rates.values()))
+        metrics.set_bulk(group.key, metrics.group_budget_left, labels, ((),), (budget.left,))
+        verdict = budget_verdict(budget, target)
+        return Report({"breaches": breaches}, report_of(self._context, group, self.conditions[0], verdict).conditions)
+
+
+def _target(group: ConsumerGroup) -> float | None:
+    return None if group.spec.lag_objective is None else group.spec.lag_objective.target_percent

@@ -1,0 +1,248 @@
+"""The step that measures the dead-letter topics of groups."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from datetime import UTC, datetime
+from typing import Final
+
+from sluice.api.base import Condition, ConditionType
+from sluice.api.group_dead_letters import DeadLetters, DeadLettersReport, DeadLettersStatus
+from sluice.api.group_lag import REPORT_ANNOTATION
+from sluice.api.objects import ConsumerGroup, Key
+from sluice.api.reasons import Reason
+from sluice.engine.group.dead_letter_reader import latest_reasons
+from sluice.engine.group.objective import metric_labels
+from sluice.engine.group.step import Departure, Observed, Report, Reports, Scan
+from sluice.engine.runtime.bulk import each
+from sluice.engine.runtime.conditions import condition, stamp
+from sluice.engine.runtime.errors import WaitingError
+from sluice.engine.runtime.reconciler import Context
+from sluice.kafka.errors import Answers, KafkaRefusedError
+from sluice.plan.group import dead_letters
+from sluice.plan.group.dead_letter_reasons import frequent, withheld
+from sluice.plan.group.dead_letters import HOUR_SECONDS, Mark, Span, Waiting
+from sluice.plan.group.lag import BatchTime, Ends, condition_of
+from sluice.plan.group.start_positions import partitions_of
+from sluice.plan.kafka_types import TopicDescription, TopicPartition
+from sluice.plan.ownership import owners
+
+REASONS_SECONDS: Final = 60.0
+"""Shortest time between two readings of a topic's reasons."""
+_WITHIN: Final = ConditionType.DEAD_LETTERS_WITHIN_LIMIT
+_LAST_SECOND: Final = 253_402_300_799
+"""The end of the year 9999; producers may write any timestamp."""
+
+Ranges = Mapping[int, Ends]
+
+
+@dataclass
+class _Memory:
+    """Observations of one group's dead-letter topic, which save requests."""
+
+    topic_id: str
+    marks: list[Mark] = field(default_factory=list)
+    batches: dict[tuple[TopicPartition, int], BatchTime | None] = field(default_factory=dict)
+    reasons: list[str] = field(default_factory=list)
+    read: tuple[object, ...] = ()
+    """Format and offsets that ``reasons`` are of."""
+    read_at: float = 0.0
+
+
+@dataclass(frozen=True)
+class _Topics:
+    """The dead-letter topics of a scan."""
+
+    described: Answers[str, TopicDescription]
+    starts: Answers[TopicPartition, int]
+    ends: Answers[TopicPartition, int]
+    spans: Mapping[str, Sequence[Span]]
+
+    def of(self, name: str) -> tuple[TopicDescription, Ranges]:
+        """A topic and the ends of all its partitions; raises the error of any of them."""
+        places = partitions_of([name], self.described.found)
+        errors = (answers.errors.get(place) for place in places for answers in (self.starts, self.ends))
+        if (error := self.described.errors.get(name) or next(filter(None, errors), None)) is not None:
+            raise error
+        if name not in self.described.found:
+            message = f"dead-letter topic {name} doesn't exist: create it, or correct spec.deadLetters.topic"
+            raise WaitingError(Reason.TOPIC_NOT_FOUND, message)
+        ranges = {place.partition: Ends(self.starts.found[place], self.ends.found[place]) for place in places}
+        return self.described.found[name], ranges
+
+
+class DeadLettersStep:
+    """Tells number, age, growth and reasons of the dead letters that wait for a Redrive."""
+
+    fields = ("dead_letters",)
+    conditions = (_WITHIN,)
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self._memories: dict[Key, _Memory] = {}
+
+    def wants(self, group: ConsumerGroup) -> bool:
+        """See `Step`."""
+        return group.spec.dead_letters is not None or group.key in self._memories
+
+    async def run(self, scan: Scan) -> Reports:
+        """See `Step`."""
+        wanted = [(one, letters) for one in scan.groups if (letters := one.group.spec.dead_letters) is not None]
+        for key in {one.key for one in scan.groups} - {one.key for one, _ in wanted}:
+            await self.leave(key, None, Departure.GONE)
+        if not wanted:
+            return {}
+        reports: dict[Key, Report | Exception] = {}
+        try:
+            topics = await self._topics(scan, sorted({letters.topic for _, letters in wanted}))
+            answers = await each(wanted, lambda pair: self._report(scan, *pair, topics))
+            reports = dict(zip((one.key for one, _ in wanted), answers, strict=True))
+        finally:
+            for observed, _ in wanted:
+                if not isinstance(reports.get(observed.key), Report):
+                    self._context.metrics.dead_letters_unknown(observed.key)
+        return reports
+
+    async def leave(self, key: Key, group: ConsumerGroup | None, why: Departure) -> None:
+        """See `Step`."""
+        if self._memories.pop(key, None) is not None:
+            self._context.metrics.dead_letters_unknown(key)
+
+    async def _topics(self, scan: Scan, names: Sequence[str]) -> _Topics:
+        described = await scan.admin.each_topic(names)
+        places = partitions_of(names, described.found)
+        starts, ends = await asyncio.gather(
+            scan.admin.each_earliest_offset(places, described.found),
+            scan.admin.each_latest_offset(places, described.found),
+        )
+        jobs = self._context.index.of_cluster(scan.cluster.key, "ReplayJob")
+        return _Topics(described, starts, ends, dead_letters.redriven_spans(jobs))
+
+    async def _report(self, scan: Scan, observed: Observed, letters: DeadLetters, topics: _Topics) -> Report:
+        group, (topic, ranges) = observed.group, topics.of(letters.topic)
+        before = group.status.dead_letters
+        if before is None or before.topic_id != topic.id:
+            before = DeadLettersStatus(topic_id=topic.id)
+        memory = self._memories.get(group.key)
+        if memory is None or memory.topic_id != topic.id:
+            memory = self._memories[group.key] = _Memory(topic.id, reasons=before.reasons or [])
+        known = {int(number): offset for number, offset in (before.redriven or {}).items()}
+        starts = {number: ends.start for number, ends in ranges.items()}
+        redriven = dead_letters.redriven(known, topics.spans.get(topic.id, ()), starts)
+        left = {n: Ends(min(end, redriven.get(n, start)), end) for n, (start, end) in ranges.items()}
+        unread = await _read_times(scan, memory, topic, left)
+        waiting = await _waiting(scan, memory, topic, left)
+        reasons, unshown = (None, unread) if unread else await self._reasons(scan, group, memory, topic, left)
+        self._measure(observed, topic.name, waiting)
+        status = DeadLettersStatus(
+            topic_id=topic.id,
+            redriven={str(number): offset for number, offset in sorted(redriven.items())} or None,
+            oldest=_oldest(memory) if waiting.records else None,
+            reasons=reasons or None,
+            report=_answer(group, before, waiting),
+        )
+        young = memory.marks[0].time > scan.now.timestamp() - HOUR_SECONDS
+        return Report({"dead_letters": status}, [self._judge(group, letters, waiting, unshown, young=young)])
+
+    async def _reasons(
+        self, scan: Scan, group: ConsumerGroup, memory: _Memory, topic: TopicDescription, left: Ranges
+    ) -> tuple[list[str] | None, str | None]:
+        """The frequent reasons, or why they aren't shown."""
+        format_, now = group.spec.dead_letter_format, scan.now.timestamp()
+        if format_ is None:
+            return None, None
+        claims = self._context.index.claiming(scan.cluster.key, "Topic", [topic.name])
+        owner = owners(claims, scan.cluster).get(topic.name)
+        if why := withheld(scan.cluster, group.namespace, topic.name, owner.namespace if owner else None):
+            return None, why
+        if all(start == end for start, end in left.values()):
+            memory.reasons, memory.read = [], ()
+        elif memory.read[:1] != (format_,) or (memory.read[1] != left and now - memory.read_at >= REASONS_SECONDS):
+            memory.reasons = frequent(await latest_reasons(scan.admin, topic, format_, left), memory.reasons)
+            memory.read, memory.read_at = (format_, left), now
+        return memory.reasons, None
+
+    def _measure(self, observed: Observed, topic: str, waiting: Waiting) -> None:
+        metrics, group = self._context.metrics, observed.group
+        labels = (*metric_labels(observed), topic)
+        for gauge, value in (
+            (metrics.dead_letters, waiting.records),
+            (metrics.dead_letter_seconds, waiting.seconds),
+            (metrics.dead_letters_last_hour, waiting.last_hour),
+        ):
+            metrics.replace(group.key, gauge, {} if value is None else {labels: value})
+
+    def _judge(
+        self, group: ConsumerGroup, letters: DeadLetters, waiting: Waiting, unshown: str | None, *, young: bool
+    ) -> Condition:
+        former = condition_of(group, _WITHIN)
+        exceeded = dead_letters.beyond(letters, waiting)
+        if young and former is not None:
+            exceeded |= dead_letters.still_too_fast(letters, waiting, former.message)
+        note = f". Their reasons aren't shown: {unshown}" if unshown else ""
+        if exceeded:
+            message = dead_letters.exceeded_message(letters.topic, exceeded)
+            if former is None or former.status != "False":
+                self._context.events.publish(group, "Warning", Reason.TOO_MANY_DEAD_LETTERS, message)
+            return condition(_WITHIN, False, Reason.TOO_MANY_DEAD_LETTERS, message + note)
+        if letters.max_seconds is not None and waiting.seconds is None:
+            message = f"the age of the dead letters in topic {letters.topic} isn't known"
+            return condition(_WITHIN, None, Reason.DEAD_LETTERS_UNKNOWN, message + note)
+        message = f"the dead letters in topic {letters.topic} exceed no limit"
+        if former is not None and former.status == "False":
+            self._context.events.publish(group, "Normal", Reason.WITHIN_LIMIT, message)
+        return condition(_WITHIN, True, Reason.WITHIN_LIMIT, message + note)
+
+
+async def _read_times(scan: Scan, memory: _Memory, topic: TopicDescription, left: Ranges) -> str | None:
+    """Remember the first waiting batch of each partition; Kafka's refusal, if Sluice may not read the topic."""
+    firsts = [(TopicPartition(topic.name, number), start) for number, (start, end) in left.items() if start < end]
+    memory.batches = {at: batch for at in firsts if (batch := memory.batches.get(at)) and not batch.control}
+    if new := {place: start for place, start in firsts if (place, start) not in memory.batches}:
+        try:
+            found = await scan.admin.batch_times(new, {topic.name: topic})
+        except KafkaRefusedError as error:
+            return error.message.rstrip(".")
+        memory.batches |= {(place, start): found.get(place) for place, start in new.items()}
+    return None
+
+
+async def _waiting(scan: Scan, memory: _Memory, topic: TopicDescription, left: Ranges) -> Waiting:
+    now = scan.now.timestamp()
+    places = {number: TopicPartition(topic.name, number) for number in left}
+    lags = {
+        number: dead_letters.waiting_in(ends, memory.batches.get((places[number], ends.start)), now)
+        for number, ends in left.items()
+    }
+    records = {number: lag.records for number, lag in lags.items() if lag.records}
+    memory.marks = dead_letters.marked(memory.marks, Mark(now, {number: end for number, (_, end) in left.items()}))
+    earlier = {number: memory.marks[0].ends.get(number, 0) for number in records}
+    if memory.marks[0].time > now - HOUR_SECONDS:  # timestamps tell of the time before the first mark
+        times = {places[number]: int((now - HOUR_SECONDS) * 1000) for number in records}
+        for place, found in (await scan.admin.each_offset(times, topics={topic.name: topic})).all().items():
+            if found.offset is not None:
+                earlier[place.partition] = min(earlier[place.partition], found.offset)
+    ages = [lag.seconds for lag in lags.values()]
+    return Waiting(
+        records=sum(records.values()),
+        seconds=None if None in ages else max(filter(None, ages), default=0.0),
+        last_hour=sum(min(size, max(0, left[number].end - earlier[number])) for number, size in records.items()),
+    )
+
+
+def _answer(group: ConsumerGroup, before: DeadLettersStatus, waiting: Waiting) -> DeadLettersReport | None:
+    """The numbers for ``kubectl sluice group show``, once for each of its requests."""
+    request = group.annotations.get(REPORT_ANNOTATION)
+    if request is None:
+        return None
+    if before.report is not None and before.report.request == request:
+        return before.report
+    seconds = None if waiting.seconds is None else int(waiting.seconds)
+    return DeadLettersReport(request=request, records=waiting.records, seconds=seconds, last_hour=waiting.last_hour)
+
+
+def _oldest(memory: _Memory) -> str | None:
+    times = [batch.timestamp_ms // 1000 for batch in memory.batches.values() if batch and not batch.control]
+    return stamp(datetime.fromtimestamp(min(_LAST_SECOND, max(0, min(times))), UTC)) if times else None

@@ -1,0 +1,126 @@
+"""The step that records a group's origin, and deletes the group with its object where that is asked for."""
+
+from __future__ import annotations
+
+import logging
+from typing import Final
+
+from sluice.api.base import ConditionType
+from sluice.api.group import GroupOrigin
+from sluice.api.objects import ConsumerGroup, Key, cluster_key
+from sluice.api.reasons import Reason
+from sluice.api.topic import DeletionPolicy
+from sluice.engine.group.step import Departure, Observed, Report, Reports, Scan
+from sluice.engine.runtime import deletion
+from sluice.engine.runtime.bulk import each
+from sluice.engine.runtime.conditions import condition
+from sluice.engine.runtime.errors import ClusterRefusesNamespaceError, WaitingError
+from sluice.engine.runtime.finalizers import finalizer_of, fresh, hold
+from sluice.engine.runtime.kafka_id import kafka_id
+from sluice.engine.runtime.reconciler import Context
+from sluice.journal.group_snapshots import SnapshotTopic
+from sluice.kafka.errors import KafkaRefusedError
+from sluice.plan.group.deletion import origin_of, protection, why_kept
+from sluice.plan.group.snapshot_schedule import recorded
+from sluice.plan.group.start_positions import group_id
+from sluice.plan.ownership import allows_namespace
+from sluice.plan.tenant.limits import Tenancy
+
+logger = logging.getLogger(__name__)
+
+_KIND: Final = "ConsumerGroup"
+_ORIGIN_ONLY: Final = {origin: Report({"origin": origin}) for origin in (None, *GroupOrigin)}
+
+
+class DeletionStep:
+    """See `sluice.engine.group.step.Step`. It sends no request for a group whose policy is Retain."""
+
+    fields = ("origin",)
+    conditions = (ConditionType.DELETED_WITH_OBJECT,)
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+
+    def wants(self, group: ConsumerGroup) -> bool:
+        """All groups: the origin can be seen only in the first scan, and the policy may be set later."""
+        return True
+
+    async def run(self, scan: Scan) -> Reports:
+        """See `Step.run`."""
+        reports: dict[Key, Report | Exception] = {one.key: _report(scan, one) for one in scan.groups}
+        unheld = [
+            one.group for one in scan.groups if _deletes(one.group) and finalizer_of(_KIND) not in one.group.finalizers
+        ]
+        errors = zip(unheld, await each(unheld, lambda group: hold(self._context, group)), strict=True)
+        return reports | {group.key: error for group, error in errors if error is not None}
+
+    async def leave(self, key: Key, group: ConsumerGroup | None, why: Departure) -> None:
+        """Delete the group and its snapshots, if its object is being deleted and asks for that."""
+        if group is None or why is not Departure.DELETING or not _deletes(group):
+            return
+        if finalizer_of(_KIND) not in group.finalizers:  # done already: somebody else's finalizer holds the object
+            return
+        cluster = cluster_key(group.spec.cluster_ref, group.namespace)
+        for error in (await deletion.leave(self._context, cluster, [], take=[group], undo=self._undo)).values():
+            raise error
+
+    async def _undo(self, groups: list[ConsumerGroup]) -> deletion.Errors:
+        for group in groups:
+            if (why := await self._delete(group)) is not None:
+                message = f"group {group_id(group)} stays: {why}. To delete it, use kafka-consumer-groups.sh --delete"
+                logger.warning("%s: %s", group.key, message)
+                self._context.events.publish(group, "Warning", "GroupKept", message)
+        return {}
+
+    async def _delete(self, group: ConsumerGroup) -> str | None:
+        """Delete the group, then its snapshots; returns why they stay instead."""
+        context, name = self._context, group_id(group)
+        try:
+            cluster = context.clusters.resolve(group.spec.cluster_ref, group.namespace)
+        except ClusterRefusesNamespaceError:
+            return f"its cluster doesn't allow namespace {group.namespace} any more"
+        tenancy = Tenancy(cluster)
+        if not tenancy.may_claim(_KIND, group.namespace, name):
+            return f"spec.tenants of its cluster doesn't give this name to namespace {group.namespace}"
+        admin = await context.clusters.connect(group.spec.cluster_ref, group.namespace)
+        cluster_id = await kafka_id(cluster, admin)
+        rivals = [
+            body
+            for body in context.index.claiming(cluster.key, _KIND, [name])
+            if allows_namespace(cluster, space := body["metadata"]["namespace"])
+            and tenancy.may_claim(_KIND, space, name)
+        ]
+        elsewhere = [
+            body
+            for other in context.index.clusters_of(_KIND)
+            if other != cluster.key and context.index.get(other) is not None
+            for body in context.index.claiming(other, _KIND, [name])
+        ]
+        if (why := why_kept(group, cluster_id, rivals, elsewhere)) is not None:
+            return why
+        current = await fresh(context, group)
+        try:
+            await admin.delete_group(name)
+        except KafkaRefusedError as error:
+            if error.code != "NON_EMPTY_GROUP":
+                raise
+            message = f"group {name} has members, so Kafka doesn't delete it: stop them, or set deletionPolicy: Retain"
+            raise WaitingError(Reason.GROUP_ACTIVE, message) from error
+        logger.warning("%s: group %s is deleted: deletionPolicy is Delete", group.key, name)
+        if (snapshots := recorded(current, cluster_id)) is not None and snapshots.kept:
+            await SnapshotTopic(admin, context.fence).write([], [(group.namespace, one) for one in snapshots.kept])
+        return None
+
+
+def _deletes(group: ConsumerGroup) -> bool:
+    return group.spec.deletion_policy is DeletionPolicy.DELETE
+
+
+def _report(scan: Scan, observed: Observed) -> Report:
+    group = observed.group
+    origin = origin_of(group, scan.cluster_id, absent=observed.absent)
+    if not _deletes(group):
+        return _ORIGIN_ONLY[origin]
+    why = "the cluster is read-only" if scan.read_only else protection(group, origin)
+    reason, message = (Reason.KEPT, f"group {observed.id} will stay in Kafka: {why}") if why else (Reason.READY, "")
+    return Report({"origin": origin}, [condition(ConditionType.DELETED_WITH_OBJECT, why is None, reason, message)])

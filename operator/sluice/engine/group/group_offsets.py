@@ -1,0 +1,58 @@
+"""Positions of groups of both types: committed offsets, or a share group's first unfinished offsets."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+from sluice.api.objects import ConsumerGroup
+from sluice.api.reasons import Reason
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.errors import Answers, KafkaRefusedError
+from sluice.plan.group.lag import Lag
+from sluice.plan.group.share_groups import TOO_OLD, SharePosition, share_lag, share_position
+from sluice.plan.group.start_positions import group_id, partitions_of
+from sluice.plan.kafka_types import TopicPartition
+
+Offsets = dict[TopicPartition, int]
+
+
+class GroupOffsets:
+    """Reads the positions of one cluster's groups. Only share groups cost requests of their own."""
+
+    def __init__(self) -> None:
+        self._shares: dict[str, dict[TopicPartition, SharePosition]] = {}
+
+    def forget(self, name: str) -> None:
+        """Drop what is known of a group id."""
+        self._shares.pop(name, None)
+
+    async def read(self, admin: KafkaAdmin, groups: Sequence[ConsumerGroup]) -> Answers[str, Offsets]:
+        """The position of each group, by its id, in the partitions in which it has one."""
+        plain = {group_id(group): None for group in groups if not group.spec.is_share}
+        shared = [group for group in groups if group.spec.is_share]
+        answers = await self._read_shares(admin, shared) if shared else Answers[str, Offsets]()
+        if plain:
+            answers.add(await admin.each_group_offsets(plain))
+        return answers
+
+    def lags(self, group: ConsumerGroup, from_position: Mapping[TopicPartition, Lag]) -> Mapping[TopicPartition, Lag]:
+        """The lag of a group that was read, given the lag from its positions on."""
+        if not group.spec.is_share:
+            return from_position
+        positions = self._shares.get(group_id(group), {})
+        return {place: share_lag(lag, positions.get(place)) for place, lag in from_position.items()}
+
+    async def _read_shares(self, admin: KafkaAdmin, groups: Sequence[ConsumerGroup]) -> Answers[str, Offsets]:
+        names = sorted({name for group in groups for name in group.spec.topics})
+        topics = (await admin.each_topic(names)).found
+        # Before the lag: a group without lag has then finished everything before these ends.
+        ends = (await admin.each_latest_offset(partitions_of(names, topics), topics)).found
+        shares = await admin.each_share_offsets([group_id(group) for group in groups])
+        answers: Answers[str, Offsets] = Answers()
+        for name, offsets in shares.found.items():
+            before = self._shares.get(name, {})
+            self._shares[name] = {at: share_position(one, ends.get(at), before.get(at)) for at, one in offsets.items()}
+            answers.found[name] = {place: one.offset for place, one in self._shares[name].items()}
+        too_old = KafkaRefusedError(Reason.UNSUPPORTED, TOO_OLD)
+        answers.errors = {name: too_old if e.code == "UNSUPPORTED_VERSION" else e for name, e in shares.errors.items()}
+        return answers

@@ -1,0 +1,85 @@
+"""The step that shows a group's members, their assignment, and stuck partitions."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from typing import Final
+
+from sluice.api.base import ConditionType
+from sluice.api.group_lag import MembershipStatus
+from sluice.api.objects import ConsumerGroup, Key
+from sluice.api.reasons import Reason
+from sluice.engine.group.lag_report import is_requested
+from sluice.engine.group.step import Departure, Observed, Report, Reports, Scan
+from sluice.engine.runtime.bulk import paced
+from sluice.engine.runtime.conditions import condition
+from sluice.engine.runtime.reconciler import Context
+from sluice.plan.group.members import Membership, membership_status
+from sluice.plan.group.stuck import Waits, stuck_in, stuck_message, waits_after, waits_of
+
+CALM: Final = timedelta(minutes=1)
+"""Least time between two changes of ``status.membership``, so that a storm of rebalances is no storm of writes."""
+
+
+@dataclass(slots=True)
+class _Memory:
+    """The last scan of a group; ``shown`` is a membership, and the status that was found to show it."""
+
+    uid: str
+    at: datetime
+    waits: Waits
+    shown: tuple[Membership, MembershipStatus | None] | None = None
+
+
+class MembersStep:
+    """Writes ``status.membership`` and ``status.stuck``, and the condition ``Stuck`` while a partition is."""
+
+    fields = ("membership", "stuck")
+    conditions = (ConditionType.STUCK,)
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self._memories: dict[Key, _Memory] = {}
+
+    def wants(self, group: ConsumerGroup) -> bool:
+        """See `Step`."""
+        return True
+
+    async def run(self, scan: Scan) -> Reports:
+        """See `Step`."""
+        return {observed.key: self._report(scan, observed) async for observed in paced(scan.groups)}
+
+    async def leave(self, key: Key, group: ConsumerGroup | None, why: Departure) -> None:
+        """See `Step`."""
+        self._memories.pop(key, None)
+
+    def _report(self, scan: Scan, observed: Observed) -> Report:
+        group, memory = observed.group, self._memories.get(observed.key)
+        if memory is None or memory.uid != group.uid:
+            memory = self._memories[group.key] = _Memory(group.uid, scan.now, waits_of(group.status.stuck))
+        active = observed.membership is not None and not observed.membership.empty
+        attended = (scan.now - memory.at).total_seconds() if active else 0.0
+        memory.waits = waits_after(memory.waits, observed.lags, observed.committed, scan.ends, scan.now, attended)
+        memory.at = scan.now
+        stuck = stuck_in(memory.waits, scan.ends)
+        fields = {"membership": _membership(observed, memory, scan.now), "stuck": stuck}
+        if not stuck:
+            return Report(fields)
+        message = stuck_message(stuck)
+        if stuck[:1] != group.status.stuck[:1]:
+            self._context.events.publish(group, "Warning", Reason.NO_COMMITS, message)
+        return Report(fields, [condition(ConditionType.STUCK, True, Reason.NO_COMMITS, message)])
+
+
+def _membership(observed: Observed, memory: _Memory, now: datetime) -> MembershipStatus | None:
+    """The membership to show: the present one, unless the status has the same, or has just changed."""
+    before, membership = observed.group.status.membership, observed.membership
+    if membership is None or memory.shown == (membership, before):
+        return before
+    if before is not None and abs(now - before.time) < CALM and not is_requested(observed.group):
+        return before
+    same = before is not None and membership_status(membership, before.time) == before
+    shown = before if same else membership_status(membership, now)
+    memory.shown = (membership, before) if shown is before else None
+    return shown

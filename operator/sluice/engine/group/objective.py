@@ -1,0 +1,70 @@
+"""The step that reports lag: as metrics, and against the group's objective."""
+
+from __future__ import annotations
+
+from functools import lru_cache
+from typing import Literal
+
+from sluice.api.base import ConditionType
+from sluice.api.objects import ConsumerGroup, Key, cluster_key
+from sluice.engine.group.step import Departure, Observed, Report, Reports, Scan
+from sluice.engine.runtime.bulk import paced
+from sluice.engine.runtime.conditions import condition
+from sluice.engine.runtime.reconciler import Context
+from sluice.plan.group.lag import Verdict, condition_of
+
+
+class ObjectiveStep:
+    """Sets the metrics of lag, the condition ``LagWithinObjective``, and an Event when that changes."""
+
+    fields = ()
+    conditions = (ConditionType.LAG_WITHIN_OBJECTIVE,)
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+
+    def wants(self, group: ConsumerGroup) -> bool:
+        """See `Step`."""
+        return True
+
+    async def run(self, scan: Scan) -> Reports:
+        """See `Step`."""
+        metrics, reports = self._context.metrics, {}
+        async for observed in paced(scan.groups):
+            key, labels, places, lags = (
+                observed.key,
+                metric_labels(observed),
+                tuple(observed.lags),
+                observed.lags.values(),
+            )
+            metrics.set_bulk(key, metrics.group_lag_records, labels, places, [lag.records for lag in lags])
+            metrics.set_bulk(key, metrics.group_lag_seconds, labels, places, [lag.seconds for lag in lags])
+            if observed.verdict is not None:
+                reports[key] = report_of(self._context, observed.group, self.conditions[0], observed.verdict)
+        return reports
+
+    async def leave(self, key: Key, group: ConsumerGroup | None, why: Departure) -> None:
+        """See `Step`."""
+        self._context.metrics.lag_unknown(key)
+
+
+def metric_labels(observed: Observed) -> tuple[str, str, str, str]:
+    """Namespace, cluster, the cluster's namespace if it is another, and group id."""
+    namespace = observed.group.namespace
+    cluster = cluster_key(observed.group.spec.cluster_ref, namespace)
+    return namespace, cluster.name, "" if cluster.namespace == namespace else cluster.namespace, observed.id
+
+
+def report_of(context: Context, group: ConsumerGroup, type_: ConditionType, verdict: Verdict) -> Report:
+    """A verdict as a condition. An Event tells when it turns false, and when it is true again."""
+    former = condition_of(group, type_)
+    if verdict.within is not None and str(verdict.within) != ("True" if former is None else former.status):
+        kind: Literal["Normal", "Warning"] = "Normal" if verdict.within else "Warning"
+        context.events.publish(group, kind, verdict.reason, verdict.message)
+    return _report(type_, verdict)
+
+
+@lru_cache(maxsize=64)
+def _report(type_: ConditionType, verdict: Verdict) -> Report:
+    """Most groups have the same verdict, and share its report."""
+    return Report(conditions=(condition(type_, verdict.within, verdict.reason, verdict.message),))

@@ -1,0 +1,201 @@
+"""One scan of a cluster's groups: reads committed offsets, has start positions committed, and measures lag."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Final, NamedTuple
+
+from sluice.api.objects import Cluster, ConsumerGroup, Key
+from sluice.engine.group.group_offsets import GroupOffsets
+from sluice.engine.group.lag import LagMeter
+from sluice.engine.group.protection import Protection, Unstarted
+from sluice.engine.group.start_positions import GroupStarts
+from sluice.engine.group.step import Observed, Scan
+from sluice.engine.group.surroundings import Surroundings
+from sluice.engine.runtime.bulk import paced
+from sluice.engine.runtime.kafka_id import kafka_id
+from sluice.engine.runtime.reconciler import Context
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.errors import Answers
+from sluice.plan.group.lag import verdict_on
+from sluice.plan.group.members import DEAD
+from sluice.plan.group.start_positions import begun_before, group_id, partitions_of
+from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.read_only import is_read_only
+
+REGULAR_AFTER_SECONDS: Final = 10.0
+"""An unchanged group that is due after this long is in a regular scan. Otherwise somebody waits for news of it."""
+REGULAR_FROM: Final = 200
+"""So many unchanged groups are in a regular scan at any time, as when all objects are compared with the API server."""
+ABSENT_SECONDS: Final = 60.0
+"""Time after which a group that is in no scan no longer counts as one of its cluster's."""
+
+Committed = Mapping[TopicPartition, int]
+
+
+@dataclass(frozen=True)
+class Observation:
+    """A scan, and what only the condition ``Ready`` tells.
+
+    Attributes:
+        errors: the groups that aren't in the scan.
+        withheld: numbers of partitions that get no start position, because the cluster is read-only.
+    """
+
+    scan: Scan
+    errors: Mapping[Key, Exception]
+    withheld: Mapping[Key, int]
+
+
+class _Look(NamedTuple):
+    """The last scan of a group: its object, the time, and in how many partitions it had a committed offset."""
+
+    group: ConsumerGroup
+    at: float
+    positions: int
+
+
+@dataclass
+class _Memory:
+    """Knowledge of one Kafka that lasts from scan to scan."""
+
+    cluster_id: str
+    meter: LagMeter
+    surroundings: Surroundings = field(default_factory=Surroundings)
+    offsets: GroupOffsets = field(default_factory=GroupOffsets)
+    looks: dict[Key, _Look] = field(default_factory=dict)
+
+
+class Observer:
+    """Scans the groups of any cluster."""
+
+    def __init__(self, context: Context, protection: Protection) -> None:
+        self._context = context
+        self._protection = protection
+        self._memories: dict[Key, _Memory] = {}
+
+    def forget(self, key: Key) -> None:
+        """Drop what is known of a group that is no longer scanned."""
+        for cluster, memory in list(self._memories.items()):
+            if (look := memory.looks.pop(key, None)) is not None:
+                memory.surroundings.forget((), [group_id(look.group)])
+                memory.offsets.forget(group_id(look.group))
+            if not memory.looks:
+                del self._memories[cluster]
+
+    async def observe(self, cluster: Cluster, admin: KafkaAdmin, groups: Sequence[ConsumerGroup]) -> Observation:
+        """Scan groups of one cluster."""
+        cluster_id = await kafka_id(cluster, admin)
+        memory = self._memories.get(cluster.key)
+        if memory is None or memory.cluster_id != cluster_id:
+            memory = self._memories[cluster.key] = _Memory(cluster_id, LagMeter(self._context))
+        known, offsets = memory.surroundings, memory.offsets
+        now = self._context.clock()
+        committed = await offsets.read(admin, groups)
+        regular = await _read_surroundings(admin, memory, groups, committed.found, now.timestamp())
+        errors = _errors(groups, known, committed)
+        starts = GroupStarts(self._context, admin, known.topics, read_only=is_read_only(cluster))
+        unstarted = _unstarted([group for group in groups if group.key not in errors], known, committed.found)
+        begun = {group.key: begun_before(group, cluster, cluster_id, known.topics) for group in unstarted}
+        dead = {group.key for group in unstarted if known.memberships.get(group_id(group)) == DEAD}
+        lacking = Unstarted(admin, cluster_id, is_read_only(cluster), known, unstarted, committed.found, begun)
+        protected = await self._protection.protect(lacking, groups)
+        errors |= protected.errors
+        committed.found |= protected.committed(lacking)
+        unstarted = protected.to_start(lacking)
+        started = await starts.commit(unstarted, committed.found, protected.begun(lacking), known)
+        errors |= {key: answer for key, answer in started.items() if isinstance(answer, Exception)}
+        moved = [
+            group_id(group)
+            for group in unstarted
+            if group.key not in errors and started[group.key] != committed.found[group_id(group)]
+        ]
+        if moved:
+            await known.read(admin, (), moved, now.timestamp())  # a first commit creates the group
+            now = self._context.clock()  # the commits may have taken long, and the other groups have moved on
+            committed = await offsets.read(admin, groups)
+            errors = _errors(groups, known, committed) | errors
+        absent = memory.looks.keys() - {group.key for group in groups}
+        for key in {*errors, *(key for key in absent if now.timestamp() - memory.looks[key].at > ABSENT_SECONDS)}:
+            memory.looks.pop(key, None)
+        groups = [group for group in groups if group.key not in errors]
+        for group in groups:
+            memory.looks[group.key] = _Look(group, now.timestamp(), len(committed.found[group_id(group)]))
+        whole = len(groups) == len(memory.looks)
+        positions = {group.key: committed.found[group_id(group)] for group in groups}
+        ends, lags = await memory.meter.measure(admin, known, groups, positions, now, regular=regular, whole=whole)
+        errors = _errors(groups, known, committed) | errors
+        observed = [
+            Observed(
+                group,
+                group_id(group),
+                positions[group.key],
+                own := offsets.lags(group, lags[group.key]),
+                verdict_on(group, own, known.topics),
+                known.memberships.get(group_id(group)),
+                protected.findings.get(group.key),
+                absent=group.key in dead or known.memberships.get(group_id(group)) is DEAD,
+            )
+            async for group in paced(groups)
+            if group.key not in errors
+        ]
+        scan = Scan(cluster, cluster_id, admin, is_read_only(cluster), now, dict(known.topics), ends, observed)
+        return Observation(scan, errors, starts.withheld)
+
+
+async def _read_surroundings(
+    admin: KafkaAdmin, memory: _Memory, groups: Sequence[ConsumerGroup], committed: Mapping[str, Committed], now: float
+) -> bool:
+    """Read topics and members: of groups with news at once, and of the others in turns. True if there are others."""
+
+    def is_regular(group: ConsumerGroup) -> bool:
+        look = memory.looks.get(group.key)
+        return (
+            look is not None
+            and (look.group.uid, look.group.generation) == (group.uid, group.generation)
+            and look.group.annotations == group.annotations
+            and (now - look.at >= REGULAR_AFTER_SECONDS or len(groups) >= REGULAR_FROM)
+            # Offsets vanish with their topic. One that was created again must be known before a start is committed.
+            and len(committed.get(group_id(group), ())) >= look.positions
+        )
+
+    known = memory.surroundings
+    with_news = [group for group in groups if not is_regular(group)]
+    if len(with_news) < len(groups):
+        everybody = [look.group for look in memory.looks.values()]
+        topics = _topics_of(everybody)
+        ids = {group_id(group) for group in everybody}
+        known.forget((known.topics.keys() | known.topic_errors.keys()) - topics, known.memberships.keys() - ids)
+        await known.take_turn(admin, topics, ids, now)
+    if with_news:
+        await known.read(admin, _topics_of(with_news), [group_id(group) for group in with_news], now)
+    return len(with_news) < len(groups)
+
+
+def _topics_of(groups: Sequence[ConsumerGroup]) -> set[str]:
+    return {name for group in groups for name in group.spec.topics}
+
+
+def _errors(
+    groups: Sequence[ConsumerGroup], known: Surroundings, committed: Answers[str, dict[TopicPartition, int]]
+) -> dict[Key, Exception]:
+    """The first error of each group whose topics or offsets Kafka didn't return."""
+    errors: dict[Key, Exception] = {}
+    for group in groups if known.topic_errors or committed.errors else ():
+        of_topics = (known.topic_errors[name] for name in group.spec.topics if name in known.topic_errors)
+        if (error := next(of_topics, committed.errors.get(group_id(group)))) is not None:
+            errors[group.key] = error
+    return errors
+
+
+def _unstarted(
+    groups: Sequence[ConsumerGroup], known: Surroundings, committed: Mapping[str, Committed]
+) -> list[ConsumerGroup]:
+    """Groups that lack a committed offset in a partition."""
+    places = {name: frozenset(partitions_of([name], known.topics)) for name in _topics_of(groups)}
+    return [
+        group
+        for group in groups
+        if not all(committed[group_id(group)].keys() >= places[name] for name in group.spec.topics)
+    ]

@@ -1,0 +1,279 @@
+"""Commits offsets again that have expired. It runs before start positions are committed, which would replace them."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from datetime import datetime, timedelta
+from typing import Final
+
+from sluice.api.objects import ConsumerGroup, Key
+from sluice.api.reasons import Reason
+from sluice.engine.group.snapshot_listings import Listings
+from sluice.engine.group.start_positions import ACTIVE
+from sluice.engine.group.surroundings import Surroundings
+from sluice.engine.runtime.bulk import confirm, each
+from sluice.engine.runtime.errors import ChangedError
+from sluice.engine.runtime.reconciler import Context
+from sluice.journal.ledger import Ledger
+from sluice.journal.rewind_ledger import RewindLedger
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.errors import KafkaError, KafkaRefusedError, about
+from sluice.plan.group import protection
+from sluice.plan.group.members import DEAD
+from sluice.plan.group.protection import Finding, Loss, is_deleted, loss_since, vanished_topics, with_recreated
+from sluice.plan.group.snapshot import Positions, Rewound, Snapshot
+from sluice.plan.group.snapshot_schedule import partitions_hash, recorded
+from sluice.plan.group.start_positions import Begun, group_id
+from sluice.plan.kafka_types import TopicPartition
+
+logger = logging.getLogger(__name__)
+
+_RETENTION: Final = "offsets.retention.minutes"
+_HELD_BACK: Final = "offsets may have expired, so no start position is committed until Sluice can read its snapshots"
+
+
+@dataclass(frozen=True)
+class Unstarted:
+    """The groups of one cluster that lack a committed offset in a partition, and what a scan knows of them."""
+
+    admin: KafkaAdmin
+    cluster_id: str
+    read_only: bool
+    known: Surroundings
+    groups: Sequence[ConsumerGroup]
+    committed: Mapping[str, Positions]
+    begun: Mapping[Key, Begun]
+
+
+@dataclass
+class Protected:
+    """The result for a scan; ``errors`` has the groups that must get no start position and can't be scanned."""
+
+    findings: dict[Key, Finding] = field(default_factory=dict)
+    errors: dict[Key, Exception] = field(default_factory=dict)
+
+    def to_start(self, scan: Unstarted) -> list[ConsumerGroup]:
+        """The groups that may get start positions. One whose last member has just left is restored first."""
+        waiting = {key for key, finding in self.findings.items() if finding.lost and not scan.read_only}
+        return [group for group in scan.groups if group.key not in self.errors and group.key not in waiting]
+
+    def begun(self, scan: Unstarted) -> dict[Key, Begun]:
+        """The topics in which the groups have started before, by their statuses and their snapshots."""
+        return {key: with_recreated(begun, self.findings.get(key)) for key, begun in scan.begun.items()}
+
+    def committed(self, scan: Unstarted) -> dict[str, dict[TopicPartition, int]]:
+        """The offsets of the groups that were restored, by group id."""
+        return {
+            group_id(group): {**scan.committed[group_id(group)], **finding.restored}
+            for group in scan.groups
+            if (finding := self.findings.get(group.key)) is not None and finding.restored
+        }
+
+
+class Protection:
+    """Compares groups that lack offsets with their newest snapshots."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self.listings = Listings(context)
+        self._newest: dict[Key, Snapshot] = {}
+        """Newest snapshots of groups that still differ from them, so that no scan reads them again."""
+        self._told: dict[Key, str] = {}
+
+    def remember(self, key: Key, snapshot: Snapshot | None) -> None:
+        """Note a group's new snapshot; None if the group has all offsets that are in it."""
+        self._newest.pop(key, None)
+        if snapshot is not None:
+            self._newest[key] = snapshot
+
+    def forget(self, key: Key) -> None:
+        """Drop what is known of a group that is no longer scanned."""
+        self._newest.pop(key, None)
+        self._told.pop(key, None)
+        self.listings.forget(key)
+
+    async def protect(self, scan: Unstarted, everybody: Sequence[ConsumerGroup]) -> Protected:
+        """Restore what has expired in groups with a schedule of snapshots, and tell of the others' losses.
+
+        ``everybody``: all groups in the scan. The next loss of one that has all its offsets is news again.
+        """
+        if self._told or self._newest:
+            for key in {group.key for group in everybody} - {group.key for group in scan.groups}:
+                self._told.pop(key, None)
+                self._newest.pop(key, None)
+        scheduled = [group for group in scan.groups if group.spec.snapshots is not None]
+        for group in scan.groups:
+            if group.spec.snapshots is None:
+                self._tell_unprotected(scan, group)
+        result = Protected()
+        newest = await self._snapshots(scan, scheduled, result)
+        losses: dict[Key, Loss] = {}
+        for group in scheduled:
+            name = group_id(group)
+            committed = scan.committed[name]
+            absent = not committed and scan.known.memberships.get(name) == DEAD
+            result.findings[group.key] = Finding(len(committed), self._context.clock() if absent else None)
+            if (snapshot := newest.get(group.key)) is not None:
+                losses[group.key] = loss_since(snapshot, group.spec.topics, committed, scan.known.topics)
+            elif group.key not in result.errors and not _matches_newest(scan, group):
+                self._tell_unprotected(scan, group)
+        struck = [g for g in scheduled if (loss := losses.get(g.key)) and (loss.positions or loss.recreated)]
+        emptied = any(losses[group.key].positions and not scan.committed[group_id(group)] for group in struck)
+        retention = await _retention(scan.admin) if emptied else None
+
+        async def mend(group: ConsumerGroup) -> None:
+            key = group.key
+            result.findings[key] = await self._mend(
+                scan, group, newest[key], losses[key], result.findings[key], retention
+            )
+
+        errors = zip(struck, await each(struck, mend), strict=True)
+        result.errors |= {group.key: error for group, error in errors if error is not None}
+        return result
+
+    async def _snapshots(
+        self, scan: Unstarted, groups: Sequence[ConsumerGroup], result: Protected
+    ) -> dict[Key, Snapshot]:
+        """The newest snapshots of the groups that may lack something of them. Errors go into ``result``."""
+        newest: dict[Key, Snapshot] = {}
+        unread = []
+        for group in groups:
+            status, held = recorded(group, scan.cluster_id), self._newest.get(group.key)
+            if status is None:
+                unread += [] if scan.read_only else [group]
+            elif not status.kept or _matches_newest(scan, group):
+                self._newest.pop(group.key, None)
+            elif held is not None and held.name == status.kept[-1] and not _restorable(scan, group, held):
+                newest[group.key] = held
+            else:
+                unread.append(group)
+        try:
+            with about(_HELD_BACK):
+                listings = await self.listings.read(scan.admin, scan.cluster_id, unread)
+                stored = {key: listing.newest for key, listing in listings.items() if listing.newest is not None}
+                rewinds = await self._rewinds(scan.admin) if stored else []
+        except KafkaError as error:
+            # Where Sluice may not even read the topic, a group without a record of snapshots has none.
+            refused = isinstance(error, KafkaRefusedError)
+            result.errors |= {g.key: error for g in unread if not refused or recorded(g, scan.cluster_id)}
+            return newest
+        read = {key: protection.with_rewinds(snapshot, rewinds) for key, snapshot in stored.items()}
+        self._newest |= read
+        return newest | read
+
+    async def _rewinds(self, admin: KafkaAdmin) -> list[Rewound]:
+        try:
+            return await RewindLedger(Ledger(admin, self._context.fence)).rewound()
+        except KafkaRefusedError as error:
+            if error.code != "TOPIC_AUTHORIZATION_FAILED":
+                raise
+            return []  # no Rewind runs without the ledger
+
+    async def _mend(
+        self,
+        scan: Unstarted,
+        group: ConsumerGroup,
+        snapshot: Snapshot,
+        loss: Loss,
+        finding: Finding,
+        retention: timedelta | None,
+    ) -> Finding:
+        name, now = group_id(group), self._context.clock()
+        if loss.recreated:
+            message = protection.recreated(snapshot, sorted(loss.recreated))
+            self._tell(group, Reason.TOPIC_RECREATED, message)
+            finding = replace(finding, message=message, recreated=loss.recreated, outdated=True)
+        if not loss.positions:
+            return finding
+        active_at = _active_at(group, scan.cluster_id, snapshot)
+        if active_at and retention and is_deleted(scan.committed[name], active_at, retention, now):
+            message = protection.deleted(snapshot, active_at, retention)
+            self._tell(group, Reason.GROUP_DELETED, message)
+            return replace(finding, message=message, outdated=True)
+        if (why := await self._restore(scan, group, snapshot, loss.positions)) is not None:
+            message = protection.not_restored(snapshot, loss.positions, why)
+            self._tell(group, Reason.OFFSETS_LOST, message)
+            # The message recommends a snapshot, so one is due that has the Rewinds' offsets.
+            return replace(finding, message=message, lost=loss.positions, outdated=finding.outdated or snapshot.rewound)
+        message = protection.restored(snapshot, loss.positions)
+        self._tell(group, Reason.OFFSETS_RESTORED, message)
+        self._told.pop(group.key, None)
+        return replace(finding, message=message, restored=loss.positions)
+
+    async def _restore(self, scan: Unstarted, group: ConsumerGroup, snapshot: Snapshot, lost: Positions) -> str | None:
+        """Commit the lost offsets; returns why that isn't possible now.
+
+        Raises:
+            KafkaError, ChangedError: the next scan has to look again.
+        """
+        admin, name = scan.admin, group_id(group)
+        members = "the group has members"
+        if scan.read_only:
+            return "the cluster is read-only"
+        if (membership := scan.known.memberships.get(name)) is not None and not membership.empty:
+            return members
+        if changed := (await confirm(self._context, [group])).get(group.key):
+            raise changed
+        # Since the scan, a short job may have committed, or a topic may have been created again.
+        committed = (await admin.each_group_offsets({name: None})).all()[name]
+        names = sorted({place.topic for place in lost})
+        await scan.known.read_topics(admin, names)
+        if loss_since(snapshot, names, committed, scan.known.topics).positions != lost:
+            raise ChangedError(str(group.key))
+        try:
+            await admin.alter_group_offsets(name, lost)
+        except KafkaRefusedError as error:
+            if error.code in ACTIVE:
+                return members
+            raise
+        return None
+
+    def _tell_unprotected(self, scan: Unstarted, group: ConsumerGroup) -> None:
+        committed = scan.committed[group_id(group)]
+        if names := vanished_topics(group.spec.topics, scan.begun[group.key], committed, scan.known.topics):
+            self._tell(
+                group, Reason.OFFSETS_LOST, protection.unprotected(names, scheduled=group.spec.snapshots is not None)
+            )
+
+    def _tell(self, group: ConsumerGroup, reason: Reason, message: str) -> None:
+        if self._told.get(group.key) != message:
+            self._told[group.key] = message
+            logger.warning("%s: %s", group.key, message)
+            self._context.events.publish(group, "Warning", reason, message)
+
+
+def _matches_newest(scan: Unstarted, group: ConsumerGroup) -> bool:
+    """Whether the group has offsets in the same partitions as its newest snapshot."""
+    status = recorded(group, scan.cluster_id)
+    return status is not None and status.partitions_hash == partitions_hash(scan.committed[group_id(group)])
+
+
+def _restorable(scan: Unstarted, group: ConsumerGroup, snapshot: Snapshot) -> bool:
+    """Whether offsets are about to be restored. A snapshot from memory may lack a Rewind, so it is read again then."""
+    name = group_id(group)
+    membership = scan.known.memberships.get(name)
+    if scan.read_only or (membership is not None and not membership.empty):
+        return False
+    return bool(loss_since(snapshot, group.spec.topics, scan.committed[name], scan.known.topics).positions)
+
+
+def _active_at(group: ConsumerGroup, cluster_id: str, snapshot: Snapshot) -> datetime | None:
+    status = recorded(group, cluster_id)
+    times = [
+        status.active_at if status else None,
+        datetime.fromisoformat(snapshot.active_at) if snapshot.active_at else None,
+    ]
+    return max(filter(None, times), default=None)
+
+
+async def _retention(admin: KafkaAdmin) -> timedelta | None:
+    """The shortest time for which a broker keeps offsets; None if the brokers don't all tell."""
+    try:
+        configs = await admin.describe_broker_configs(await admin.broker_ids())
+    except KafkaError as error:
+        logger.info("%s is unknown, so offsets that have vanished count as expired: %s", _RETENTION, error)
+        return None
+    minutes = [int(config[_RETENTION].value or 0) if _RETENTION in config else 0 for config in configs.values()]
+    return timedelta(minutes=min(minutes, default=0)) or None

@@ -1,0 +1,81 @@
+"""Turns fetched batches into runs: which offsets have records that consumers get, and their times."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final, NamedTuple
+
+from sluice.kafka.admin.glimpses import Glimpse
+from sluice.plan.group.timeline import Run
+from sluice.worker.errors import CorruptBatchError
+from sluice.worker.records.batch import Batch, split
+from sluice.worker.records.record_times import TimeReader
+
+RUN_MS: Final = 1_000
+"""Records whose times lie within this are one run."""
+OPENED_RECORDS: Final = 20_000
+"""Records of a partition whose times are read one by one in one go."""
+
+
+class Reading(NamedTuple):
+    """Runs that follow each other, and the size of the largest batch in bytes."""
+
+    runs: list[Run]
+    largest: int
+
+
+def read_runs(glimpse: Glimpse, position: int, most: int) -> Reading:
+    """The runs from a position on, out of at most ``most`` batches after the first record that can be read there.
+
+    Only headers are read, unless compaction has thinned a batch or its records lie far apart in time.
+    """
+    runs: list[Run] = []
+    covered, end, largest = position, position, 0
+    reader = TimeReader(OPENED_RECORDS)
+    for batch, visible in _batches(glimpse):
+        if runs and ((most := most - 1) < 0 or (visible and _needs_opening(batch))):
+            break
+        largest, end = max(largest, len(batch.view)), batch.next_offset
+        for first, after, earliest, latest in _records(batch, position, reader) if visible else ():
+            last = runs[-1] if runs else None
+            if last is not None and max(latest, last.latest_ms) - min(earliest, last.earliest_ms) <= RUN_MS:
+                runs[-1] = Run(
+                    last.start, last.first, after, min(earliest, last.earliest_ms), max(latest, last.latest_ms)
+                )
+            else:
+                runs.append(Run(min(covered, first), first, after, earliest, latest))
+            covered = after
+    if covered < end:
+        runs.append(Run(covered, end, end))
+    return Reading(runs, largest)
+
+
+def _batches(glimpse: Glimpse) -> Iterator[tuple[Batch, bool]]:
+    """Each batch, and whether consumers get its records. They end at a batch that is damaged, or older than v2."""
+    coming = sorted(glimpse.aborted, key=lambda transaction: -transaction[1])
+    aborting: set[int] = set()
+    try:
+        for batch in split(memoryview(glimpse.batches), "lag"):
+            while coming and coming[-1][1] < batch.next_offset:
+                aborting.add(coming.pop()[0])
+            if batch.control:
+                aborting.discard(batch.producer_id)
+            aborted = batch.producer_id in aborting and batch.transactional
+            yield batch, batch.records > 0 and not batch.control and not aborted
+    except CorruptBatchError:
+        return
+
+
+def _needs_opening(batch: Batch) -> bool:
+    return not batch.dense or batch.span_ms > RUN_MS
+
+
+def _records(batch: Batch, position: int, reader: TimeReader) -> list[tuple[int, int, int, int]]:
+    """First offset, the offset after the last, earliest and latest time: of the whole batch, or of each record."""
+    if _needs_opening(batch):
+        stretch = reader.stretch(bytes(batch.view), position, "lag")
+        if stretch is not None and stretch.complete:
+            return [(at, at + 1, time, time) for at, time in zip(stretch.offsets, stretch.times_ms, strict=True)]
+    earliest = batch.first_timestamp
+    latest = batch.max_timestamp
+    return [(batch.base_offset, batch.next_offset, latest if earliest is None else earliest, latest)]

@@ -1,0 +1,128 @@
+"""The step that keeps the configuration of share groups in Kafka as their specs say."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from typing import Final
+
+from sluice.api.base import ConditionType
+from sluice.api.group import StartFrom
+from sluice.api.objects import ConsumerGroup, Key
+from sluice.api.reasons import Reason
+from sluice.engine.group.step import Departure, Observed, Report, Reports, Scan
+from sluice.engine.runtime.bulk import each
+from sluice.engine.runtime.conditions import condition, write_fields
+from sluice.engine.runtime.finalizers import fresh
+from sluice.engine.runtime.reconciler import Context
+from sluice.kafka.errors import KafkaRefusedError
+from sluice.plan.group import share_groups
+from sluice.plan.group.share_groups import DEAD_LETTER_TOPIC, FIELDS, TOPIC_SWITCH, in_words, plan_settings, settings
+from sluice.plan.group.start_positions import begun_before, plan_start
+from sluice.plan.kafka_types import ConfigValue
+from sluice.plan.read_only import pending
+
+_APPLIED: Final = ConditionType.SHARE_SETTINGS_APPLIED
+
+
+class ShareSettingsStep:
+    """Sets the keys of a share group's configuration that its spec has, and removes those that it had."""
+
+    fields = ("share_settings",)
+    conditions = (_APPLIED,)
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+
+    def wants(self, group: ConsumerGroup) -> bool:
+        """See `Step`."""
+        return group.spec.is_share
+
+    async def run(self, scan: Scan) -> Reports:
+        """See `Step`."""
+        configs = await scan.admin.each_group_config({one.id: list(FIELDS) for one in scan.groups})
+        lost = await _lost_dead_letters(scan)
+
+        async def apply(observed: Observed) -> Report:
+            if (error := configs.errors.get(observed.id)) is not None:
+                raise error
+            return await self._apply(scan, observed, configs.found[observed.id], lost)
+
+        return dict(zip((one.key for one in scan.groups), await each(scan.groups, apply), strict=True))
+
+    async def leave(self, key: Key, group: ConsumerGroup | None, why: Departure) -> None:
+        """Nothing: the group stays in Kafka with its settings, which its members still rely on."""
+
+    async def _apply(
+        self, scan: Scan, observed: Observed, present: Mapping[str, ConfigValue], lost: Mapping[str, str]
+    ) -> Report:
+        group = observed.group
+        owned = set(group.status.share_settings or ()) if group.status.cluster_id == scan.cluster_id else set()
+        plan = plan_settings(settings(group.spec, unstarted=_unstarted(scan, observed)), present, owned)
+        problems = [(Reason.UNSUPPORTED, share_groups.lacks_key(key)) for key in plan.unknown]
+        letters = group.spec.dead_letters
+        if letters is not None and DEAD_LETTER_TOPIC in present and letters.topic in lost:
+            problems.append((Reason.DEAD_LETTERS_DROPPED, lost[letters.topic]))
+        if scan.read_only:
+            if plan.changes:
+                problems.append((Reason.READ_ONLY, pending([in_words(*change) for change in plan.changes.items()])))
+        else:
+            refused = await self._change(scan, observed, plan.changes, owned | plan.owned) if plan.changes else {}
+            problems += [(Reason.KAFKA_REFUSED, f"{FIELDS[key]} isn't applied: {why}") for key, why in refused.items()]
+            owned = (set(plan.owned) - refused.keys()) | (owned & refused.keys())
+        applied = condition(_APPLIED, True, Reason.APPLIED, "the group has the settings of its spec")
+        if problems:
+            applied = condition(_APPLIED, False, problems[0][0], "; ".join(message for _, message in problems))
+        return Report({"share_settings": sorted(owned) or None}, [applied])
+
+    async def _change(
+        self, scan: Scan, observed: Observed, changes: Mapping[str, str | None], owned: Collection[str]
+    ) -> dict[str, str]:
+        """Change the configuration key by key, so that one refusal stops no other; Kafka's refusals, by key."""
+        group = await fresh(self._context, observed.group)
+        refused = {}
+        for key, value in changes.items():
+            try:
+                await scan.admin.alter_group_config(observed.id, {key: value}, validate_only=True)
+            except KafkaRefusedError as error:
+                refused[key] = error.message
+        accepted = {key: value for key, value in changes.items() if key not in refused}
+        if accepted:
+            # Written first: a key that Sluice has set and forgotten would never be removed.
+            keys = sorted({*owned} - (refused.keys() - {*(group.status.share_settings or ())}))
+            if keys != group.status.share_settings:
+                await write_fields(self._context, group, {"shareSettings": keys, "clusterId": scan.cluster_id})
+            await scan.admin.alter_group_config(observed.id, accepted)
+        return refused
+
+
+def _unstarted(scan: Scan, observed: Observed) -> bool:
+    """Whether the group is to start at the end of a partition in which Sluice couldn't set its start offset."""
+    spec = observed.group.spec
+    if spec.start_position.from_ is not StartFrom.LATEST:
+        return False
+    begun = begun_before(observed.group, scan.cluster, scan.cluster_id, scan.topics)
+    missing = any(name not in scan.topics for name in spec.topics) and not observed.committed
+    return missing or bool(plan_start(spec, scan.topics, observed.committed, begun).latest)
+
+
+async def _lost_dead_letters(scan: Scan) -> dict[str, str]:
+    """The groups' dead-letter topics that Kafka doesn't write to, each with the reason."""
+    names = {letters.topic for one in scan.groups if (letters := one.group.spec.dead_letters) is not None}
+    if not names:
+        return {}
+    admin = scan.admin
+    level = next((one.level for one in await admin.describe_features() if one.name == share_groups.FEATURE), 0)
+    configs = await admin.each_topic_config({name: [TOPIC_SWITCH] for name in names})
+    try:
+        prefix = await admin.describe_broker_value(share_groups.BROKER_PREFIX) or ""
+    except KafkaRefusedError:  # an external cluster may keep its brokers' configuration to itself
+        prefix = share_groups.DEFAULT_PREFIX
+    lost = {
+        name: share_groups.dead_letters_lost(name, level, configs.found.get(name, {}).get(TOPIC_SWITCH), prefix)
+        for name in names
+    }
+    lost |= {
+        name: f"Sluice can't tell whether Kafka writes the group's dead letters: {error.message}"
+        for name, error in configs.errors.items()
+    }
+    return {name: why for name, why in lost.items() if why is not None}

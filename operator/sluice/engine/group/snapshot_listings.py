@@ -1,0 +1,104 @@
+"""Reads which snapshots Kafka has. A read goes through the whole topic, so it is rare, and serves many groups."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from datetime import date, datetime, timedelta
+from typing import Final
+
+from sluice.api.group_snapshots import SNAPSHOT_ANNOTATION
+from sluice.api.objects import ConsumerGroup, Key, key_of
+from sluice.engine.runtime.bulk import readable, referred
+from sluice.engine.runtime.reconciler import Context
+from sluice.journal.group_snapshots import Listing, SnapshotTopic
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.plan.group.snapshot_schedule import periods_behind, recorded, uses_snapshots
+from sluice.plan.group.start_positions import group_id
+
+_GOOD_FOR: Final = timedelta(minutes=10)
+
+
+class Listings:
+    """Listings that were read, until the scan of their group takes them."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self._read: dict[Key, tuple[str, datetime, Listing]] = {}
+        """Kafka's cluster id, the time of the read, and its result."""
+        self._since: dict[Key, date] = {}
+        """The day on which each group was first seen, or its status was last compared with Kafka."""
+        self._checked_at: dict[Key, datetime] = {}
+        self._unsure: set[Key] = set()
+
+    def is_doubtful(self, group: ConsumerGroup, cluster_id: str) -> bool:
+        """Whether the group's status may differ from Kafka.
+
+        The status is written after Kafka, so an operator that dies in between leaves a snapshot that nothing lists.
+        Hence each status is checked once a day, and at once if it is missing or old, as after a restore of Kubernetes.
+        """
+        key, now, status = group.key, self._context.clock(), recorded(group, cluster_id)
+        if status is None or self._since.setdefault(key, now.date()) != now.date():
+            return True
+        if key in self._checked_at and now - self._checked_at[key] < _GOOD_FOR:  # writes may fail in every scan
+            return False
+        schedule = group.spec.snapshots
+        behind = None if schedule is None else periods_behind(schedule, status.kept, now)
+        return key in self._unsure or (behind is not None and behind > 1)
+
+    def doubt(self, key: Key) -> None:
+        """Have the group's status checked, since a write may or may not have reached Kafka."""
+        self._unsure.add(key)
+
+    async def read(self, admin: KafkaAdmin, cluster_id: str, groups: Sequence[ConsumerGroup]) -> dict[Key, Listing]:
+        """The listings of groups of one cluster. A read also serves the cluster's other doubtful groups.
+
+        Raises:
+            KafkaError: the topic can't be read.
+        """
+        if unread := [group for group in groups if self._held(group.key, cluster_id) is None]:
+            everybody = [*unread, *self._others(unread[0], cluster_id)]
+            owners = {group.key: (group.namespace, group_id(group)) for group in everybody}
+            found = await SnapshotTopic(admin, self._context.fence).listings(set(owners.values()))
+            now = self._context.clock()
+            self._read |= {key: (cluster_id, now, found[owner]) for key, owner in owners.items()}
+        return {group.key: self._read[group.key][2] for group in groups if group.key in self._read}
+
+    def take(self, key: Key, cluster_id: str) -> Listing | None:
+        """The group's listing, if one was read; the caller puts it into the status."""
+        listing = self._held(key, cluster_id)
+        self._read.pop(key, None)
+        if listing is not None:
+            self._checked_at[key] = now = self._context.clock()
+            self._since[key] = now.date()
+            self._unsure.discard(key)
+        return listing
+
+    def forget(self, key: Key) -> None:
+        """Drop what is known of a group that is no longer scanned."""
+        self._read.pop(key, None)
+        self._since.pop(key, None)
+        self._checked_at.pop(key, None)
+        self._unsure.discard(key)
+
+    def _held(self, key: Key, cluster_id: str) -> Listing | None:
+        if (held := self._read.get(key)) is None:
+            return None
+        of_cluster, at, listing = held
+        return listing if of_cluster == cluster_id and self._context.clock() - at < _GOOD_FOR else None
+
+    def _others(self, group: ConsumerGroup, cluster_id: str) -> list[ConsumerGroup]:
+        index = self._context.index
+        body = index.get(group.key)
+        keys = [
+            key_of(other)
+            for other in (index.of_cluster(referred(body), group.key.kind) if body is not None else ())
+            if "snapshots" in other["spec"]
+            or "snapshots" in (other.get("status") or ())
+            or SNAPSHOT_ANNOTATION in (other["metadata"].get("annotations") or ())
+        ]
+        others = (readable(self._context, key) for key in keys)
+        return [
+            other
+            for other in others
+            if other is not None and not other.paused and uses_snapshots(other) and self.is_doubtful(other, cluster_id)
+        ]

@@ -1,0 +1,222 @@
+"""The step that takes snapshots, on a schedule and on request, and removes old ones."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Final
+
+from sluice.api.base import Condition, ConditionType
+from sluice.api.group_snapshots import SNAPSHOT_ANNOTATION, SnapshotsStatus
+from sluice.api.objects import ConsumerGroup, Key
+from sluice.api.reasons import Reason
+from sluice.engine.group.protection import Protection
+from sluice.engine.group.step import Departure, Observed, Report, Reports, Scan
+from sluice.engine.runtime.conditions import condition
+from sluice.engine.runtime.reconciler import Context
+from sluice.journal.group_snapshots import TOPIC, SnapshotTopic
+from sluice.journal.internal_topic import keep_others_out
+from sluice.journal.rewind_positions import MARK
+from sluice.kafka.errors import Answers, KafkaError, KafkaRefusedError
+from sluice.plan.group import snapshot_schedule as schedule
+from sluice.plan.group.protection import NO_FINDING, damaged, with_finding
+from sluice.plan.group.snapshot import Positions, Snapshot
+from sluice.plan.group.snapshot_names import Cause
+from sluice.plan.kafka_types import SHARE, TopicDescription
+
+_TAKEN: Final = condition(ConditionType.SNAPSHOTS_TAKEN, True, Reason.READY)
+_KEPT: Final = condition(ConditionType.OFFSETS_KEPT, True, Reason.KEPT)
+_READ_ONLY: Final = condition(
+    ConditionType.SNAPSHOTS_TAKEN,
+    False,
+    Reason.READ_ONLY,
+    "no snapshot is taken, because snapshots are stored in Kafka, and spec.external.readOnly of the cluster is true",
+)
+_SHARED: Final = condition(
+    ConditionType.SNAPSHOTS_TAKEN,
+    False,
+    Reason.INVALID_SPEC,
+    f"{schedule.NONE_OF_SHARE_GROUPS}: remove spec.snapshots, or the annotation {SNAPSHOT_ANNOTATION}",
+)
+
+
+@dataclass
+class _Work:
+    """One group in a scan: its status so far, the snapshots that are due, and the reason why none is taken."""
+
+    observed: Observed
+    status: SnapshotsStatus | None
+    causes: list[Cause] = field(default_factory=list)
+    trouble: Condition | None = None
+    moved_back: bool = False
+    """The idle group was rewound, and no snapshot has its new offsets yet: a restore would undo that."""
+
+
+class SnapshotStep:
+    """See `sluice.engine.group.step.Step`. A scan in which no snapshot is due sends no request."""
+
+    fields = ("snapshots",)
+    conditions = (ConditionType.SNAPSHOTS_TAKEN, ConditionType.OFFSETS_KEPT)
+
+    def __init__(self, context: Context, protection: Protection) -> None:
+        self._context = context
+        self._protection = protection
+        self._listings = protection.listings
+        self._closed: set[str] = set()
+        """Ids of the Kafkas in which only Sluice may write to the topic."""
+        self._idle: dict[Key, Positions] = {}
+        """Offsets that groups without members had in the last scan."""
+
+    def wants(self, group: ConsumerGroup) -> bool:
+        """See `Step.wants`."""
+        return schedule.uses_snapshots(group)
+
+    async def leave(self, key: Key, group: ConsumerGroup | None, why: Departure) -> None:
+        """Forget the group. Its snapshots stay in Kafka."""
+        self._protection.forget(key)
+        self._idle.pop(key, None)
+
+    async def run(self, scan: Scan) -> Reports:
+        """See `Step.run`."""
+        works = [
+            _Work(one, schedule.recorded(one.group, scan.cluster_id), trouble=_obstacle(scan, one))
+            for one in scan.groups
+        ]
+        await self._check(scan, [work for work in works if work.trouble is None])
+        for work in works:
+            work.moved_back = schedule.moved_back(self._idle.get(work.observed.key, {}), work.observed.committed)
+            if work.status is not None:
+                if (finding := work.observed.finding) is not None:
+                    work.status = with_finding(work.status, finding, scan.now, committed=bool(work.observed.committed))
+                if work.trouble is None:
+                    _plan(scan, work, work.status)
+        if due := [work for work in works if work.causes]:
+            await self._take(scan, due)
+        for work in works:
+            self._note_idle(work)
+        return {work.observed.key: _report(work) for work in works}
+
+    def _note_idle(self, work: _Work) -> None:
+        observed = work.observed
+        if observed.group.spec.snapshots is None or (observed.membership is not None and not observed.membership.empty):
+            self._idle.pop(observed.key, None)
+        elif not work.moved_back:
+            self._idle[observed.key] = observed.committed
+
+    async def _check(self, scan: Scan, works: Sequence[_Work]) -> None:
+        """Replace the names in doubtful statuses by those that Kafka has."""
+        doubtful = [work for work in works if self._listings.is_doubtful(work.observed.group, scan.cluster_id)]
+        try:
+            await self._listings.read(scan.admin, scan.cluster_id, [work.observed.group for work in doubtful])
+        except KafkaError as error:
+            _fail(doubtful, error)
+        for work in works:
+            if (listing := self._listings.take(work.observed.key, scan.cluster_id)) is not None:
+                status = work.status or SnapshotsStatus(cluster_id=scan.cluster_id)
+                work.status = schedule.as_listed(status, listing.names, listing.newest)
+                if listing.damaged:
+                    message = damaged(listing.damaged, TOPIC)
+                    self._context.events.publish(work.observed.group, "Warning", "SnapshotDamaged", message)
+
+    async def _take(self, scan: Scan, works: Sequence[_Work]) -> None:
+        """Store the due snapshots with shared requests. A status names only what Kafka has acknowledged."""
+        names = {place.topic for work in works for place in work.observed.committed} - {MARK.topic}
+        taken: dict[Key, tuple[list[Snapshot], list[str], SnapshotsStatus]] = {}
+        try:
+            topics = await scan.admin.each_topic(sorted(names))
+            for work in works:
+                if work.status is not None and (ids := _topic_ids(scan, work, topics)) is not None:
+                    taken[work.observed.key] = _snapshots(scan, work, work.status, ids)
+            if taken:
+                await self._close(scan)
+                await SnapshotTopic(scan.admin, self._context.fence).write(
+                    [(key.namespace, one) for key, (new, _, _) in taken.items() for one in new],
+                    [(key.namespace, name) for key, (_, old, _) in taken.items() for name in old],
+                )
+        except KafkaError as error:
+            for key in taken:
+                self._listings.doubt(key)
+            _fail(works, error)
+            return
+        for work in works:
+            if (key := work.observed.key) in taken:
+                new, _, work.status = taken[key]
+                work.moved_back = False
+                self._protection.remember(key, new[-1] if (work.observed.finding or NO_FINDING).lost else None)
+
+    async def _close(self, scan: Scan) -> None:
+        if scan.cluster.spec.external is None and scan.cluster_id not in self._closed:
+            await keep_others_out(scan.admin, [TOPIC])
+            self._closed.add(scan.cluster_id)
+
+
+def _obstacle(scan: Scan, observed: Observed) -> Condition | None:
+    if observed.group.spec.is_share or (observed.membership is not None and observed.membership.protocol == SHARE):
+        return _SHARED
+    return _READ_ONLY if scan.read_only else None
+
+
+def _plan(scan: Scan, work: _Work, status: SnapshotsStatus) -> None:
+    """Note the snapshots that are due, and signs of the group's life."""
+    observed, finding = work.observed, work.observed.finding
+    wanted = observed.group.spec.snapshots
+    if wanted is not None:
+        outdated = finding is not None and finding.outdated
+        if outdated or work.moved_back or schedule.periods_behind(wanted, status.kept, scan.now) != 0:
+            work.causes.append(Cause.SCHEDULE)
+    if schedule.open_request(observed.group, status) is not None:
+        work.causes.append(Cause.MANUAL)
+    lacks_offsets = bool(work.causes) and wanted is not None and not observed.lags.keys() <= observed.committed.keys()
+    if lacks_offsets and (finding is None or len(observed.committed) < finding.positions):
+        work.causes.clear()  # they vanished during this scan: the next one compares them with the newest snapshot
+    if wanted is not None and (work.causes or status.active_at is None):
+        members = observed.membership is not None and not observed.membership.empty
+        work.status = schedule.with_activity(status, observed.committed, members=members)
+
+
+def _topic_ids(scan: Scan, work: _Work, topics: Answers[str, TopicDescription]) -> dict[str, str] | None:
+    """Ids of the topics of a group's offsets; None if one is unknown, or has changed around the offsets' read."""
+    names = {place.topic for place in work.observed.committed}
+    if failed := sorted(names & topics.errors.keys()):
+        _fail([work], topics.errors[failed[0]])
+        return None
+    ids = {name: topics.found[name].id for name in names if name in topics.found}
+    if any(name in scan.topics and scan.topics[name].id != ids.get(name) for name in names):
+        return None
+    return {name: scan.topics[name].id for name in work.observed.group.spec.topics if name in scan.topics} | ids
+
+
+def _snapshots(
+    scan: Scan, work: _Work, status: SnapshotsStatus, ids: Mapping[str, str]
+) -> tuple[list[Snapshot], list[str], SnapshotsStatus]:
+    """A group's new snapshots, the names of those to remove, and its status afterwards."""
+    observed, finding, new = work.observed, work.observed.finding or NO_FINDING, []
+    positions = {**finding.lost, **observed.committed}
+    positions.pop(MARK, None)
+    for cause in work.causes:
+        new.append(schedule.new_snapshot(observed.id, cause, scan.now, positions, ids, status))
+        status = schedule.with_newest(status, new[-1])
+        if cause is Cause.MANUAL:
+            request = schedule.open_request(observed.group, status)
+            status = status.model_copy(update={"request": request, "requested": new[-1].name})
+    # The message about a loss names the snapshot before it, which therefore stays for now.
+    old = [] if finding.outdated else schedule.surplus(status.kept, observed.group.spec.snapshots)
+    return new, old, status.model_copy(update={"kept": [name for name in status.kept if name not in old]})
+
+
+def _fail(works: Sequence[_Work], error: KafkaError) -> None:
+    reason = error.reason if isinstance(error, KafkaRefusedError) else Reason.KAFKA_UNREACHABLE
+    message = f"Sluice can't read or store snapshots in topic {TOPIC}, and retries: {error.message}"
+    trouble = condition(ConditionType.SNAPSHOTS_TAKEN, False, reason, message)
+    for work in works:
+        work.trouble = trouble
+
+
+def _report(work: _Work) -> Report:
+    finding, scheduled = work.observed.finding, work.observed.group.spec.snapshots is not None
+    own = [work.trouble] if work.trouble is not None else [_TAKEN] if scheduled else []
+    if finding is not None and finding.lost:
+        own.append(condition(ConditionType.OFFSETS_KEPT, False, Reason.OFFSETS_LOST, finding.message))
+    elif scheduled and work.trouble is None:
+        own.append(_KEPT)
+    return Report({"snapshots": work.status}, own)

@@ -1,0 +1,155 @@
+"""The status of a ConsumerGroup: its own fields, the condition ``Ready``, and the reports of the steps."""
+
+from __future__ import annotations
+
+import math
+import time
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Any, Final, NamedTuple
+
+from sluice.api.base import Condition, ConditionType
+from sluice.api.group import ConsumerGroupStatus
+from sluice.api.group_lag import REPORT_ANNOTATION
+from sluice.api.objects import ConsumerGroup, Key
+from sluice.api.reasons import Reason
+from sluice.engine.group.observation import Observation
+from sluice.engine.group.step import Observed, Report, Scan
+from sluice.engine.runtime import conditions
+from sluice.engine.runtime.bulk import each, paced
+from sluice.engine.runtime.reconciler import Context
+from sluice.plan.group.readiness import Readiness, readiness
+from sluice.plan.group.start_positions import begun_before, begun_now
+from sluice.plan.read_only import pending
+from sluice.plan.text import count
+
+WRITE_SECONDS: Final = 10.0
+"""Time after which a scan leaves further writes to the next, so that lag is measured in between."""
+
+
+class _Content(NamedTuple):
+    """Everything that a status is made of."""
+
+    cluster_id: str
+    topics: tuple[tuple[str, int] | None, ...]
+    """Id and number of partitions of each of ``spec.topics``."""
+    positions: int
+    ready: Readiness
+    reports: Sequence[Report]
+
+
+class _Waiting(NamedTuple):
+    """A status that is still to be written over a body, and since when the group waits for its turn."""
+
+    body: Mapping[str, Any] | None
+    content: _Content
+    status: ConsumerGroupStatus
+    since: float
+
+
+class StatusWriter:
+    """Writes statuses. It doesn't even build one that is made of the same as the last."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self._written: dict[Key, tuple[Mapping[str, Any] | None, _Content]] = {}
+        """Body of each object after the last write, and the content."""
+        self._waiting: dict[Key, _Waiting] = {}
+
+    def forget(self, key: Key) -> None:
+        """Drop what is known of a group that is no longer scanned."""
+        self._written.pop(key, None)
+        self._waiting.pop(key, None)
+
+    def as_decided(self, group: ConsumerGroup) -> ConsumerGroup:
+        """The group with the status that waits to be written, so that no step reports or dates a change twice."""
+        waiting = self._valid(group.key)
+        return group if waiting is None else replace(group, status=waiting.status)
+
+    def _valid(self, key: Key) -> _Waiting | None:
+        """The waiting status, unless the object has changed since."""
+        waiting = self._waiting.get(key)
+        return waiting if waiting is not None and waiting.body is self._context.index.get(key) else None
+
+    def _body_of(self, group: ConsumerGroup) -> Mapping[str, Any] | None:
+        """The present body, if it has the spec that was scanned."""
+        body = self._context.index.get(group.key)
+        metadata = {} if body is None else body["metadata"]
+        return body if (metadata.get("uid"), metadata.get("generation", 1)) == (group.uid, group.generation) else None
+
+    async def write(self, observation: Observation, reports: Mapping[Key, Sequence[Report]]) -> dict[Key, Exception]:
+        """Write the statuses that have changed, those first that have waited longest; returns the errors."""
+        scan = observation.scan
+        shapes = {name: (topic.id, len(topic.partitions)) for name, topic in scan.topics.items()}
+        withheld = {
+            key: pending([f"commit start positions of the group in {count(number, 'partition')}"])
+            for key, number in observation.withheld.items()
+        }
+        changed: list[tuple[Observed, _Content]] = []
+        async for observed in paced(scan.groups):
+            key, spec = observed.key, observed.group.spec
+            ready = readiness(spec, scan.topics, observed.committed, observed.lags, withheld.get(key))
+            topics = tuple(map(shapes.get, spec.topics))
+            content = _Content(scan.cluster_id, topics, len(observed.committed), ready, reports[key])
+            body, before = self._written.get(key, (None, None))
+            if body is not self._context.index.get(key) or before != content:
+                changed.append((observed, content))
+        turns = {key: waiting.since for key, waiting in self._waiting.items()}
+        changed.sort(key=lambda item: (not _is_urgent(item[0].group), turns.get(item[0].key, math.inf)))
+        latest = time.monotonic() + WRITE_SECONDS
+        errors = await each(changed, lambda item: self._write(scan, *item, latest))
+        return {item[0].key: error for item, error in zip(changed, errors, strict=True) if error is not None}
+
+    async def _write(self, scan: Scan, observed: Observed, content: _Content, latest: float) -> None:
+        group, valid = observed.group, self._valid(observed.key)
+        status = (
+            valid.status if valid is not None and valid.content == content else self._status(scan, observed, content)
+        )
+        waited = self._waiting.pop(group.key, None)
+        self._written.pop(group.key, None)
+        # Others rely on the names of snapshots in the status.
+        may_wait = not _is_urgent(group) and status.snapshots == group.status.snapshots
+        if (now := time.monotonic()) > latest and may_wait:
+            if (body := self._body_of(group)) is not None:
+                self._waiting[group.key] = _Waiting(body, content, status, now if waited is None else waited.since)
+            return
+        await conditions.write_status(self._context, group, status)
+        if (body := self._body_of(group)) is not None:
+            self._written[group.key] = body, content
+
+    def _status(self, scan: Scan, observed: Observed, content: _Content) -> ConsumerGroupStatus:
+        group = observed.group
+        before = begun_before(group, scan.cluster, scan.cluster_id, scan.topics)
+        begun = begun_now(group.spec.topics, scan.topics, observed.committed.keys(), before)
+        fields: dict[str, Any] = {name: value for report in content.reports for name, value in report.fields.items()}
+        return ConsumerGroupStatus(
+            observed_generation=group.generation,
+            group_id=observed.id,
+            cluster_id=scan.cluster_id,
+            topic_ids=dict(begun.topic_ids),
+            partitions=dict(begun.partitions),
+            conditions=self._conditions(observed, content),
+            **fields,
+        )
+
+    def _conditions(self, observed: Observed, content: _Content) -> list[Condition]:
+        """``Ready`` and the conditions of the steps; of two of one type, the later step's counts."""
+        group, now = observed.group, self._context.clock()
+        own = list({one.type: one for report in content.reports for one in report.conditions}.values())
+        reason, message = content.ready
+        if reason not in (Reason.READY, Reason.POSITION_OUT_OF_RANGE):
+            return conditions.reconciling(group, now, reason, message, own=own)
+        for one in own:
+            if one.type == ConditionType.SHARE_SETTINGS_APPLIED and one.status != "True":
+                waits = one.status == "Unknown" or one.reason == Reason.READ_ONLY
+                build = conditions.reconciling if waits else conditions.stalled
+                return build(group, now, Reason(one.reason), one.message, own=own)
+        if reason is Reason.POSITION_OUT_OF_RANGE and all(message != one.message for one in group.status.conditions):
+            self._context.events.publish(group, "Warning", reason, message)
+        return conditions.ready(group, now, message, own=own)
+
+
+def _is_urgent(group: ConsumerGroup) -> bool:
+    """Whether somebody waits for the status, or it records what Sluice has set in Kafka."""
+    slows = group.spec.backpressure is not None or group.status.backpressure is not None
+    return slows or group.spec.is_share or REPORT_ANNOTATION in group.annotations

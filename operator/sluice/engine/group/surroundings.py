@@ -1,0 +1,108 @@
+"""Topics and members of a cluster's groups. They seldom change, so regular scans take turns in reading them."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Collection, Iterable
+from typing import Final
+
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.errors import KafkaError
+from sluice.plan.group.members import CLASSIC, CONSUMER, DEAD, NO_GROUP, Membership
+from sluice.plan.kafka_types import TopicDescription
+
+DUE_SECONDS: Final = (55.0, 40.0, 25.0, 10.0)
+"""Ages at which the first to fourth in line need a turn to be taken, so that each is read once a minute."""
+OLDEST_SECONDS: Final = 70.0
+"""Age from which topics or members are read out of turn, as after scans that failed."""
+_TOPICS: Final = "topics"
+_OTHERS: Final = "others"
+_PROTOCOLS: Final = (CLASSIC, CONSUMER, _OTHERS)
+"""Each has a request of its own."""
+
+
+class Surroundings:
+    """The last known topics and memberships of one cluster.
+
+    Attributes:
+        topics: the topics that exist.
+        topic_errors: the topics that Kafka refused to describe.
+        memberships: by group id.
+        membership_errors: the groups that Kafka didn't describe.
+    """
+
+    def __init__(self) -> None:
+        self.topics: dict[str, TopicDescription] = {}
+        self.topic_errors: dict[str, KafkaError] = {}
+        self.memberships: dict[str, Membership] = {}
+        self.membership_errors: dict[str, KafkaError] = {}
+        self._read_at: dict[str, float] = {}
+
+    async def read(self, admin: KafkaAdmin, topics: Collection[str], groups: Collection[str], now: float) -> None:
+        """Read these topics and groups now."""
+        await self.read_topics(admin, topics)
+        await self._find(admin, groups, _PROTOCOLS)
+        for subject in (_TOPICS, *_PROTOCOLS):
+            self._read_at.setdefault(subject, now)
+
+    async def take_turn(self, admin: KafkaAdmin, topics: Collection[str], groups: Collection[str], now: float) -> None:
+        """Read the topics, or the groups of one protocol: whichever was read longest ago, unless all can wait."""
+        subjects = {_TOPICS: topics} | {protocol: self._using(protocol, groups) for protocol in _PROTOCOLS}
+        ages = {name: now - self._read_at.get(name, -math.inf) for name, of in subjects.items() if of}
+        line = sorted(ages, key=ages.__getitem__, reverse=True)
+        all_fresh = all(0 <= ages[subject] < due for subject, due in zip(line, DUE_SECONDS, strict=False))
+        for number, subject in enumerate(() if all_fresh else line):
+            if number and 0 <= ages[subject] < OLDEST_SECONDS:
+                continue
+            if subject == _TOPICS:
+                await self.read_topics(admin, topics)
+            else:
+                await self._read_protocol(admin, subject, subjects[subject])
+            self._read_at[subject] = now
+        self._read_at |= {name: now for name in subjects if name not in ages}
+
+    async def read_topics(self, admin: KafkaAdmin, names: Collection[str]) -> None:
+        """Read these topics now."""
+        if not names:
+            return
+        answers = await admin.each_topic(sorted(names))
+        self.forget(names, ())
+        self.topics |= answers.found
+        self.topic_errors |= answers.errors
+
+    def forget(self, topics: Iterable[str], groups: Iterable[str]) -> None:
+        """Drop what is known of these topics and groups."""
+        for name in topics:
+            self.topics.pop(name, None)
+            self.topic_errors.pop(name, None)
+        for name in groups:
+            self.memberships.pop(name, None)
+            self.membership_errors.pop(name, None)
+
+    def _using(self, protocol: str, groups: Iterable[str]) -> list[str]:
+        """Groups that use a protocol, or may have begun to."""
+        return [name for name in groups if _request_for(self.memberships.get(name, DEAD)) in (protocol, NO_GROUP)]
+
+    async def _read_protocol(self, admin: KafkaAdmin, protocol: str, groups: Collection[str]) -> None:
+        left = await self._ask(admin, groups, protocol)
+        changed = [name for name in left if self.memberships.get(name) != DEAD]
+        await self._find(admin, changed, [other for other in _PROTOCOLS if other != protocol])
+
+    async def _find(self, admin: KafkaAdmin, groups: Collection[str], protocols: Iterable[str]) -> None:
+        """Try one protocol after the other; groups that use none of them don't exist."""
+        for protocol in protocols:
+            groups = await self._ask(admin, groups, protocol) if groups else ()
+        self.forget((), groups)
+        self.memberships |= dict.fromkeys(groups, DEAD)
+
+    async def _ask(self, admin: KafkaAdmin, groups: Collection[str], protocol: str) -> list[str]:
+        """Read the groups that use a protocol; returns the others."""
+        answers = await admin.each_membership(list(groups), protocol)
+        self.forget((), [*answers.found, *answers.errors])
+        self.memberships |= answers.found
+        self.membership_errors |= answers.errors
+        return [name for name in groups if name not in answers.found and name not in answers.errors]
+
+
+def _request_for(membership: Membership) -> str:
+    return membership.protocol if membership.protocol in (CLASSIC, CONSUMER, NO_GROUP) else _OTHERS

@@ -1,0 +1,42 @@
+"""The search for records that break the ``atMost`` of a class (`sluice.plan.topic.future_records`)."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from datetime import datetime
+
+from sluice.api.base import ConditionType
+from sluice.api.objects import Key, Topic
+from sluice.engine.topic.retention_watch import reason_of
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.partition_ends import read_ends, read_older
+from sluice.plan.kafka_types import TopicDescription
+from sluice.plan.topic.changes import TopicPlan
+from sluice.plan.topic.future_records import harmless_until, judge, to_search
+from sluice.plan.topic.retention_watch import Verdict
+
+
+async def broken_ceilings(
+    admin: KafkaAdmin, plans: Sequence[tuple[Topic, TopicPlan, TopicDescription | None]], now: datetime
+) -> dict[Key, Verdict]:
+    """Conditions of the topics that have such records, or can't be searched. Their plans were just applied."""
+    due = {
+        described.name: (topic, described, retention)
+        for topic, plan, described in plans
+        if described is not None and (retention := to_search(topic, plan, described)) is not None
+    }
+    if not due:
+        return {}
+    topics = {name: described for name, (_, described, _) in due.items()}
+    ends = await read_ends(admin, topics)
+    times = {name: harmless_until(retention, now) + 1 for name, (_, _, retention) in due.items() if name in ends.found}
+    harmless = await read_older(admin, times, ends.found, topics)
+    errors = ends.errors | harmless.errors
+    verdicts = {}
+    for name, (topic, _, retention) in due.items():
+        if (error := errors.get(name)) is not None:
+            message = f"Sluice can't search the topic for records that are dated far ahead: {error.message}"
+            verdicts[topic.key] = Verdict(ConditionType.CEILING_KEPT, None, reason_of(error), message)
+        elif (verdict := judge(retention, ends.found.get(name, {}), harmless.found.get(name, {}))) is not None:
+            verdicts[topic.key] = verdict
+    return verdicts

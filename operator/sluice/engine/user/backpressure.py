@@ -1,0 +1,188 @@
+"""Backpressure on Users. Their reconciler stays the only writer of their quotas, and derives them from the groups.
+
+A User's quota is its own unless a group that exists asks for less right now. So a group needs no finalizer, and nothing
+has to be undone for it. ``status.slowed`` is written before Kafka gets a limit: a User that is paused or fails later
+still knows what to give back. An external MessagingCluster has a finalizer meanwhile
+(`sluice.engine.cluster.slowed_users`), since its Kafka outlives it.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from sluice.api.backpressure import Cause, Slowed
+from sluice.api.base import ConditionType
+from sluice.api.objects import Cluster, Key, User, cluster_key
+from sluice.api.reasons import Reason
+from sluice.api.user import Quotas, UserStatus
+from sluice.engine.runtime import conditions
+from sluice.engine.runtime.bulk import each, readable
+from sluice.engine.runtime.errors import UserError, WaitingError
+from sluice.engine.runtime.finalizers import hold
+from sluice.engine.runtime.index import Change
+from sluice.engine.runtime.reconciler import Context, Outcome
+from sluice.engine.user.last_release import LIMIT_KEPT, why_unchangeable
+from sluice.engine.user.rights import restore_quota
+from sluice.engine.user.withdrawal import AGAIN_SECONDS
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.errors import KafkaError
+from sluice.observability.metrics import Labels
+from sluice.plan.backpressure.quota import (
+    PRODUCER_RATE,
+    Demand,
+    demand_of,
+    explanation,
+    left_behind,
+    look_again,
+    next_quota,
+    own_rate,
+)
+from sluice.plan.ownership import allows_namespace
+from sluice.plan.read_only import is_read_only
+from sluice.plan.user.changes import user_name
+
+Body = Mapping[str, Any]
+Results = Mapping[Key, Outcome | Exception]
+
+
+class Slowing:
+    """Turns the demands of groups into the quota, condition and metric of each User."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self._groups: dict[Key, set[Key]] = {}
+        """Groups whose status has a limit on a User, by that User."""
+        self._decided: dict[Key, tuple[Slowed, list[Demand]]] = {}
+        """Limits of the reconciliations that are under way."""
+        for key in context.index.keys("ConsumerGroup"):
+            self._learned(key, Change.OBJECT, None, context.index.get(key))
+        context.index.subscribe(self._learned)
+
+    def _learned(self, key: Key, _: Change, before: Body | None, after: Body | None) -> None:
+        """Reconcile the Users on which a changed group has, or had, a limit."""
+        if key.kind != "ConsumerGroup":
+            return
+        old, new = _limited(before), _limited(after)
+        for user in old | new:
+            others = self._groups.pop(user, set()) - {key}
+            if groups := others | ({key} if user in new else set()):
+                self._groups[user] = groups
+            self._context.enqueue(user)
+
+    def _demands(self, user: User, cluster: Cluster) -> list[Demand]:
+        groups = (readable(self._context, key) for key in sorted(self._groups.get(user.key, ())))
+        allowed = (group for group in groups if group is not None and allows_namespace(cluster, group.namespace))
+        return [demand for group in allowed if (demand := demand_of(group, user, self._context.clock()))]
+
+    async def limited(self, admin: KafkaAdmin, user: User, cluster: Cluster, cluster_id: str) -> User:
+        """The user with the quota that it is to have now in its spec."""
+        before, status = user.status.slowed, user.status
+        self._decided.pop(user.key, None)
+        if is_read_only(cluster) or (status.user_name, status.cluster_id) != (user_name(user), cluster_id):
+            return user
+        if not (demands := self._demands(user, cluster)):
+            return user
+        # On an external cluster, the login is the principal that clients use.
+        name = status.login.name if status.login and cluster.spec.external else user_name(user)
+        in_kafka = (await admin.describe_user_quotas([name])).get(name, {}).get(PRODUCER_RATE)
+        slowed = next_quota(demands, own_rate(user), before, in_kafka, self._context.clock())
+        if slowed is None:
+            return user
+        if slowed != before:
+            await conditions.write_fields(
+                self._context, user, {"slowed": slowed.model_dump(mode="json", by_alias=True)}
+            )
+        if cluster.spec.external is not None:
+            await hold(self._context, cluster)
+        self._decided[user.key] = slowed, demands
+        quotas = (user.spec.quotas or Quotas()).model_copy(update={"producer_byte_rate": slowed.bytes_per_second})
+        return dataclasses.replace(user, spec=user.spec.model_copy(update={"quotas": quotas}))
+
+    def told(self, user: User, status: UserStatus) -> UserStatus:
+        """The status of a user whose quotas Kafka has accepted, with its limit."""
+        if user.key not in self._decided:
+            self._released(user)
+            return status
+        now, (slowed, demands) = self._context.clock(), self._decided[user.key]
+        slowed = slowed.model_copy(update={"lowered_at": slowed.lowered_at or now})
+        disk = any(demand.cause is Cause.DISK for demand in demands)
+        reason, message = Reason.DISK_FILLING if disk else Reason.LAGGING, explanation(slowed, demands)
+        former = next((one for one in user.status.conditions if one.type == ConditionType.SLOWED.value), None)
+        if former is None or any(f"{demand.group} " not in former.message for demand in demands):
+            self._context.events.publish(user, "Warning", Reason.SLOWED, message)
+        labels = (user.namespace, user.spec.cluster_ref.name, user.name)
+        groups: list[Labels] = [(*labels, one.group.namespace, one.group.name) for one in demands]
+        series = dict.fromkeys(groups, float(slowed.bytes_per_second))
+        self._context.metrics.replace(user.key, self._context.metrics.user_slowed, series)
+        own = conditions.settle(user, now, [conditions.condition(ConditionType.SLOWED, True, reason, message)])
+        return status.model_copy(update={"slowed": slowed, "conditions": [*status.conditions, *own]})
+
+    def _released(self, user: User) -> None:
+        if user.status.slowed is not None:
+            self._context.metrics.replace(user.key, self._context.metrics.user_slowed, {})
+            message = "backpressure has ended: this User has its own quotas again"
+            self._context.events.publish(user, "Normal", Reason.RELEASED, message)
+
+    async def finish(self, results: Results) -> dict[Key, Outcome | Exception]:
+        """Changes to the results: timers of slowed Users, and the release of those whose spec wasn't applied."""
+        changed: dict[Key, Outcome | Exception] = {}
+        left: list[User] = []
+        for key, result in results.items():
+            decided = self._decided.pop(key, None)
+            if decided is not None and isinstance(result, Outcome):
+                seconds = look_again(*decided, self._context.clock())
+                changed[key] = Outcome(min(seconds, result.requeue_after or seconds))
+            elif "slowed" in ((self._context.index.get(key) or {}).get("status") or {}):
+                user = readable(self._context, key)
+                left += [user] if user is not None and not user.deleting else []
+        for user, answer in zip(left, await each(left, self._release), strict=True):
+            if answer is not True:
+                changed[user.key] = _again(results[user.key], answer or None)
+        return changed
+
+    async def _release(self, user: User) -> bool:
+        """Release a user that is paused or can't be applied, unless its limit is still asked for; True if done."""
+        slowed, key = user.status.slowed, cluster_key(user.spec.cluster_ref, user.namespace)
+        if slowed is not None and user.status.user_name == user_name(user):
+            if (obstacle := why_unchangeable(self._context, key)) is not None:
+                await self._tell_stays(user, obstacle[0], left_behind(user, slowed, obstacle[1]))
+                return False
+            cluster, admin = await self._context.clusters.to_take_back(key)
+            needed = any(demand.rate <= slowed.bytes_per_second for demand in self._demands(user, cluster))
+            if needed and not user.paused and not cluster.deleting:
+                return False
+            await restore_quota(cluster, admin, user)
+        kept = [one for one in user.status.conditions if one.type != ConditionType.SLOWED.value]
+        await conditions.write_fields(
+            self._context, user, {"slowed": None, "conditions": [one.manifest() for one in kept]}
+        )
+        self._released(user)
+        return True
+
+    async def _tell_stays(self, user: User, reason: Reason, message: str) -> None:
+        if any(one.message == message for one in user.status.conditions):
+            return
+        kept = [one for one in user.status.conditions if one.type != ConditionType.SLOWED.value]
+        told = conditions.condition(ConditionType.SLOWED, True, reason, message)
+        written = [*kept, *conditions.settle(user, self._context.clock(), [told])]
+        await conditions.write_fields(self._context, user, {"conditions": [one.manifest() for one in written]})
+        self._context.events.publish(user, "Warning", LIMIT_KEPT, message)
+
+
+def _limited(group: Body | None) -> set[Key]:
+    """The Users on which a group's status has a limit."""
+    users: Sequence[Body] = (((group or {}).get("status") or {}).get("backpressure") or {}).get("users") or ()
+    return {Key("User", user["namespace"], user["name"]) for user in users if "bytesPerSecond" in user}
+
+
+def _again(result: Outcome | Exception, error: Exception | None) -> Outcome | Exception:
+    """The result by which a User that still has its limit is reconciled again soon."""
+    if isinstance(result, UserError):
+        return UserError(result.reason, result.message, AGAIN_SECONDS)
+    if isinstance(result, Exception):
+        return result
+    if error is None or isinstance(error, (KafkaError, WaitingError)):
+        return Outcome(AGAIN_SECONDS)
+    return error

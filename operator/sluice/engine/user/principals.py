@@ -1,0 +1,281 @@
+"""A User's principals on an external cluster: gives them equal rights, creates the next one, and ends former ones.
+
+A new principal is made in this order: its name in the status, its ACLs and quotas, the end of the others if they are
+revoked, its password, a confirmation by every broker, the Secret. Until the Secret has it, the next look does all of
+that again.
+"""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, replace
+from datetime import timedelta
+from typing import Final
+
+from sluice.api.keys import REVOKE_ANNOTATION, ROTATE_ANNOTATION, Cause, Login, NextLogin
+from sluice.api.reasons import Reason
+from sluice.api.user import UserOrigin
+from sluice.engine.runtime.errors import WaitingError
+from sluice.engine.user.acl_propagation import Hearing
+from sluice.engine.user.credentials import access_of
+from sluice.engine.user.login_audit import audit
+from sluice.engine.user.logins import Present, Told, UserLogins
+from sluice.engine.user.principal_checks import members_of, unequal_rights
+from sluice.engine.user.rights import end_principal, grant
+from sluice.kafka.errors import KafkaError
+from sluice.manifests.client_config import ClientAccess
+from sluice.plan.kafka_types import AclBinding
+from sluice.plan.read_only import is_read_only, pending, user_changes
+from sluice.plan.text import named
+from sluice.plan.user import principals, rotation
+from sluice.plan.user.changes import (
+    SCRAM,
+    AclChanges,
+    ObservedUser,
+    acl_changes,
+    principal,
+    quota_changes,
+    set_by_sluice,
+    user_name,
+)
+from sluice.plan.user.login_names import ID_BYTES, login_name
+from sluice.plan.user.principals import NOTHING, PrincipalVerdict
+from sluice.plan.user.rotation import Found, Issued, Replacement
+
+_AGAIN: Final = timedelta(minutes=1)
+"""Until the next check of what somebody else has to change: a missing right, or ``readOnly``."""
+
+
+@dataclass(frozen=True)
+class UserPrincipals(UserLogins):
+    """The principals of one User, for one look.
+
+    Attributes:
+        acls: those that each principal is to have.
+        existing: all ACLs of the cluster.
+    """
+
+    hearing: Hearing
+    acls: Collection[AclBinding]
+    existing: Collection[AclBinding]
+
+    async def bring(self, origin: UserOrigin | None, *, ours: bool) -> tuple[ClientAccess, Told]:
+        """Do what is due. Returns the contents of the Secret, and the report.
+
+        Raises:
+            WaitingError: the cluster is read-only, or the new principal's rights aren't confirmed.
+        """
+        user, issued = self.user, await self.issued()
+        valid = principals.valid_ones(user, self.observed, issued.login if issued else None)
+        found = Found(issued, valid, ours, bool(self.observed.traces) and not ours)
+        replacement = rotation.forced(user, found) or (await self._due(issued) if issued else None)
+        others = valid - {issued.login} if issued else valid
+        verdicts = [] if replacement and replacement.ends_others else await self._judge(others)
+        can_wait = principals.can_wait(user, found, replacement, has_password=bool(self.secret.data.get("password")))
+        waits = None
+        if can_wait:
+            policy, staying = rotation.policy_of(user, self.cluster), [one.login for one in verdicts if not one.ends]
+            if (waits := principals.in_the_way(staying, policy, self._now)) is None:
+                verdicts = [replace(one, ends=one.ends or principals.made_room(policy)) for one in verdicts]
+        if is_read_only(self.cluster):
+            await self._insist_on_no_change(found, None if waits else replacement, verdicts)
+        verdicts, unwritten = await self._end(verdicts)
+        if can_wait and waits is None and verdicts:
+            waits = "a further rotation has to end the former principal first"
+        staying_names = [one.login.name for one in verdicts]
+        if issued is not None and (replacement is None or waits):
+            await self._tidy({issued.login, *valid})
+            present = await self._maintain(issued, staying_names, origin)
+        else:
+            assert replacement is not None  # noqa: S101 - a User without a login is given one
+            present = await self._replace(found, replacement, staying_names, origin, compare=can_wait)
+            verdicts = await self._judge(present.former)
+        return present.access, await self._report(present, verdicts, waits, unwritten)
+
+    def _of(self, login: str) -> ObservedUser:
+        return principals.all_of(self.user, self.observed).get(login, NOTHING)
+
+    def _changes(self, login: str) -> tuple[AclChanges, Mapping[str, float | None]]:
+        has = self._of(login)
+        return acl_changes(principals.acls_for(self.acls, login), set(has.acls or ())), quota_changes(
+            self.user.spec, has.quotas
+        )
+
+    def _lacks_password(self, access: ClientAccess) -> bool:
+        marked = set_by_sluice(access.user_name, self._of(access.user_name).scram)
+        return not (marked and self.secret.kafka_has_password(access, self.cluster_id))
+
+    async def _access(self, login: str, *, renewed: bool = False) -> ClientAccess:
+        return (await access_of(self.context, self.cluster, self.user, self.secret, login, renewed=renewed))[0]
+
+    async def _judge(self, names: Collection[str]) -> list[PrincipalVerdict]:
+        if not names:
+            return []
+        members, policy = await members_of(self.admin, self.acls), rotation.policy_of(self.user, self.cluster)
+        return [principals.judge(self.user, name, members, policy, self.context.clock()) for name in sorted(names)]
+
+    async def _insist_on_no_change(
+        self, found: Found, replacement: Replacement | None, verdicts: Sequence[PrincipalVerdict]
+    ) -> None:
+        changes = [f"end the principal {one.login.name}" for one in verdicts if one.ends]
+        if replacement is not None or found.issued is None:
+            revoking = replacement is not None and replacement.cause is Cause.REVOCATION
+            changes += ["revoke all principals of this User"] if revoking else []
+            changes.append("create a principal with a new password (SCRAM-SHA-512), and with this User's rights")
+        else:
+            login = found.issued.login
+            changes += [f"remove what is left of {name}" for name in self._left_over({login, *found.listed})]
+            for name in [login, *(one.login.name for one in verdicts if not one.ends)]:
+                password = name == login and self._lacks_password(await self._access(login))
+                unwanted = self._of(name).scram.keys() - {SCRAM} if name == login else set()
+                own = user_changes(*self._changes(name), self._of(name).quotas, password=password, unwanted=unwanted)
+                changes += [f"{change} for {name}" for change in own]
+        if changes:
+            raise WaitingError(Reason.READ_ONLY, pending(changes), _AGAIN.total_seconds())
+
+    async def _end(self, verdicts: Sequence[PrincipalVerdict]) -> tuple[list[PrincipalVerdict], str | None]:
+        """End principals whose time is over. Returns those that stay, and why the audit log can't be written."""
+        if not (ending := [one for one in verdicts if one.ends]):
+            return list(verdicts), None
+        if (why := await audit(self.context, self.admin, self.user, (), ending, own=False)) is not None:
+            return list(verdicts), why
+        for one in ending:
+            await end_principal(self.admin, one.login.name, self._of(one.login.name))
+        return [one for one in verdicts if not one.ends], None
+
+    def _left_over(self, but: Collection[str]) -> list[str]:
+        everybody = principals.all_of(self.user, self.observed)
+        return [name for name, has in everybody.items() if name not in but and principals.is_left_over(has)]
+
+    async def _tidy(self, but: Collection[str]) -> None:
+        """Remove a principal that was begun and given up, and rights that somebody gave to one that has ended."""
+        for name in self._left_over(but):
+            await end_principal(self.admin, name, self._of(name))
+
+    async def _equalize(self, logins: Sequence[str]) -> None:
+        for login in logins:
+            rights, quotas = self._changes(login)
+            await grant(self.admin, rights)
+            if quotas:
+                await self.admin.alter_user_quotas(login, quotas)
+            if rights.create:
+                await self.hearing.wait(rights.create[-1])
+
+    async def _maintain(self, issued: Issued, former: Sequence[str], origin: UserOrigin | None) -> Present:
+        """Keep the principal in the Secret; Kafka gets whatever it and the former one lack."""
+        login, access = issued.login, await self._access(issued.login)
+        lacks, unwanted = self._lacks_password(access), sorted(self._of(login).scram.keys() - {SCRAM})
+        changes = map(self._changes, [login, *former])
+        if lacks or unwanted or any(rights.create or rights.delete or quotas for rights, quotas in changes):
+            await self._claim(origin, None)
+        if lacks:
+            await self.admin.upsert_scram(login, access.password or "", SCRAM)
+        await self.admin.delete_scram(login, unwanted)
+        await self._equalize([login, *former])
+        return await self._store(Present(issued, access, None, former))
+
+    async def _replace(
+        self, found: Found, replacement: Replacement, former: Sequence[str], origin: UserOrigin | None, *, compare: bool
+    ) -> Present:
+        """Give the Secret a new principal. ``compare``: the Secret has a working one, whose rights it has to have."""
+        user, name = self.user, user_name(self.user)
+        login = rotation.begun_as(user, found, replacement) or login_name(name, secrets.token_bytes(ID_BYTES))
+        in_secret = {found.issued.login} & {*found.listed} if found.issued else set()
+        if user.status.next_login and (abandoned := user.status.next_login.name) not in {login, *found.listed}:
+            await end_principal(self.admin, abandoned, self._of(abandoned))
+        revoke = user.annotations.get(REVOKE_ANNOTATION)
+        await self._claim(origin, NextLogin(name=login, cause=replacement.cause, revoke=revoke))
+        staying = [] if replacement.ends_others else sorted({*former, *in_secret} - {login})
+        ending = self._left_over({login}) if replacement.ends_others else []
+        last = user.status.login.name if user.status.login else name
+        source = next(iter(in_secret), last if last in found.listed else name)
+        try:
+            # First: where Kafka allows everybody what has no ACLs, the User's topics would be open in between.
+            await self._equalize([*staying, login])
+            quotas = await self._copy_quotas(source, login)
+        except KafkaError:
+            await self._cut_off(ending, replacement)
+            raise
+        await self._cut_off(ending, replacement)
+        access = await self._access(login, renewed=True)
+        await self.admin.upsert_scram(login, access.password or "", SCRAM)
+        await self._confirm_rights(login, staying, ending, quotas)
+        if compare:
+            await self._compare(await self._access(source), access)
+        issued = rotation.issued_now(user, found.issued, replacement, login, self._now)
+        return await self._store(Present(issued, access, None, staying))
+
+    async def _compare(self, former: ClientAccess, new: ClientAccess) -> None:
+        if self._lacks_password(former):
+            return
+        if (why := await unequal_rights(self.context, self.cluster, former, new)) is not None:
+            raise WaitingError(Reason.RIGHTS_DIFFER, f"the Secret isn't rotated: {why}", _AGAIN.total_seconds())
+
+    async def _cut_off(self, names: Sequence[str], replacement: Replacement) -> None:
+        denials_stay = replacement.cause is Cause.REVOCATION and principals.allows_everybody(self.existing)
+        for name in names:
+            await end_principal(self.admin, name, self._of(name), denials_stay=denials_stay)
+
+    async def _copy_quotas(self, source: str, login: str) -> dict[str, float]:
+        """Copy the quotas that a spec can't set: other kinds, and those for single client ids. Returns the user's."""
+        has = self._of(source).quotas
+        wanted = principals.with_changes(has, quota_changes(self.user.spec, has))
+        if wanted:
+            await self.admin.alter_user_quotas(login, wanted)
+        await self.admin.alter_client_quotas(login, await self.admin.describe_client_quotas(source))
+        return wanted
+
+    async def _confirm_rights(
+        self, login: str, staying: Sequence[str], ended: Sequence[str], quotas: Mapping[str, float]
+    ) -> None:
+        """Read back from each broker that the principals have equal rights, and that ended ones have none."""
+        admin, authorizes = self.admin, self.observed.acls is not None
+
+        async def holds(node: int) -> bool:
+            if (await admin.describe_passwords([login, *ended], node=node)).keys() != {login}:
+                return False
+            for name in [login, *staying, *ended] if authorizes else ():
+                acls = await admin.describe_acls(principal(name), node=node)
+                if name in ended:
+                    acls = principals.allowances(replace(NOTHING, acls=frozenset(acls)))
+                if acls != (set() if name in ended else principals.acls_for(self.acls, name)):
+                    return False
+            return quotas.items() <= (await admin.describe_user_quotas([login])).get(login, {}).items()
+
+        if behind := await self.brokers.unconfirmed(holds):
+            brokers = named("broker", [str(broker) for broker in behind], "don't")
+            risk = ", and may still accept the former principals" if ended else ""
+            raise WaitingError(
+                Reason.PROGRESSING,
+                f"{brokers} confirm the password, ACLs and quotas of the new principal {login} yet{risk}. The Secret"
+                " gets it when all brokers that serve have confirmed them",
+                retry_after=2.0,
+            )
+
+    async def _report(
+        self, present: Present, verdicts: Sequence[PrincipalVerdict], waits: str | None, unwritten: str | None
+    ) -> Told:
+        """Write the audit log. ``waits``: why a rotation is put off; ``unwritten``: why the audit log has failed."""
+        user, issued, now = self.user, present.issued, self.context.clock()
+        if issued.unaudited and unwritten is None and not is_read_only(self.cluster):
+            unwritten = await audit(self.context, self.admin, user, issued.unaudited, (), own=False)
+            if unwritten is None:
+                await self._store(replace(present, issued=issued.model_copy(update={"unaudited": []})), again=True)
+        rotate_at = rotation.rotate_at(user, self.cluster, issued.since, now)
+        fields = {
+            "login": Login(name=issued.login, since=issued.since, rotate_at=rotate_at),
+            "former_logins": [verdict.login for verdict in verdicts],
+            "principals": [principal(name) for name in (issued.login, *present.former)],
+            "rotate": user.status.rotate if waits else user.annotations.get(ROTATE_ANNOTATION) or issued.rotate,
+            "revoke": user.annotations.get(REVOKE_ANNOTATION) or issued.revoke,
+        }
+        notes = [f"the rotation waits: {waits}" if waits else "", *(verdict.note for verdict in verdicts)]
+        notes.append(principals.left_alone(self.observed))
+        times = [None if waits else rotate_at, *(verdict.look_at for verdict in verdicts)]
+        if unwritten is not None:
+            notes.append(
+                f"Sluice can't write to the audit log, and retries; no former principal ends until then: {unwritten}"
+            )
+            times.append(now + _AGAIN)
+        return Told(fields, notes, min(filter(None, times), default=None))

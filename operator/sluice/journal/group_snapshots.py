@@ -1,0 +1,106 @@
+"""The topic with the scheduled and manual snapshots of ConsumerGroups.
+
+They aren't in the ledger, since every replay reads all of that. A snapshot is one record, so it is whole or missing.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Sequence
+from dataclasses import dataclass, field
+from typing import Final
+
+from sluice.journal.internal_topic import InternalTopic
+from sluice.journal.snapshot_format import snapshot_key, snapshot_to, sound_snapshot
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.plan.group.snapshot import Snapshot
+from sluice.plan.group.snapshot_names import is_of_consumer_group, stem, stem_of
+
+TOPIC: Final = "sluice-group-snapshots"
+_CONFIG: Final = (("cleanup.policy", "compact"), ("retention.ms", "-1"), ("segment.ms", "21600000"))
+"""Kafka compacts only closed segments, so one is closed every six hours."""
+
+Owner = tuple[str, str]
+"""A namespace and a group id."""
+
+
+@dataclass
+class Listing:
+    """The names of a group's snapshots in the order in which they were written, and the last of them.
+
+    ``damaged`` has the names of records that are no snapshots. They are looked for only if the last record is one.
+    """
+
+    names: list[str] = field(default_factory=list)
+    newest: Snapshot | None = None
+    damaged: list[str] = field(default_factory=list)
+
+
+class SnapshotTopic:
+    """The snapshots of one cluster. Each read goes through the whole topic, and raises as `InternalTopic.read`."""
+
+    def __init__(self, admin: KafkaAdmin, fence: Callable[[], None]) -> None:
+        """``fence`` raises if we may not write (any more)."""
+        self._topic = InternalTopic(admin, fence, TOPIC, _CONFIG)
+
+    async def write(self, taken: Sequence[tuple[str, Snapshot]], removed: Sequence[tuple[str, str]]) -> None:
+        """Store snapshots, then remove others by their names; each comes after its namespace.
+
+        Raises:
+            KafkaUnreachableError: which of it was done isn't known.
+            KafkaRefusedError: the topic can't be created.
+        """
+        records: list[tuple[bytes, bytes | None]] = [
+            *((snapshot_key(space, one.name).encode(), snapshot_to(one).encode()) for space, one in taken),
+            *((snapshot_key(space, name).encode(), None) for space, name in removed),
+        ]
+        await self._topic.append_many((await self._topic.ensure()).topic_id, records)
+
+    async def listings(self, owners: Collection[Owner]) -> dict[Owner, Listing]:
+        """The snapshots of groups. Only the newest of each is held in memory."""
+        found = await self._listings(owners)
+        if doubtful := [owner for owner, listing in found.items() if listing.names and listing.newest is None]:
+            stored = await self._stored({snapshot_key(space, stem(group)) for space, group in doubtful}, ())
+            for space, group in doubtful:
+                own = {name: stored.get(snapshot_key(space, name)) for name in found[space, group].names}
+                names = [name for name, snapshot in own.items() if snapshot is not None]
+                found[space, group] = Listing(names, own[names[-1]] if names else None, sorted(own.keys() - names))
+        return found
+
+    async def _listings(self, owners: Collection[Owner]) -> dict[Owner, Listing]:
+        by_stem = {snapshot_key(space, stem(group)): (space, group) for space, group in owners}
+        names: dict[Owner, dict[str, None]] = {owner: {} for owner in owners}
+        last: dict[Owner, tuple[str, bytes]] = {}
+
+        def note(key: bytes | None, value: bytes | None) -> bool:
+            text = (key or b"").decode(errors="replace")
+            if (owner := by_stem.get(stem_of(text))) is not None:
+                name = text.partition("/")[2]
+                names[owner].pop(name, None)
+                if value and is_of_consumer_group(name):
+                    names[owner][name], last[owner] = None, (name, value)
+            return False
+
+        await self._topic.read(note)
+        newest = {owner: sound_snapshot(*record) for owner, record in last.items() if record[0] in names[owner]}
+        return {owner: Listing(list(kept), newest.get(owner)) for owner, kept in names.items()}
+
+    async def read(self, namespace: str, names: Collection[str], groups: Collection[str]) -> dict[str, Snapshot]:
+        """A namespace's snapshots that have one of these names or are of one of these groups, by name."""
+        keys = {snapshot_key(namespace, name) for name in names}
+        stems = {snapshot_key(namespace, stem(group)) for group in groups}
+        return {one.name: one for one in (await self._stored(stems, keys)).values()}
+
+    async def _stored(self, stems: Collection[str], keys: Collection[str]) -> dict[str, Snapshot]:
+        """The snapshots with these stems or keys, by key. Records that are no snapshots are left out."""
+
+        def wanted(key: bytes | None, _: bytes | None) -> bool:
+            text = (key or b"").decode(errors="replace")
+            return text in keys or stem_of(text) in stems
+
+        last = {key.decode(errors="replace"): value for key, value in await self._topic.read(wanted) if key}
+        return {
+            key: snapshot
+            for key, value in last.items()
+            if value and is_of_consumer_group(name := key.partition("/")[2])
+            if (snapshot := sound_snapshot(name, value)) is not None
+        }

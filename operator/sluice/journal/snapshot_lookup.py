@@ -1,0 +1,30 @@
+"""Looks up the snapshots that a ReplayJob refers to, in the ledger and in the topic of snapshots."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from datetime import datetime
+
+from sluice.journal.group_snapshots import SnapshotTopic
+from sluice.journal.rewind_ledger import RewindLedger
+from sluice.plan.group.snapshot_choice import Reference, Snapshots, by_time, unknown
+from sluice.plan.group.snapshot_names import is_of_consumer_group
+
+
+async def look_up(
+    ledger: RewindLedger, topic: SnapshotTopic, namespace: str, references: Collection[Reference], now: datetime
+) -> Snapshots:
+    """The snapshot of each reference among those of a namespace, or the reason why there is none.
+
+    Raises:
+        KafkaError: a topic can't be read now.
+    """
+    names = {one for one in references if isinstance(one, str)}
+    groups = {one.group for one in references if not isinstance(one, str)}
+    in_topic = set(filter(is_of_consumer_group, names))
+    found = await ledger.snapshots(namespace) if groups or names - in_topic else {}
+    found |= await topic.read(namespace, in_topic, groups) if groups or in_topic else {}
+    return {
+        one: found.get(one, unknown(one)) if isinstance(one, str) else by_time(one, found.values(), now)
+        for one in references
+    }

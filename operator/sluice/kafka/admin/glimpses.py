@@ -1,0 +1,115 @@
+"""One Fetch a broker that returns the ends of many partitions, and a few batches from one offset in each."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping, Sequence
+from itertools import groupby
+from typing import Any, Final, NamedTuple
+
+from kafka.protocol.consumer import FetchRequest
+
+from sluice.kafka.admin.offsets import (
+    READ_COMMITTED,
+    READ_UNCOMMITTED,
+    TOPICS_BY_NAME,
+    OffsetAdmin,
+    Topics,
+    by_leader,
+)
+from sluice.kafka.errors import Answers, KafkaError, check, from_code
+from sluice.plan.group.lag import Ends
+from sluice.plan.kafka_types import TopicPartition
+
+ANSWER_BYTES: Final = 8 * 1024 * 1024
+"""Size limit of the batches in one broker's answer. Partitions get their share in the order of the request."""
+
+
+class Glimpse(NamedTuple):
+    """A partition in the answer.
+
+    Attributes:
+        stable: last stable offset.
+        batches: as they are in the log. Only the answer's first batch may be larger than was requested.
+        aborted: producer id and first offset of each aborted transaction among them.
+        crowded: whether other partitions may have taken its room in the answer.
+    """
+
+    ends: Ends
+    stable: int
+    batches: bytes
+    aborted: Sequence[tuple[int, int]]
+    crowded: bool
+
+
+class GlimpseAdmin(OffsetAdmin):
+    """Looks into many partitions at once."""
+
+    async def each_glimpse(
+        self,
+        wanted: Mapping[TopicPartition, tuple[int, int]],
+        topics: Topics,
+        *,
+        committed: bool = True,
+        wait_ms: int = 0,
+    ) -> Answers[TopicPartition, Glimpse]:
+        """Batches from an offset on, up to a number of bytes; ``committed``: only those before the stable offset."""
+        leaders = await self._leaders(list(wanted), topics)
+        answers: Answers[TopicPartition, Glimpse] = Answers(errors=leaders.errors)
+
+        async def ask(leader: int, places: Sequence[TopicPartition]) -> None:
+            request = FetchRequest(
+                max_wait_ms=wait_ms,
+                min_bytes=1 if wait_ms else 0,
+                max_bytes=ANSWER_BYTES,
+                isolation_level=READ_COMMITTED if committed else READ_UNCOMMITTED,
+                topics=_in_order(places, wanted),
+                min_version=5,
+                max_version=TOPICS_BY_NAME,
+            )
+            try:
+                response = await self.read(request, "ends of partitions", node=leader)
+                check(response.error_code, "ends of partitions")
+            except KafkaError as error:
+                answers.errors.update(dict.fromkeys(places, error))
+            else:
+                answers.add(_glimpses(response, wanted))
+
+        await asyncio.gather(*(ask(leader, places) for leader, places in by_leader(leaders.found).items()))
+        return answers
+
+
+def _in_order(places: Sequence[TopicPartition], wanted: Mapping[TopicPartition, tuple[int, int]]) -> list[Any]:
+    """The request's topics. A topic may be named several times, so that the partitions keep their order."""
+    topic = FetchRequest.FetchTopic
+    return [
+        topic(
+            topic=name,
+            partitions=[
+                topic.FetchPartition(
+                    partition=place.partition, fetch_offset=wanted[place][0], partition_max_bytes=wanted[place][1]
+                )
+                for place in of_topic
+            ],
+        )
+        for name, of_topic in groupby(places, key=lambda place: place.topic)
+    ]
+
+
+def _glimpses(response: Any, wanted: Mapping[TopicPartition, tuple[int, int]]) -> Answers[TopicPartition, Glimpse]:
+    answers: Answers[TopicPartition, Glimpse] = Answers()
+    room = ANSWER_BYTES - sum(len(part.records or b"") for topic in response.responses for part in topic.partitions)
+    for topic in response.responses:
+        for part in topic.partitions:
+            place = TopicPartition(topic.topic, part.partition_index)
+            if part.error_code:
+                answers.errors[place] = from_code(part.error_code, f"records of {place}")
+                continue
+            answers.found[place] = Glimpse(
+                Ends(part.log_start_offset, part.high_watermark),
+                part.last_stable_offset if part.last_stable_offset >= 0 else part.high_watermark,
+                part.records or b"",
+                [(one.producer_id, one.first_offset) for one in part.aborted_transactions or ()],
+                crowded=wanted[place][1] > room,
+            )
+    return answers

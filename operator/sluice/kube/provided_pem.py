@@ -1,0 +1,250 @@
+"""Keys and certificates as people have them, read into facts. No message has anything of a key in it."""
+
+from __future__ import annotations
+
+import hashlib
+import re
+import ssl
+import warnings
+from collections.abc import Iterable, Mapping, Sequence
+from datetime import datetime
+from functools import cache, lru_cache
+from typing import Final, TypeVar
+
+from cryptography import x509
+from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
+from cryptography.hazmat.primitives import serialization
+from cryptography.hazmat.primitives.asymmetric import ec, rsa
+from cryptography.hazmat.primitives.asymmetric.types import PublicKeyTypes
+from cryptography.x509.oid import ExtendedKeyUsageOID, ExtensionOID, PublicKeyAlgorithmOID
+
+from sluice.kube import pki
+from sluice.plan.certificate_checks import Certificate, Chain, Defect, Provided, chain_of
+
+_BLOCK: Final = re.compile(r"-----BEGIN ([A-Z0-9 ]+)-----(.*?)-----END \1-----", re.DOTALL)
+_CURVES: Final = (ec.SECP256R1, ec.SECP384R1, ec.SECP521R1)
+_FEWEST_RSA_BITS: Final = 2048
+_PURPOSES: Final = {ExtendedKeyUsageOID.SERVER_AUTH: "server", ExtendedKeyUsageOID.CLIENT_AUTH: "client"}
+_MAY_BE_CRITICAL: Final = frozenset(
+    {
+        ExtensionOID.BASIC_CONSTRAINTS,
+        ExtensionOID.CERTIFICATE_POLICIES,
+        ExtensionOID.CRL_DISTRIBUTION_POINTS,
+        ExtensionOID.EXTENDED_KEY_USAGE,
+        ExtensionOID.INHIBIT_ANY_POLICY,
+        ExtensionOID.KEY_USAGE,
+        ExtensionOID.NAME_CONSTRAINTS,
+        ExtensionOID.POLICY_CONSTRAINTS,
+        ExtensionOID.POLICY_MAPPINGS,
+        ExtensionOID.SUBJECT_ALTERNATIVE_NAME,
+        x509.ObjectIdentifier("2.16.840.1.113730.1.1"),  # Netscape's certificate type
+    }
+)
+"""Extensions that OpenSSL knows. Clients refuse a chain with another one that is critical (RFC 5280, 4.2)."""
+_UNREADABLE: Final = (ValueError, TypeError, UnsupportedAlgorithm, x509.DuplicateExtension, x509.InvalidVersion)
+
+_Extension = TypeVar("_Extension", bound=x509.ExtensionType)
+
+
+class _UnreadableError(Exception):
+    """A file can't be read; the text says which, and what to do."""
+
+
+def read_chain(key: tuple[str, str], certificates: Mapping[str, str], now: datetime) -> Chain | Defect:
+    """The chain of a key.
+
+    Args:
+        key: name and text of its file.
+        certificates: texts by the names of their files. The first file is meant to have the key's certificate.
+        now: the time.
+    """
+    files = tuple(certificates.items())
+    try:
+        provided = _provided(key, files)
+        return _key_of_an_issuer(key[0], provided.public_key, files) or chain_of(provided, now)
+    except _UnreadableError as error:
+        return Defect(str(error))
+
+
+def stored_chain(key_pem: str, pem: str, now: datetime) -> Chain | None:
+    """A chain that Sluice has stored; None if it is missing or damaged."""
+    chain = read_chain(("key", key_pem), {"own": "", "certificates": pem}, now)  # with those that it has signed
+    return chain if isinstance(chain, Chain) else None
+
+
+@lru_cache(maxsize=256)
+def issuers_of(pem: str, known_pem: str) -> Sequence[str]:
+    """The CAs above a certificate, in order, as far as they are among the known ones."""
+    known = [x509.load_pem_x509_certificate(one.encode()) for one in pki.certificates_in(known_pem)]
+    path = [x509.load_pem_x509_certificate(one.encode()) for one in pki.certificates_in(pem)[:1]]
+    while path and not _has_signed(path[-1], path[-1]):
+        if (issuer := next((one for one in known if one not in path and _has_signed(one, path[-1])), None)) is None:
+            break
+        path.append(issuer)
+    return [one.public_bytes(serialization.Encoding.PEM).decode() for one in path[1:]]
+
+
+@lru_cache(maxsize=256)
+def _provided(key: tuple[str, str], files: tuple[tuple[str, str], ...]) -> Provided:
+    """Cached, because the check of an RSA key holds up the event loop, and files are read in every reconciliation."""
+    key_pem, public_key = _key(*key)
+    certificates = list(dict.fromkeys(one for name, text in files for one in _certificates(name, text)))
+    try:
+        related = [one for one in certificates if _digest(one.public_key()) == public_key]
+        for one in related:  # grows: only issuers count, since a file may be a bundle of hundreds of roots
+            issuers = [other for other in certificates if other.subject == one.issuer] or _public(one.issuer)
+            related += [issuer for issuer in issuers if issuer not in related]
+        return Provided(key_pem, public_key, [_facts(one, related) for one in related])
+    except _UNREADABLE as error:
+        raise _UnreadableError(f"a certificate is malformed ({error}). Get a new one") from error
+
+
+@lru_cache(maxsize=256)
+def _key_of_an_issuer(key_name: str, public_key: str, files: tuple[tuple[str, str], ...]) -> Defect | None:
+    """A refusal if the key belongs to a CA above a certificate of the first file. That CA would be taken instead."""
+    by_file = [_certificates(name, text) for name, text in files]
+    certificates = [one for found in by_file for one in found]
+    owners = [one for one in certificates if _digest(one.public_key()) == public_key]
+    signed = list(owners)
+    for one in signed:  # grows, down to the lowest certificate
+        signed += [other for other in certificates if other not in signed and _has_signed(one, other)]
+    below = [one for one in signed if one not in owners and one in by_file[0]]
+    if not below:
+        return None
+    owner, meant = owners[0].subject.rfc4514_string(), below[-1].subject.rfc4514_string() or "the certificate"
+    return Defect(
+        f"{key_name} is the key of the CA {owner}, which is above {meant} in the chain. Provide the key of {meant},"
+        f" or remove the certificates below that CA from {files[0][0]}"
+    )
+
+
+def _blocks(text: str, label: str) -> list[tuple[str, str]]:
+    """Labels and bodies of the PEM blocks whose label ends like this, whatever stands between them."""
+    return [(found, body) for found, body in _BLOCK.findall(text) if found.endswith(label)]
+
+
+def _tidy(label: str, body: str) -> bytes:
+    return f"-----BEGIN {label}-----\n{''.join(body.split())}\n-----END {label}-----\n".encode()
+
+
+def _key(name: str, text: str) -> tuple[str, str]:
+    """A key as PKCS#8, and the digest of its public key."""
+    blocks = _blocks(text, "PRIVATE KEY")
+    if not blocks:
+        raise _UnreadableError(f"{name} has no private key in PEM. Provide text with a line BEGIN PRIVATE KEY")
+    if len(blocks) > 1:
+        raise _UnreadableError(f"{name} has several keys. Keep only the key of the certificate")
+    label, body = blocks[0]
+    if "ENCRYPTED" in label or "4,ENCRYPTED" in body:
+        raise _UnreadableError(f"{name} is encrypted. Provide it without a password, as openssl pkey writes it")
+    try:
+        key = serialization.load_pem_private_key(_tidy(label, body), password=None)
+    except _UNREADABLE:
+        raise _UnreadableError(
+            f"{name} is damaged, or of an unknown format. Provide the key as PKCS#8, PKCS#1 or SEC 1"
+        ) from None
+    return pki.key_pem_of(key), _digest(key.public_key())
+
+
+def _certificates(name: str, text: str) -> list[x509.Certificate]:
+    blocks = _blocks(text, "CERTIFICATE")
+    if not blocks and text.strip():
+        raise _UnreadableError(f"{name} has no certificate in PEM. Provide text with a line BEGIN CERTIFICATE")
+    damaged = _UnreadableError(f"{name} has a certificate that is damaged or cut off. Provide the whole file again")
+    if len(blocks) < text.count("-----BEGIN CERTIFICATE"):
+        raise damaged
+    try:
+        with warnings.catch_warnings(action="ignore"):  # some old roots have the serial number 0
+            return [x509.load_pem_x509_certificate(_tidy(*block)) for block in blocks]
+    except _UNREADABLE as error:
+        raise damaged from error
+
+
+def _public(subject: x509.Name) -> list[x509.Certificate]:
+    return [root for root in public_roots() if root.subject == subject]
+
+
+@cache
+def public_roots() -> Sequence[x509.Certificate]:
+    """Roots that the operator's image trusts. Public CAs, such as those of ACME, leave theirs out of the chain."""
+    roots = []
+    for der in ssl.create_default_context().get_ca_certs(binary_form=True):
+        with warnings.catch_warnings(action="ignore"):
+            try:
+                roots.append(x509.load_der_x509_certificate(der))
+            except _UNREADABLE:
+                continue
+    return roots
+
+
+def _facts(certificate: x509.Certificate, known: Iterable[x509.Certificate]) -> Certificate:
+    basic, usage = _extension(certificate, x509.BasicConstraints), _extension(certificate, x509.KeyUsage)
+    extended, limits = _extension(certificate, x509.ExtendedKeyUsage), _extension(certificate, x509.NameConstraints)
+    self_issued = certificate.subject == certificate.issuer
+    old_root = certificate.version is x509.Version.v1 and self_issued
+    return Certificate(
+        pem=certificate.public_bytes(serialization.Encoding.PEM).decode(),
+        subject=certificate.subject.rfc4514_string(),
+        issuer=certificate.issuer.rfc4514_string(),
+        public_key=_digest(certificate.public_key()),
+        signed_by=frozenset(_digest(one.public_key()) for one in known if _has_signed(one, certificate)),
+        not_before=certificate.not_valid_before_utc,
+        not_after=certificate.not_valid_after_utc,
+        names=pki.names_of(certificate),
+        signs=old_root or (basic is not None and basic.ca and (usage is None or usage.key_cert_sign)),
+        most_below=basic.path_length if basic is not None else None,
+        purposes=frozenset(name for oid, name in _PURPOSES.items() if extended is None or oid in extended),
+        permitted=_domains(limits.permitted_subtrees if limits else None),
+        excluded=_domains(limits.excluded_subtrees if limits else None),
+        constrained=limits is not None,
+        signs_handshakes=usage is None or usage.digital_signature,
+        unknown_critical=tuple(
+            one.oid.dotted_string for one in certificate.extensions if one.critical and one.oid not in _MAY_BE_CRITICAL
+        ),
+        weakness=_weakness(certificate, is_root=self_issued),
+    )
+
+
+def _has_signed(issuer: x509.Certificate, certificate: x509.Certificate) -> bool:
+    try:
+        if issuer.subject != certificate.issuer:
+            return False
+        if issuer is certificate and _old_hash(certificate):
+            return True  # `cryptography` doesn't verify these, and no client verifies the signature of a root
+        certificate.verify_directly_issued_by(issuer)
+    except (*_UNREADABLE, InvalidSignature):
+        return False
+    return True
+
+
+def _weakness(certificate: x509.Certificate, *, is_root: bool) -> str:
+    key = certificate.public_key()
+    if isinstance(key, rsa.RSAPublicKey) and certificate.public_key_algorithm_oid != PublicKeyAlgorithmOID.RSASSA_PSS:
+        if key.key_size < _FEWEST_RSA_BITS:
+            return f"an RSA key of {key.key_size} bits"
+    elif not isinstance(key, ec.EllipticCurvePublicKey):
+        return "a key of another type than RSA or ECDSA"
+    elif not isinstance(key.curve, _CURVES):
+        return f"a key on the curve {key.curve.name}"
+    return f"a signature with {name.upper()}" if not is_root and (name := _old_hash(certificate)) else ""
+
+
+def _old_hash(certificate: x509.Certificate) -> str:
+    algorithm = certificate.signature_hash_algorithm
+    return algorithm.name if algorithm is not None and algorithm.name in ("md5", "sha1") else ""
+
+
+def _extension(certificate: x509.Certificate, kind: type[_Extension]) -> _Extension | None:
+    try:
+        return certificate.extensions.get_extension_for_class(kind).value
+    except x509.ExtensionNotFound:
+        return None
+
+
+def _domains(subtrees: Iterable[x509.GeneralName] | None) -> tuple[str, ...]:
+    return tuple(one.value for one in subtrees or () if isinstance(one, x509.DNSName))
+
+
+def _digest(key: PublicKeyTypes) -> str:
+    der = key.public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
+    return hashlib.sha256(der).hexdigest()

@@ -1,0 +1,65 @@
+"""Certificates of cert-manager, and the Secrets that it fills."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any, Final
+
+from sluice.api.company_pki import IssuerReference
+from sluice.api.duration import milliseconds
+from sluice.api.objects import Cluster
+from sluice.manifests import labels
+from sluice.manifests.metadata import Body, metadata, secret
+
+API_VERSION: Final = "cert-manager.io/v1"
+KIND: Final = "Certificate"
+ISSUED_PART: Final = "issued"
+_LONGEST_COMMON_NAME: Final = 64
+
+
+def for_listener(hosts: Sequence[str], addresses: Sequence[str], duration: str | None) -> Body:
+    """Fields of a listener's Certificate. The first host that fits is its common name, which some issuers require."""
+    common_name = next((host for host in hosts if len(host) <= _LONGEST_COMMON_NAME), None)
+    fields: dict[str, Any] = {"commonName": common_name, "dnsNames": sorted(hosts), "ipAddresses": sorted(addresses)}
+    return {key: value for key, value in fields.items() if value} | {
+        "duration": _go_duration(duration or "90d"),
+        "usages": ["digital signature", "key encipherment", "server auth"],
+        "privateKey": {"rotationPolicy": "Always"},
+    }
+
+
+def for_authority(common_name: str, duration: str | None) -> Body:
+    """Fields of a CA's Certificate."""
+    return {
+        "isCA": True,
+        "commonName": common_name[:_LONGEST_COMMON_NAME],
+        "duration": _go_duration(duration or "365d"),
+        "usages": ["digital signature", "cert sign", "crl sign"],
+        "privateKey": {"algorithm": "ECDSA", "size": 256, "rotationPolicy": "Always"},
+    }
+
+
+def certificate(cluster: Cluster, name: str, issuer: IssuerReference, fields: Body) -> Body:
+    """A Certificate with a Secret of the same name. Its labels make the operator hear of each renewal."""
+    spec = {"secretName": name, "secretTemplate": {"labels": marks(cluster)}, "issuerRef": issuer.manifest(), **fields}
+    return {"apiVersion": API_VERSION, "kind": KIND, "metadata": _metadata(cluster, name), "spec": spec}
+
+
+def empty_secret(cluster: Cluster, name: str) -> Body:
+    """The Secret before cert-manager fills it. It claims the name, since cert-manager overwrites anybody's Secret."""
+    return secret(_metadata(cluster, name), {"tls.crt": "", "tls.key": ""}) | {"type": "kubernetes.io/tls"}
+
+
+def marks(cluster: Cluster) -> dict[str, str]:
+    """Labels of Certificates and their Secrets. cert-manager copies them to its CertificateRequests."""
+    return labels.retained(labels.of_cluster(cluster.name)) | {labels.PART: ISSUED_PART}
+
+
+def _metadata(cluster: Cluster, name: str) -> Body:
+    return metadata(name, cluster.namespace, marks(cluster), owner=cluster.owner_reference())
+
+
+def _go_duration(duration: str) -> str:
+    """A duration as Go writes it, which knows no days."""
+    minutes, seconds = divmod(milliseconds(duration) // 1000, 60)
+    return f"{minutes // 60}h{minutes % 60}m{seconds}s"

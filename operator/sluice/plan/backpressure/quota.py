@@ -1,0 +1,162 @@
+"""The quota of a User that groups want slowed.
+
+Kafka silences a client for (rate - quota) / quota times its window of ten to eleven seconds, without an upper limit. So
+a quota is at most halved at a time, whatever the groups ask for, and then stays for two windows.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Sequence
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from typing import Final
+
+from sluice.api.backpressure import Backpressure, Cause, Slowed
+from sluice.api.objects import ConsumerGroup, Key, User, cluster_key
+from sluice.plan.ownership import EVERY_NAMESPACE
+from sluice.plan.text import some, written
+from sluice.plan.times import stamp
+from sluice.plan.user.changes import user_name
+
+STEP: Final = timedelta(seconds=22)
+"""Least time between two steps: two of Kafka's quota windows."""
+PRODUCER_RATE: Final = "producer_byte_rate"
+
+
+@dataclass(frozen=True)
+class Demand:
+    """The limit that one group asks for.
+
+    Attributes:
+        measured: the user's rate before the group's first step, at most.
+        until: the time at which the demand ends unless the group renews it.
+    """
+
+    group: Key
+    cause: Cause
+    rate: int
+    measured: int
+    until: datetime
+
+
+def half(rate: float) -> int:
+    """Half of a rate, rounded up."""
+    return -int(-rate // 2)
+
+
+def named_users(backpressure: Backpressure, namespace: str) -> list[Key]:
+    """The Users that a group in ``namespace`` names, each once."""
+    return list(dict.fromkeys(Key("User", user.namespace or namespace, user.name) for user in backpressure.users))
+
+
+def consents(user: User, namespace: str) -> bool:
+    """Whether groups of a namespace may slow the user."""
+    terms = user.spec.backpressure
+    allowed = (terms.allowed_namespaces if terms else None) or ()
+    return namespace == user.namespace or namespace in allowed or EVERY_NAMESPACE in allowed
+
+
+def same_cluster(user: User, group: ConsumerGroup) -> bool:
+    """Whether both refer to one MessagingCluster."""
+    return cluster_key(user.spec.cluster_ref, user.namespace) == cluster_key(group.spec.cluster_ref, group.namespace)
+
+
+def own_rate(user: User) -> int | None:
+    """The limit on producers in the user's spec."""
+    return user.spec.quotas.producer_byte_rate if user.spec.quotas else None
+
+
+def floor_of(user: User, backpressure: Backpressure) -> int:
+    """The higher one of the group's floor and the user's."""
+    terms = user.spec.backpressure
+    return max(backpressure.min_bytes_per_second, (terms.min_bytes_per_second if terms else None) or 0)
+
+
+def demand_of(group: ConsumerGroup, user: User, now: datetime) -> Demand | None:
+    """The limit that a group asks for and may have. Its status alone is never enough: that may be stale."""
+    wanted, state = group.spec.backpressure, group.status.backpressure
+    if wanted is None or state is None or state.cause is None or state.until is None or state.until <= now:
+        return None
+    if group.paused or group.deleting or user.key not in named_users(wanted, group.namespace):
+        return None
+    if not same_cluster(user, group) or not consents(user, group.namespace):
+        return None
+    for planned in state.users:
+        if (planned.namespace, planned.name) == (user.namespace, user.name) and planned.bytes_per_second:
+            rate = max(planned.bytes_per_second, floor_of(user, wanted))
+            return Demand(group.key, state.cause, rate, planned.measured_bytes_per_second or rate, state.until)
+    return None
+
+
+def next_quota(
+    demands: Sequence[Demand], own: int | None, before: Slowed | None, in_kafka: float | None, now: datetime
+) -> Slowed | None:
+    """The next step towards the lowest demand; None if the user has its own quota, or none.
+
+    Args:
+        demands: limits that groups ask for.
+        own: the limit in the user's spec.
+        before: the step that the status has; Kafka may not have got it.
+        in_kafka: the user's limit in Kafka.
+        now: the present time.
+    """
+    if not demands:
+        return None
+    lowered_at = None
+    if before is not None and before.bytes_per_second == in_kafka:
+        lowered_at = before.lowered_at
+        settled = lowered_at is not None and now - lowered_at >= STEP
+        least = half(in_kafka) if settled else before.bytes_per_second
+    else:
+        measured = max(demand.measured for demand in demands)
+        least = max(half(min(measured, in_kafka or measured)), before.bytes_per_second if before else 0)
+    rate = max(min(demand.rate for demand in demands), least)
+    if own is not None and rate >= own:
+        return None
+    lower = in_kafka is None or rate < in_kafka
+    return Slowed(bytes_per_second=rate, own_bytes_per_second=own, lowered_at=None if lower else lowered_at)
+
+
+def look_again(slowed: Slowed, demands: Sequence[Demand], now: datetime) -> float:
+    """Seconds until the next step down is due, or a demand ends."""
+    times = [demand.until for demand in demands]
+    if slowed.bytes_per_second > min(demand.rate for demand in demands):
+        times.append((slowed.lowered_at or now) + STEP)
+    return max(1.0, (min(times) - now).total_seconds())
+
+
+def explanation(slowed: Slowed, demands: Sequence[Demand]) -> str:
+    """The message of a slowed User: limit, cause and end."""
+    causes = [
+        f"{demand.group} fell behind its lag objective"
+        if demand.cause is Cause.LAG
+        else f"{demand.group} found a broker's disk nearly full"
+        for demand in demands
+    ]
+    return (
+        f"Kafka lets this User write {written(slowed.bytes_per_second)}B a second to each broker, in all topics"
+        f" together. The cause: {some(causes)}. The limit rises step by step once the cause is over. It ends at"
+        f" {stamp(max(demand.until for demand in demands))}, unless Sluice extends it"
+    )
+
+
+def with_quotas(user: User) -> list[str]:
+    """The names in Kafka that have a User's quotas. On an external cluster, each login has its own."""
+    logins = (user.status.login, user.status.next_login, *user.status.former_logins)
+    return sorted({user_name(user), *(one.name for one in logins if one is not None)})
+
+
+def left_behind(user: User, slowed: Slowed, why: str) -> str:
+    """The message of a User whose limit Sluice can't remove, with the commands that do."""
+    own = slowed.own_bytes_per_second
+    change = f"--delete-config {PRODUCER_RATE}" if own is None else f"--add-config {PRODUCER_RATE}={own}"
+    commands = (
+        f"kafka-configs.sh --bootstrap-server HOST:PORT --alter --entity-type users --entity-name {shlex.quote(name)}"
+        f" {change}"
+        for name in with_quotas(user)
+    )
+    return (
+        f"backpressure has limited this User to {written(slowed.bytes_per_second)}B a second, and the limit stays in"
+        f" Kafka, because {why}. To end it, run: {'; '.join(commands)}"
+    )

@@ -1,0 +1,111 @@
+"""Messages of a group's backpressure: what it does, and what keeps it from slowing a User."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from datetime import datetime
+
+from sluice.api.backpressure import Backpressure, BackpressureStatus, Cause
+from sluice.api.objects import Cluster, ConsumerGroup, Key, User
+from sluice.api.reasons import Reason
+from sluice.plan.backpressure.quota import STEP, consents, same_cluster
+from sluice.plan.backpressure.steps import Producer, Situation, slowed_users, waiting_time
+from sluice.plan.text import named, some, written
+from sluice.plan.times import stamp
+from sluice.plan.user.changes import user_name
+
+
+def obstacle(key: Key, user: User | None, group: ConsumerGroup, *, read_only: bool) -> str | None:
+    """The reason that a group can't slow a User, with the remedy. It reveals nothing of other namespaces."""
+    if read_only:
+        return "Sluice sets no quotas while the MessagingCluster has spec.external.readOnly: true"
+    if key.namespace != group.namespace and (user is None or not consents(user, group.namespace)):
+        return (
+            f"{key} is missing or hasn't consented: its owner has to add {group.namespace} to its"
+            " spec.backpressure.allowedNamespaces"
+        )
+    if user is None or user.deleting:
+        return f"{key} doesn't exist: create it, or correct spec.backpressure.users"
+    if not same_cluster(user, group):
+        return f"{key} belongs to another MessagingCluster: correct spec.backpressure.users"
+    if user.paused:
+        return f"{key} is paused, so it has its own quotas"
+    if user.status.user_name != user_name(user):
+        return f"{key} isn't in Kafka yet: see its conditions"
+    return None
+
+
+def unwatched(backpressure: Backpressure, group: ConsumerGroup, cluster: Cluster) -> str | None:
+    """The reason that a cause which the group asks for can never be present."""
+    objective = group.spec.lag_objective
+    limits = objective is not None and (objective.max_records is not None or objective.max_seconds is not None)
+    if not limits and Cause.LAG in (backpressure.causes or list(Cause)):
+        return "The cause Lag has no effect, because spec.lagObjective has no limit: set maxRecords or maxSeconds"
+    if cluster.spec.external is not None and Cause.DISK in (backpressure.causes or ()):
+        return "Sluice doesn't measure the disks of an external cluster: remove Disk from spec.backpressure.causes"
+    return None
+
+
+def summary(
+    backpressure: Backpressure,
+    state: BackpressureStatus,
+    situation: Situation,
+    producers: Sequence[Producer],
+    now: datetime,
+    troubles: Sequence[str] = (),
+) -> tuple[Reason, str]:
+    """Reason and message of the group's condition; ``troubles`` are sentences about what else doesn't work."""
+    slowed = slowed_users(state)
+    reason, message = (
+        _slowing(state, situation, now) if slowed else _idle(backpressure, state, situation, producers, now)
+    )
+    limits = {producer.key: producer.limit for producer in producers}
+    notes = [*troubles, *dict.fromkeys(user.problem for user in state.users if user.problem is not None)]
+    for user in slowed:
+        limit = limits[key := Key("User", user.namespace, user.name)]
+        if now - (user.changed_at or now) >= STEP and (limit is None or limit > (user.bytes_per_second or 0)):
+            notes.append(f"{key} doesn't have this limit yet: see its conditions")
+    if notes and not slowed:
+        reason = Reason.CANNOT_SLOW
+    return reason, ". ".join([message, *notes[:5]])
+
+
+def _slowing(state: BackpressureStatus, situation: Situation, now: datetime) -> tuple[Reason, str]:
+    limits = [f"User {user.name} to {written(user.bytes_per_second or 0)}B" for user in slowed_users(state)]
+    slowing = f"Sluice limits {some(limits)} a second on each broker"
+    if situation.disk_low:
+        return Reason.DISK_FILLING, f"a broker's disk is nearly full, so {slowing}"
+    if situation.behind:
+        return Reason.LAGGING, f"the group is behind its objective, so {slowing}"
+    if situation.unknown:
+        return (
+            Reason.LAG_UNKNOWN,
+            f"{slowing}. It can't measure the cause now, so the limits stay, and end at {stamp(state.until or now)}",
+        )
+    return Reason.RECOVERING, f"the cause is over. For now {slowing}, and raises the limits step by step"
+
+
+def _idle(
+    backpressure: Backpressure,
+    state: BackpressureStatus,
+    situation: Situation,
+    producers: Sequence[Producer],
+    now: datetime,
+) -> tuple[Reason, str]:
+    if situation.unknown:
+        return Reason.LAG_UNKNOWN, "Sluice can't measure the lag or the disks now, and slows no User"
+    if situation.cause is None:
+        return Reason.NOT_NEEDED, "no User is slowed"
+    reason = Reason.DISK_FILLING if situation.disk_low else Reason.LAGGING
+    cause = "a broker's disk is nearly full" if situation.disk_low else "the group is behind its objective"
+    start = (state.behind_since or now) + waiting_time(backpressure)
+    if not situation.disk_low and now < start:
+        return reason, f"{cause}. More consumers can help until {stamp(start)}; then Sluice slows producers"
+    if not situation.disk_low and situation.lag_change is None:
+        return reason, f"{cause}. Sluice slows producers once it has measured the lag twice in all partitions"
+    if not situation.disk_low and (situation.lag_change or 0) < 0:
+        return reason, f"{cause}, but it is catching up, so no User is slowed"
+    below = [one.key.name for one in producers if one.problem is None and one.rate is not None]
+    if below:
+        return Reason.CANNOT_SLOW, f"{cause}, but {named('User', below, 'write')} at most minBytesPerSecond already"
+    return reason, f"{cause}. Sluice slows a User once it has measured its rate"

@@ -1,0 +1,161 @@
+"""Steps of a group's backpressure: the limit that it asks for on each User.
+
+Limits are halved until the group catches up, stay while it does or lag is unknown, and rise once it has. They are
+leased: a group that can't measure the cause, or isn't reconciled, doesn't renew them, and they end by themselves.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from enum import Enum
+from typing import Final
+
+from sluice.api.backpressure import DEFAULT_AFTER, Backpressure, BackpressureStatus, Cause, PlannedUser
+from sluice.api.duration import milliseconds
+from sluice.api.objects import Key
+from sluice.plan.backpressure.quota import STEP, half
+
+LEASE: Final = timedelta(minutes=10)
+"""Time for which limits last; it is renewed when half of it has passed."""
+CATCH_UP: Final = timedelta(minutes=10)
+"""Time within which a falling lag has to reach zero, or limits are lowered further."""
+_CENTURY_MS: Final = milliseconds("36500d")
+"""Longest wait: a duration may be longer than the calendar."""
+
+
+@dataclass(frozen=True)
+class Situation:
+    """The causes that a group watches. One that it doesn't watch is False, one that can't be measured None.
+
+    Attributes:
+        behind: the group misses its objective.
+        disk_low: a broker's disk is nearly full.
+        lag: records that the group hasn't consumed.
+        lag_change: records a second by which the lag has grown lately; None if that isn't known.
+        near: the lag is above half of the objective.
+    """
+
+    behind: bool | None = False
+    disk_low: bool | None = False
+    lag: int = 0
+    lag_change: float | None = None
+    near: bool = False
+
+    @property
+    def cause(self) -> Cause | None:
+        """The more urgent of the causes that are present."""
+        return Cause.DISK if self.disk_low else Cause.LAG if self.behind else None
+
+    @property
+    def unknown(self) -> bool:
+        """Whether no cause is present, and one may be."""
+        return self.cause is None and None in (self.behind, self.disk_low)
+
+
+@dataclass(frozen=True)
+class Producer:
+    """A User that the group names.
+
+    Attributes:
+        problem: the reason that it can't be slowed.
+        rate: bytes a second that it writes to its busiest broker, at most; None if that isn't measured yet.
+        limit: the quota that it has in Kafka, its own or by backpressure.
+    """
+
+    key: Key
+    floor: int = 0
+    also_writes: Sequence[str] = ()
+    problem: str | None = None
+    rate: int | None = None
+    limit: int | None = None
+
+
+class _Move(Enum):
+    DOWN = "down"
+    STAY = "stay"
+    UP = "up"
+
+
+def waiting_time(backpressure: Backpressure) -> timedelta:
+    """Time for which a group is behind before it slows anybody."""
+    return timedelta(milliseconds=min(milliseconds(backpressure.after or DEFAULT_AFTER), _CENTURY_MS))
+
+
+def in_force(state: BackpressureStatus | None, now: datetime) -> BackpressureStatus:
+    """The state, or an empty one if its lease has ended."""
+    return state if state is not None and state.until is not None and now < state.until else BackpressureStatus()
+
+
+def slowed_users(state: BackpressureStatus) -> list[PlannedUser]:
+    """The Users on which the group asks for a limit."""
+    return [user for user in state.users if user.bytes_per_second is not None]
+
+
+def next_step(
+    backpressure: Backpressure,
+    before: BackpressureStatus | None,
+    situation: Situation,
+    producers: Sequence[Producer],
+    now: datetime,
+) -> BackpressureStatus:
+    """The state after one look at the group."""
+    before = in_force(before, now)
+    since = {True: before.behind_since or now, False: None, None: before.behind_since}[situation.behind]
+    waited = since is not None and now - since >= waiting_time(backpressure)
+    may_begin = bool(situation.disk_low) or (waited and (situation.lag_change or 0) >= 0)
+    former = {Key("User", user.namespace, user.name): user for user in slowed_users(before)}
+    move = _move(situation)
+    users = [_step(producer, former.get(producer.key), move, now, may_begin=may_begin) for producer in producers]
+    slows = any(user.bytes_per_second is not None for user in users)
+    until = before.until
+    if not slows and since is None:
+        until = None
+    elif not situation.unknown and (until is None or until - now < LEASE / 2):
+        until = now + LEASE
+    cause = (situation.cause or before.cause) if slows else None
+    return BackpressureStatus(users=users, cause=cause, behind_since=since, until=until)
+
+
+def _move(situation: Situation) -> _Move:
+    change = situation.lag_change
+    lasting = change is not None and situation.lag + change * CATCH_UP.total_seconds() > 0
+    if situation.disk_low or (situation.behind and lasting):
+        return _Move.DOWN
+    if situation.behind or situation.unknown or (situation.near and change is not None and change > 0):
+        return _Move.STAY
+    return _Move.UP
+
+
+def _step(
+    producer: Producer, before: PlannedUser | None, move: _Move, now: datetime, *, may_begin: bool
+) -> PlannedUser:
+    free = PlannedUser(
+        name=producer.key.name,
+        namespace=producer.key.namespace,
+        also_writes=list(producer.also_writes) or None,
+        problem=producer.problem,
+    )
+
+    def limited(rate: int, measured: int, at: datetime = now, raises: int | None = None) -> PlannedUser:
+        rate = max(rate, producer.floor)
+        step = {"bytes_per_second": rate, "measured_bytes_per_second": measured, "changed_at": at, "raises": raises}
+        return free.model_copy(update=step) if rate < measured else free
+
+    if producer.problem is not None:
+        return free
+    if before is None or not (before.bytes_per_second and before.measured_bytes_per_second and before.changed_at):
+        begins = move is _Move.DOWN and may_begin
+        return limited(half(producer.rate), producer.rate) if begins and producer.rate else free
+    rate, measured = before.bytes_per_second, before.measured_bytes_per_second
+    due = now - before.changed_at >= STEP
+    applied = producer.limit is not None and producer.limit <= rate
+    if due and move is _Move.DOWN and applied and rate > producer.floor:
+        return limited(half(rate), measured)
+    if due and move is _Move.UP:
+        if producer.rate is not None and producer.rate < half(rate):  # the limit holds nothing back
+            return free
+        raises = (before.raises or 0) + 1
+        return limited(rate + rate * min(raises, 10) // 10, measured, raises=raises)
+    return limited(rate, measured, before.changed_at, before.raises)

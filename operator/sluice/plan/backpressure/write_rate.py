@@ -1,0 +1,110 @@
+"""An upper bound of the rate at which a user writes to one broker.
+
+Kafka's protocol tells no rates, and brokers measure a user only once it has a quota. But they tell the size of each
+partition. A user can't have written more to a broker than the growth of the partitions which that broker leads, in the
+topics that the user may write. Other writers of these topics count too: half of the bound is at least half of the rate.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Iterable, Mapping
+from typing import Final, NamedTuple
+
+from sluice.api.user import Operation, Permission, ResourceType
+from sluice.plan.kafka_types import AclBinding, TopicPartition
+from sluice.plan.user.open_access import covers
+
+RECOMPRESSED: Final = 10
+"""Factor for topics that brokers compress themselves: quotas count the bytes that arrive, not those that are stored."""
+_LISTED: Final = 20
+_WRITES: Final = (Operation.WRITE.value, Operation.ALL.value)
+
+
+class Log(NamedTuple):
+    """A partition on its leader: bytes on the disk, the first offset, and the one after the last record."""
+
+    leader: int
+    size: int
+    start: int
+    end: int
+
+
+_EMPTY: Final = Log(-1, 0, 0, 0)
+Logs = Mapping[TopicPartition, Log | None]
+"""Partitions at one time; None: it has no leader, so nobody writes to it."""
+Rates = Mapping[str, Mapping[int, float]]
+"""Bytes a second that were appended, by topic and leader."""
+
+
+def growth(before: Logs, after: Logs, seconds: float) -> Rates:
+    """Growth between two measurements. Retention and compaction shrink a log, so its new offsets count as well."""
+    rates: dict[str, dict[int, float]] = {}
+    for place, log in after.items():
+        old = before.get(place, _EMPTY)
+        if log is None or old is None or log.end == old.end:
+            continue
+        if log.end < old.end:  # created again
+            old = _EMPTY
+        record = max(one.size / (one.end - one.start) if one.end > one.start else 0.0 for one in (old, log))
+        appended = max(log.size - old.size, (log.end - old.end) * record)
+        leaders = rates.setdefault(place.topic, {})
+        leaders[log.leader] = leaders.get(log.leader, 0.0) + appended / seconds
+    return rates
+
+
+def busiest(rates: Rates, recompressed: Collection[str] = ()) -> int:
+    """The rate of all topics together on the broker where it is highest."""
+    brokers: Counter[int] = Counter()
+    for topic, leaders in rates.items():
+        for broker, rate in leaders.items():
+            brokers[broker] += round(rate * (RECOMPRESSED if topic in recompressed else 1))
+    return max(brokers.values(), default=0)
+
+
+def has_patterns(acls: Iterable[AclBinding]) -> bool:
+    """Whether one of the ACLs applies to more than one name."""
+    return any(acl.pattern == "Prefixed" or acl.name == "*" for acl in acls)
+
+
+def write_rights(acls: Iterable[AclBinding]) -> list[AclBinding]:
+    """The ACLs that allow writes to topics."""
+    return [
+        acl
+        for acl in acls
+        if acl.resource == ResourceType.TOPIC.value
+        and acl.permission == Permission.ALLOW.value
+        and acl.operation in _WRITES
+    ]
+
+
+def covered(topics: Iterable[str], acls: Iterable[AclBinding]) -> set[str]:
+    """The topics to which one of the ACLs applies."""
+    patterns = {AclBinding(acl.resource, acl.name, acl.pattern, "", "", "", "") for acl in acls}
+    wanted = {topic: AclBinding(ResourceType.TOPIC.value, topic, "Literal", "", "", "", "") for topic in topics}
+    broad = [acl for acl in patterns if has_patterns([acl])]
+    return {topic for topic, one in wanted.items() if one in patterns or any(covers(acl, one) for acl in broad)}
+
+
+def writable(topics: Collection[str], own: Iterable[AclBinding], present: Collection[AclBinding] | None) -> set[str]:
+    """The topics that a user may be writing.
+
+    Args:
+        topics: the topics in question.
+        own: the user's ACLs.
+        present: all ACLs of a cluster that may allow everybody where there are none; None: only ``own`` allow anything.
+    """
+    allowed = covered(topics, write_rights(own))
+    if present is None:
+        return allowed
+    for_all = write_rights(acl for acl in present if acl.principal == "User:*")
+    return allowed | covered(topics, for_all) | (set(topics) - covered(topics, present))
+
+
+def also_writes(own: Iterable[AclBinding], topics: Collection[str], *, external: bool) -> list[str]:
+    """Names and patterns beside ``topics`` that a user may write. An external Kafka may need no ACLs for that."""
+    rights = write_rights(own)
+    if not rights:
+        return ["*"] if external else []
+    names = sorted({f"{acl.name}*" if acl.pattern == "Prefixed" else acl.name for acl in rights} - set(topics))
+    return names if len(names) <= _LISTED else [*names[:_LISTED], f"and {len(names) - _LISTED} more"]

@@ -1,0 +1,291 @@
+"""Checks of certificates that people provide. Kafka loads a keystore that can't work, and then refuses every client."""
+
+from __future__ import annotations
+
+import ipaddress
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
+from datetime import datetime
+from typing import Final
+
+from sluice.api.reasons import Reason
+from sluice.plan.problem import Problem
+from sluice.plan.text import some
+from sluice.plan.times import stamp
+
+_LONGEST_CHAIN: Final = 10
+"""Java refuses longer ones."""
+
+
+@dataclass(frozen=True)
+class Certificate:
+    """Facts of one certificate.
+
+    Attributes:
+        public_key: digest of its public key.
+        signed_by: digests of the keys that verify its signature, among the certificates that came with it.
+        names: DNS names and IP addresses of its subjectAltName.
+        signs: whether it may sign certificates.
+        most_below: how many CAs may stand between it and a leaf; None if there is no limit.
+        purposes: ``server`` and ``client``, as far as its extendedKeyUsage allows them.
+        permitted: DNS domains to which its name constraints limit it; all if empty.
+        excluded: DNS domains that its name constraints exclude.
+        constrained: whether it has any name constraints.
+        signs_handshakes: whether its keyUsage lets its key sign a TLS handshake.
+        unknown_critical: OIDs of its critical extensions that TLS clients don't know.
+        weakness: the algorithm or key for which Kafka or its clients refuse it; empty if there is none.
+    """
+
+    pem: str = field(repr=False)
+    subject: str
+    issuer: str
+    public_key: str
+    signed_by: frozenset[str]
+    not_before: datetime
+    not_after: datetime
+    names: frozenset[str] = frozenset()
+    signs: bool = False
+    most_below: int | None = None
+    purposes: frozenset[str] = frozenset({"server", "client"})
+    permitted: Sequence[str] = ()
+    excluded: Sequence[str] = ()
+    constrained: bool = False
+    signs_handshakes: bool = True
+    unknown_critical: Sequence[str] = ()
+    weakness: str = ""
+
+    @property
+    def is_root(self) -> bool:
+        """Whether it has signed itself."""
+        return self.subject == self.issuer and self.public_key in self.signed_by
+
+
+@dataclass(frozen=True)
+class Provided:
+    """Contents of a Secret: a key (PKCS#8), the digest of its public key, and certificates in any order."""
+
+    key_pem: str = field(repr=False)
+    public_key: str
+    certificates: Sequence[Certificate]
+
+
+@dataclass(frozen=True)
+class Chain:
+    """A key, its certificate, and the CAs above it in order."""
+
+    key_pem: str = field(repr=False)
+    certificates: Sequence[Certificate]
+
+    @property
+    def first(self) -> Certificate:
+        """The certificate of the key."""
+        return self.certificates[0]
+
+    @property
+    def root(self) -> Certificate:
+        """The certificate that clients have to trust."""
+        return self.certificates[-1]
+
+    @property
+    def not_after(self) -> datetime:
+        """The time from which clients refuse it."""
+        return min(one.not_after for one in self.certificates)
+
+    @property
+    def pem(self) -> str:
+        """All certificates."""
+        return "".join(one.pem for one in self.certificates)
+
+    @property
+    def presented_pem(self) -> str:
+        """The certificates that a server presents: all but the root."""
+        return "".join(one.pem for one in self.certificates[:-1] or self.certificates)
+
+    def valid_at(self, now: datetime) -> bool:
+        """Whether every certificate is valid at this time."""
+        return all(one.not_before <= now < one.not_after for one in self.certificates)
+
+
+@dataclass(frozen=True)
+class Defect:
+    """The reason to refuse a certificate, with the remedy. ``passing``: time will cure it."""
+
+    message: str
+    passing: bool = False
+
+    def as_problem(self, subject: str, meanwhile: str) -> Problem:
+        """The defect for a condition: whose it is, and what is in force meanwhile."""
+        reason = Reason.WAITING_FOR_CERTIFICATE if self.passing else Reason.CERTIFICATE_REFUSED
+        return Problem(reason, f"{subject}: {self.message}. {meanwhile}", waiting=self.passing)
+
+
+def chain_of(provided: Provided, now: datetime) -> Chain | Defect:
+    """The best chain from the key's certificate upwards. Files may have former certificates, and cross-signed ones."""
+    chains = [
+        Chain(provided.key_pem, path)
+        for first in provided.certificates
+        if first.public_key == provided.public_key
+        for path in _paths((first,), provided.certificates)
+    ]
+    if not chains:
+        return Defect(
+            "the key doesn't match any of the certificates. Provide a key and a certificate that belong together"
+        )
+    return max(chains, key=lambda one: (one.root.is_root, one.valid_at(now), one.not_after, -len(one.certificates)))
+
+
+def _paths(begun: tuple[Certificate, ...], known: Sequence[Certificate]) -> Iterator[tuple[Certificate, ...]]:
+    last, used = begun[-1], {(one.subject, one.public_key) for one in begun}
+    issuers = [
+        one
+        for one in known
+        if one.subject == last.issuer and one.public_key in last.signed_by and (one.subject, one.public_key) not in used
+    ]
+    if not issuers or len(begun) == _LONGEST_CHAIN:
+        yield begun
+        return
+    for issuer in issuers:
+        yield from _paths((*begun, issuer), known)
+
+
+def server_defect(chain: Chain, now: datetime) -> Defect | None:
+    """The reason why clients would refuse this chain from a broker, whatever name they ask for."""
+    if outside := sorted(name for name in chain.first.names if any(_forbids(ca, name) for ca in chain.certificates)):
+        return Defect(f"the name constraints of its CA don't allow {some(outside)}. Get a certificate of another CA")
+    if not chain.first.signs_handshakes:
+        return Defect(
+            f"{_called(chain.first)} lacks the key usage digitalSignature, so Java clients refuse it. Get one with "
+            "that usage"
+        )
+    return _chain_defect(chain, "server", now)
+
+
+def listeners_authority_defect(chain: Chain, now: datetime) -> Defect | None:
+    """The reason why this CA can't sign the certificates of nodes and operator."""
+    if constrained := next((one for one in chain.certificates if one.constrained), None):
+        return Defect(
+            f"{_called(constrained)} has name constraints, but nodes need certificates for the short names of their "
+            "Services. Provide a CA without constraints, or set listeners[].certificate instead"
+        )
+    return (
+        _not_an_authority(chain)
+        or _chain_defect(chain, "server", now, below=1)
+        or _chain_defect(chain, "client", now, below=1)
+    )
+
+
+def clients_authority_defect(chain: Chain, now: datetime) -> Defect | None:
+    """The reason why this CA can't sign the certificates of Users. Brokers trust it alone, so it needs no chain."""
+    return _not_an_authority(chain) or _certificate_defect(chain.first, "client", now)
+
+
+def shared_authority(chain: Chain, other: Chain) -> Defect | None:
+    """A refusal if the CA of listeners and that of clients are the same, or one has signed the other."""
+    keys, other_keys = ({one.public_key for one in each.certificates} for each in (chain, other))
+    signed = other.first.public_key in chain.first.signed_by or chain.first.public_key in other.first.signed_by
+    if not signed and chain.first.public_key not in other_keys and other.first.public_key not in keys:
+        return None
+    return Defect(
+        "the CAs of listeners and of clients are the same, or one has signed the other, so nodes would accept Users' "
+        "certificates on their internal ports. Provide two separate CAs, which may have the same root"
+    )
+
+
+def short_authority(chain: Chain) -> Defect | None:
+    """A refusal if a CA ends before the certificate below it: clients would fail before anything is renewed."""
+    ending = min(chain.certificates, key=lambda one: one.not_after)
+    if ending is chain.first:
+        return None
+    return Defect(
+        f"its CA {ending.subject} expires at {stamp(ending.not_after)}, before the certificate does "
+        f"({stamp(chain.first.not_after)}). Renew the CA, or get a certificate with a shorter duration"
+    )
+
+
+def missing_names(certificate: Certificate, needed: Iterable[str]) -> list[str]:
+    """Names for which a certificate isn't valid. Its common name doesn't count, as many clients ignore it."""
+    valid = {normal_name(name) for name in certificate.names}
+    return sorted(name for name in needed if not _covers(valid, normal_name(name)))
+
+
+def normal_name(name: str) -> str:
+    """One way to write each host name and address."""
+    return str(ipaddress.ip_address(name)) if is_address(name) else name.lower().removesuffix(".")
+
+
+def is_address(name: str) -> bool:
+    """Whether a name is an IP address."""
+    try:
+        ipaddress.ip_address(name)
+    except ValueError:
+        return False
+    return True
+
+
+def _covers(valid: Collection[str], name: str) -> bool:
+    # (OpenSSL wants two labels after a wildcard.)
+    domain = name.partition(".")[2]
+    return name in valid or (not is_address(name) and "." in domain and f"*.{domain}" in valid)
+
+
+def _forbids(authority: Certificate, name: str) -> bool:
+    def within(domains: Sequence[str]) -> bool:
+        return any(f".{normal_name(name)}".endswith(f".{normal_name(one).removeprefix('.')}") for one in domains)
+
+    if is_address(name):
+        return False
+    return within(authority.excluded) or (bool(authority.permitted) and not within(authority.permitted))
+
+
+def _not_an_authority(chain: Chain) -> Defect | None:
+    if chain.first.signs:
+        return None
+    return Defect(f"{_called(chain.first)} isn't a CA. Provide a certificate with CA:TRUE and the usage keyCertSign")
+
+
+def _chain_defect(chain: Chain, purpose: str, now: datetime, below: int = 0) -> Defect | None:
+    """The first defect of a chain, to which Sluice adds ``below`` certificates."""
+    for certificate in chain.certificates:
+        if defect := _certificate_defect(certificate, purpose, now):
+            return defect
+        if certificate.unknown_critical:
+            return Defect(
+                f"{_called(certificate)} has the critical extension {certificate.unknown_critical[0]}, which clients "
+                "don't know and so refuse. Get a certificate in which it isn't marked as critical"
+            )
+    if not chain.root.is_root:
+        return Defect(
+            f"the chain is incomplete, because the certificate of {chain.root.issuer} is missing. Add the CAs up to "
+            "the root to tls.crt or ca.crt, or set caSecretRef"
+        )
+    for between, authority in enumerate(chain.certificates[1:], start=below):
+        if not authority.signs:
+            return Defect(f"{_called(authority)} has signed it, but isn't a CA. Get a certificate of a CA")
+        if authority.most_below is not None and between > authority.most_below:
+            return Defect(
+                f"the chain is longer than the path length of {authority.subject} allows. Get a certificate of a CA "
+                "that is nearer to the root"
+            )
+    return None
+
+
+def _certificate_defect(certificate: Certificate, purpose: str, now: datetime) -> Defect | None:
+    called = _called(certificate)
+    if certificate.weakness:
+        return Defect(
+            f"{called} has {certificate.weakness}, which Kafka or its clients refuse. Get one with SHA-256, and RSA of "
+            "2048 bits or more, or ECDSA with P-256, P-384 or P-521"
+        )
+    if not certificate.issuer:
+        return Defect(f"{called} has an empty issuer name, which Java refuses. Give its CA a subject")
+    if now >= certificate.not_after:
+        return Defect(f"{called} expired at {stamp(certificate.not_after)}. Renew it")
+    if now < certificate.not_before:
+        return Defect(f"{called} isn't valid before {stamp(certificate.not_before)}. Sluice uses it then", passing=True)
+    if purpose not in certificate.purposes:
+        return Defect(f"{called} lacks the extended key usage {purpose}Auth. Get one with that usage")
+    return None
+
+
+def _called(certificate: Certificate) -> str:
+    return f"certificate {certificate.subject}" if certificate.subject else "the certificate"

@@ -1,0 +1,165 @@
+"""Listeners' own certificates: their names, the one that brokers present, and the roots that clients trust first."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, replace
+from datetime import datetime, timedelta
+from typing import Final
+
+from sluice.api.cluster import MessagingClusterSpec
+from sluice.api.company_pki import CertificateSource
+from sluice.api.keys import ClusterKeys
+from sluice.plan.certificate_checks import Chain, Defect, missing_names, normal_name, server_defect, short_authority
+from sluice.plan.text import named, some
+from sluice.plan.times import stamp
+
+_LAST_SHARE: Final = 0.1
+_LAST_HOURS: Final = timedelta(hours=6)
+_LINGERS: Final = timedelta(hours=1)
+"""A root stays in ``ca.crt`` for this long after the last certificate of it was replaced."""
+
+
+def sources_of(spec: MessagingClusterSpec) -> dict[str, CertificateSource]:
+    """Sources in a spec, by their purpose: the name of a listener, ``listeners-ca`` or ``clients-ca``."""
+    keys = spec.keys or ClusterKeys()
+    sources = {
+        "listeners-ca": keys.ca,
+        "clients-ca": keys.clients_ca,
+        **{one.name: one.certificate for one in spec.listeners},
+    }
+    return {purpose: source for purpose, source in sources.items() if source is not None}
+
+
+@dataclass(frozen=True)
+class Hosts:
+    """Names by which clients reach a listener.
+
+    Attributes:
+        bootstrap: names at which any broker may answer.
+        brokers: each broker's own name, by node id.
+        further: names that the user has added, and former ones that brokers advertise until they are restarted.
+    """
+
+    bootstrap: frozenset[str]
+    brokers: Mapping[int, str]
+    further: frozenset[str] = frozenset()
+
+    @property
+    def all(self) -> list[str]:
+        """All of them, the bootstrap's first."""
+        ordered = (*sorted(self.bootstrap), *sorted(self.brokers.values()), *sorted(self.further))
+        return list(dict.fromkeys(map(normal_name, ordered)))
+
+    def uncovered(self, chain: Chain) -> frozenset[int]:
+        """Brokers that clients couldn't reach with this certificate."""
+        return frozenset(
+            node for node, host in self.brokers.items() if missing_names(chain.first, {host, *self.bootstrap})
+        )
+
+
+@dataclass(frozen=True)
+class Choice:
+    """The verdict on an offered certificate: ``taken`` is None if it is refused. A taken one may have a defect, too."""
+
+    taken: Chain | None
+    defect: Defect | None = None
+
+
+def choose(offered: Chain | Defect, held: Chain | None, needed: Collection[str], now: datetime) -> Choice:
+    """Judge an offered certificate. A flawed one is taken only where it works better than the held one would."""
+    if isinstance(offered, Defect):
+        return Choice(None, offered)
+    if defect := server_defect(offered, now):
+        return Choice(None, defect)
+    choice = by_lifetime(offered, held, now)
+    if choice.taken is None or not (missing := missing_names(offered.first, needed)):
+        return choice
+    defect = Defect(f"the certificate isn't valid for {some(missing)}. Get one with these names as subjectAltName")
+    no_worse = held is not None and set(missing) <= set(missing_names(held.first, needed))
+    return Choice(offered if no_worse else None, defect)
+
+
+def by_lifetime(offered: Chain, held: Chain | None, now: datetime) -> Choice:
+    """Refuse a certificate whose CA ends before it, until the alternative is an outage."""
+    short = short_authority(offered)
+    needed = held is not None and (offered.first.pem == held.first.pem or ends_soon(held, now))
+    return Choice(offered if short is None or needed else None, short)
+
+
+def ends_soon(chain: Chain, now: datetime) -> bool:
+    """Whether a certificate has to be replaced now, whatever speaks against its successor."""
+    return now >= _last_moment(chain)
+
+
+def _last_moment(chain: Chain) -> datetime:
+    return chain.not_after - min((chain.not_after - chain.first.not_before) * _LAST_SHARE, _LAST_HOURS)
+
+
+@dataclass(frozen=True)
+class Root:
+    """A root in the clients' ``ca.crt``.
+
+    Attributes:
+        since: since when the Secrets of all Users have it; None before that.
+        left: since when no listener needs it; None while one does.
+    """
+
+    since: datetime | None = None
+    left: datetime | None = None
+
+
+def next_roots(roots: Mapping[str, Root], needed: Collection[str], now: datetime, *, reloaded: bool) -> dict[str, Root]:
+    """Roots to publish, by their PEM. ``reloaded``: every broker is known to present what it was given."""
+    kept = {pem: replace(roots.get(pem, Root()), left=None) for pem in needed}
+    for pem, root in roots.items():
+        if pem not in needed and not (reloaded and root.left is not None and now >= root.left + _LINGERS):
+            kept[pem] = replace(root, left=root.left or now)
+    return kept
+
+
+@dataclass(frozen=True)
+class Audience:
+    """The clients of a listener, and how far the root of a new certificate has reached them.
+
+    Attributes:
+        exists: whether clients have been sent to the listener.
+        published: whether the cluster's ``ca.crt`` has the root.
+        since: since when the Secrets of all Users have it.
+        lacking: Secrets of Users that don't have it yet.
+    """
+
+    exists: bool
+    published: bool
+    since: datetime | None = None
+    lacking: Sequence[str] = ()
+
+
+@dataclass(frozen=True)
+class Wait:
+    """A good certificate that isn't presented yet. ``planned``: its time, if only that has to come."""
+
+    why: str
+    planned: datetime | None = None
+
+
+def why_wait(taken: Chain, held: Chain | None, clients: Audience, wait: timedelta, now: datetime) -> Wait | None:
+    """The reason why brokers don't present a good certificate yet; None if they may."""
+    root = taken.root
+    if held is not None and (held.root.subject, held.root.public_key) == (root.subject, root.public_key):
+        return None
+    if not clients.published:
+        return Wait(f"Sluice is adding the root {root.subject} to the clients' ca.crt")
+    if not clients.exists or (held is not None and ends_soon(held, now)):
+        return None
+    if clients.since is None:
+        return Wait(f"Sluice is adding the root {root.subject} to {named('Secret', clients.lacking)}")
+    if now >= (due := clients.since + wait):
+        return None
+    due = due if held is None else min(due, _last_moment(held))
+    return Wait(
+        f"brokers present the new certificate from {stamp(due)} on, "
+        f"because its root {root.subject} is new. Clients must read ca.crt again before that. If they trust the root "
+        "already, set certificate.switchAfter to 0s",
+        planned=due,
+    )

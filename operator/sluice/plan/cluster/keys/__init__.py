@@ -1,0 +1,1 @@
+"""Decisions on the certificates and CAs of a cluster with ``spec.keys``."""

@@ -1,0 +1,115 @@
+"""The handover from one listeners' CA to the next, in which no broker restarts and nobody refuses anybody.
+
+1. Brokers and clients' Secrets get the new CA to trust. The present one still signs.
+2. Clients have the overlap to read it.
+3. The new CA signs, once every broker has shown that it trusts it.
+4. The former CA is dropped, once every broker has shown a certificate of the new one.
+
+The step follows from one record and from what brokers have shown, so the operator may be killed anywhere. CAs are PEM.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from datetime import datetime, timedelta
+
+from sluice.plan.text import named
+from sluice.plan.times import stamp
+
+
+@dataclass(frozen=True)
+class BrokerKeys:
+    """The files that were last written for a broker.
+
+    Attributes:
+        name: the node's name.
+        loaded: the broker has shown them in a handshake, or can only start with them. Otherwise it may have older ones.
+        trusts: CAs that it accepts from brokers and the operator.
+        issuer: the one of them that has signed its certificate.
+    """
+
+    name: str
+    loaded: bool
+    trusts: frozenset[str]
+    issuer: str | None
+
+
+@dataclass(frozen=True)
+class Signer:
+    """The record of a handover.
+
+    Attributes:
+        authority: the CA that signs; None if its key is lost, so that brokers keep their certificates.
+        former: CAs of which brokers may still have certificates.
+        announced: the CA that clients' Secrets have had since ``announced_at``, and that doesn't sign yet.
+    """
+
+    authority: str | None
+    former: frozenset[str] = frozenset()
+    announced: str | None = None
+    announced_at: datetime | None = None
+
+
+@dataclass(frozen=True)
+class Handover:
+    """The record after a step, with the time at which the new CA signs, and the step in words."""
+
+    signer: Signer
+    signs_at: datetime | None = None
+    under_way: str | None = None
+
+
+def recovered(wanted: str, brokers: Sequence[BrokerKeys]) -> Signer:
+    """The record for a cluster that has none: a new cluster, one that just got ``spec.keys``, or after a loss."""
+    others = frozenset(broker.issuer for broker in brokers if broker.issuer is not None) - {wanted}
+    return Signer(None if others else wanted, others)
+
+
+def hand_over(
+    wanted: str,
+    present: Signer,
+    brokers: Sequence[BrokerKeys],
+    *,
+    unaware: Sequence[str],
+    overlap: timedelta,
+    last_moment: datetime,
+    now: datetime,
+) -> Handover:
+    """The next step.
+
+    Args:
+        wanted: the CA that should sign.
+        present: the record.
+        brokers: every broker.
+        unaware: Secrets of clients that lack ``wanted``.
+        overlap: time that clients get to read it.
+        last_moment: from then on nothing is waited for, since the present certificates are about to expire.
+        now: the time.
+    """
+    if present.authority == wanted:
+        return _finish(wanted, present.former, brokers)
+    signing = Signer(wanted, present.former.union(filter(None, [present.authority])) - {wanted})
+    if now >= last_moment:
+        return _finish(wanted, signing.former, brokers)
+    announced_at = present.announced_at if present.announced == wanted else None
+    if announced_at is None and unaware:
+        waiting = replace(present, announced=None, announced_at=None)
+        return Handover(waiting, under_way=f"{named('Secret', unaware, 'get')} the new CA")
+    waiting = replace(present, announced=wanted, announced_at=announced_at or now)
+    signs_at = min((announced_at or now) + overlap, last_moment)
+    if now < signs_at:
+        return Handover(
+            waiting, signs_at, f"the new CA signs from {stamp(signs_at)} on: clients must read ca.crt again before that"
+        )
+    if behind := [broker.name for broker in brokers if not broker.loaded or wanted not in broker.trusts]:
+        return Handover(waiting, signs_at, f"the new CA signs as soon as {named('broker', behind, 'trust')} it")
+    return _finish(wanted, signing.former, brokers)
+
+
+def _finish(authority: str, former: frozenset[str], brokers: Sequence[BrokerKeys]) -> Handover:
+    behind = [broker.name for broker in brokers if not broker.loaded or broker.issuer != authority]
+    if not former or not behind:
+        return Handover(Signer(authority))
+    waits = f"the former CA is dropped as soon as {named('broker', behind, 'present')} a certificate of the new CA"
+    return Handover(Signer(authority, former), under_way=waits)

@@ -1,0 +1,112 @@
+"""The error budget of a lag objective: breaches of the last 30 days, and how fast they use the budget."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from datetime import datetime, timedelta
+from typing import Final, NamedTuple
+
+from sluice.api.group_lag import Breach
+from sluice.api.reasons import Reason
+from sluice.plan.group.lag import Verdict
+from sluice.plan.times import in_words
+
+PERIOD: Final = timedelta(days=30)
+WINDOWS: Final = {
+    "5m": timedelta(minutes=5),
+    "30m": timedelta(minutes=30),
+    "1h": timedelta(hours=1),
+    "6h": timedelta(hours=6),
+}
+MOST_BREACHES: Final = 48
+
+
+class Burn(NamedTuple):
+    """A rate that is too high if both a long and a short window have it. The chart's alerts have the same."""
+
+    long: str
+    short: str
+    rate: float
+
+
+BURNS: Final = (Burn("1h", "5m", 14.4), Burn("6h", "30m", 6.0))
+"""They use 2 % of the budget in an hour, and 5 % in six hours."""
+_WITHIN: Final = Verdict(True, Reason.WITHIN_BUDGET, "the group is within its error budget")
+
+
+class Budget(NamedTuple):
+    """Burn rates by window (1 uses the budget in exactly 30 days), and the share that is left (negative: overdrawn)."""
+
+    rates: dict[str, float]
+    left: float
+
+
+def breaches_after(
+    before: Sequence[Breach], within: bool | None, now: datetime, *, unknown_since: datetime | None = None
+) -> list[Breach]:
+    """The breaches after a scan. Time in which lag isn't known, as from ``unknown_since`` until now, is no breach."""
+    now = now.replace(microsecond=0)
+    breaches = [breach for breach in before if breach.end is None or breach.end > now - PERIOD]
+    if breaches and breaches[-1].end is None and (within is not False or unknown_since is not None):
+        start = breaches[-1].start
+        breaches[-1] = Breach(start=start, end=max(start, unknown_since or now))
+    if within is False and (not breaches or breaches[-1].end is not None):
+        breaches.append(Breach(start=now))
+    while len(breaches) > MOST_BREACHES:
+        index = min(range(len(breaches) - 2), key=lambda at: _blur(breaches[at], breaches[at + 1], now))
+        first, second = breaches[index : index + 2]
+        seconds = round(_length(first, now) + _length(second, now))
+        breaches[index : index + 2] = [Breach(start=first.start, end=second.end, seconds=seconds)]
+    return breaches
+
+
+def budget_of(breaches: Sequence[Breach], target_percent: float, now: datetime) -> Budget:
+    """Burn rates and the rest of the budget."""
+    if not breaches:
+        return Budget(dict.fromkeys(WINDOWS, 0.0), 1.0)
+
+    def rate(window: timedelta) -> float:
+        above = sum(_within(breach, now - window, now) for breach in breaches)
+        return round(above / window.total_seconds() / (1 - target_percent / 100), 4)
+
+    return Budget({name: rate(window) for name, window in WINDOWS.items()}, round(1 - rate(PERIOD), 4))
+
+
+def allowance(target_percent: float) -> str:
+    """The whole budget, in words."""
+    return f"{in_words(PERIOD * (1 - target_percent / 100))} in {PERIOD.days} days"
+
+
+def budget_verdict(budget: Budget, target_percent: float) -> Verdict:
+    """Whether the budget holds. The message has no number that changes from scan to scan."""
+    for burn in BURNS:
+        if min(budget.rates[burn.long], budget.rates[burn.short]) > burn.rate:
+            message = (
+                f"the group uses its error budget of {allowance(target_percent)} more than {burn.rate:g} times too"
+                f" fast, over both {in_words(WINDOWS[burn.long])} and {in_words(WINDOWS[burn.short])}: add consumers,"
+                " or find out what they wait for"
+            )
+            return Verdict(False, Reason.BUDGET_BURNING, message)
+    if budget.left <= 0:
+        message = (
+            f"the lag was above its objective for longer than the error budget of {allowance(target_percent)}:"
+            " make the consumers faster, or lower lagObjective.targetPercent"
+        )
+        return Verdict(False, Reason.BUDGET_SPENT, message)
+    return _WITHIN
+
+
+def _length(breach: Breach, now: datetime) -> float:
+    return ((breach.end or now) - breach.start).total_seconds() if breach.seconds is None else breach.seconds
+
+
+def _within(breach: Breach, since: datetime, now: datetime) -> float:
+    """Seconds of a breach from ``since`` on; those of merged breaches count as spread evenly."""
+    end = breach.end or now
+    overlap = (min(end, now) - max(breach.start, since)).total_seconds()
+    return 0.0 if overlap <= 0 else overlap * _length(breach, now) / (end - breach.start).total_seconds()
+
+
+def _blur(first: Breach, second: Breach, now: datetime) -> float:
+    """The time that two breaches would span if merged, as a share of their age: old ones may be blurred more."""
+    return ((second.end or now) - first.start) / max(now - first.start, timedelta(seconds=1))

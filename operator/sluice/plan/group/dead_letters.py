@@ -1,0 +1,129 @@
+"""Dead letters of a group: which of them are waiting, how fast they arrive, and whether that is within the limits."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, Final, NamedTuple
+
+from sluice.api.group_dead_letters import DeadLetters
+from sluice.api.replay import Mode, ReplayPhase
+from sluice.plan.group.lag import BatchTime, Ends, Lag
+from sluice.plan.text import count
+
+HOUR_SECONDS: Final = 3600.0
+_MARK_SECONDS: Final = 60.0
+
+Offsets = Mapping[int, int]
+"""An offset in each partition of one topic."""
+
+
+class Span(NamedTuple):
+    """Offsets of a partition that a Redrive has read, without ``end``."""
+
+    partition: int
+    start: int
+    end: int
+
+
+def redriven_spans(jobs: Iterable[Mapping[str, Any]]) -> dict[str, list[Span]]:
+    """Ranges of completed Redrives that selected all of their records, by the id of their source topic."""
+    spans: dict[str, list[Span]] = {}
+    for body in jobs:
+        spec, status = body["spec"], body.get("status") or {}
+        plan = status.get("plan")
+        completed = status.get("phase") in (ReplayPhase.COMPLETED, ReplayPhase.ALREADY_COMPLETED)
+        if spec.get("mode") != Mode.REDRIVE or not completed or not plan:
+            continue
+        if spec.get("dryRun") or spec.get("select") or spec.get("excludeReplayed") or _by_time(plan):
+            continue
+        if (status.get("progress") or {}).get("unroutable"):  # another Redrive may still send them
+            continue
+        spans.setdefault(plan["sourceTopicId"], []).extend(
+            Span(one["partition"], one["start"], one["end"])
+            for one in plan.get("partitions") or ()
+            if not _by_time(one)
+        )
+    return spans
+
+
+def _by_time(part: Mapping[str, Any]) -> bool:
+    return "fromTime" in part or "toTime" in part
+
+
+def redriven(before: Offsets, spans: Iterable[Span], starts: Offsets) -> dict[int, int]:
+    """Offsets up to which Redrives have read without a gap, where the topic still has records before them."""
+    reached = dict(before)
+    for partition, start, end in sorted(spans):
+        if partition in starts and start <= max(reached.get(partition, 0), starts[partition]):
+            reached[partition] = max(reached.get(partition, 0), end)
+    return {partition: offset for partition, offset in reached.items() if offset > starts.get(partition, 0)}
+
+
+def waiting_in(ends: Ends, batch: BatchTime | None, now: float) -> Lag:
+    """Number and age of the records between two offsets, given the first batch with records there."""
+    start = ends.start if batch is None else batch.last + 1 if batch.control else max(ends.start, batch.first)
+    if start >= ends.end:
+        return Lag(0, 0.0)
+    return Lag(ends.end - start, None if batch is None or batch.control else max(0.0, now - batch.timestamp_ms / 1000))
+
+
+class Mark(NamedTuple):
+    """Ends of a topic's partitions at a time (Unix seconds)."""
+
+    time: float
+    ends: Offsets
+
+
+def marked(marks: Sequence[Mark], now: Mark) -> list[Mark]:
+    """The marks that tell the ends of an hour ago, from now on: one for each minute in which records arrived."""
+    kept = list(marks)
+    if not kept or (kept[-1].ends != now.ends and now.time - kept[-1].time >= _MARK_SECONDS):
+        kept.append(now)
+    old = sum(mark.time <= now.time - HOUR_SECONDS for mark in kept)
+    return kept[max(0, old - 1) :]
+
+
+@dataclass(frozen=True)
+class Waiting:
+    """Dead letters that no Redrive has read.
+
+    Attributes:
+        records: their number, in offsets.
+        seconds: age of the oldest; None if that isn't known.
+        last_hour: those of them that arrived in the last hour, at least.
+    """
+
+    records: int
+    seconds: float | None
+    last_hour: int
+
+
+def beyond(limits: DeadLetters, waiting: Waiting) -> dict[str, str]:
+    """The limits that are exceeded, in words, by their fields. The words stay the same while the numbers change."""
+    exceeded = {}
+    if limits.max_records is not None and waiting.records > limits.max_records:
+        exceeded["maxRecords"] = f"more than {count(limits.max_records, 'dead letter', 'are')} waiting"
+    if limits.max_seconds is not None and (waiting.seconds or 0) > limits.max_seconds:
+        exceeded["maxSeconds"] = f"a dead letter is older than {count(limits.max_seconds, 'second')}"
+    if limits.max_per_hour is not None and waiting.last_hour > limits.max_per_hour:
+        exceeded["maxPerHour"] = _too_fast(limits.max_per_hour)
+    return exceeded
+
+
+def still_too_fast(limits: DeadLetters, waiting: Waiting, before: str) -> dict[str, str]:
+    """As `beyond`, for an operator that has watched for less than an hour: the former message's ``maxPerHour``."""
+    limit = limits.max_per_hour
+    if limit is None or waiting.records <= limit or _too_fast(limit) not in before:
+        return {}
+    return {"maxPerHour": _too_fast(limit)}
+
+
+def _too_fast(limit: int) -> str:
+    return f"more than {count(limit, 'dead letter')} arrived in an hour"
+
+
+def exceeded_message(topic: str, exceeded: Mapping[str, str]) -> str:
+    """The message of a group whose dead letters exceed limits."""
+    findings = ", and ".join(f"{words} (spec.deadLetters.{field})" for field, words in exceeded.items())
+    return f"in topic {topic}, {findings}: correct the consumer, then send them back with a Redrive"

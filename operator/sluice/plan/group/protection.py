@@ -1,0 +1,164 @@
+"""Committed offsets that have vanished: whether they expired or were deleted, and what people are told."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from datetime import datetime, timedelta
+from typing import Final
+
+from sluice.api.group_snapshots import SnapshotsStatus
+from sluice.plan.group.snapshot import Positions, Rewound, Snapshot, places_of
+from sluice.plan.group.start_positions import Begun, partitions_of
+from sluice.plan.kafka_types import TopicDescription
+from sluice.plan.text import named
+from sluice.plan.times import in_words, stamp
+
+Topics = Mapping[str, TopicDescription]
+
+
+@dataclass(frozen=True)
+class Loss:
+    """The part of a snapshot that its group no longer has.
+
+    Attributes:
+        positions: offsets in topics that are still the same.
+        recreated: the former ids of topics that were created again, by name; their offsets mean nothing now.
+    """
+
+    positions: Positions
+    recreated: Mapping[str, str]
+
+
+@dataclass(frozen=True)
+class Finding:
+    """The result of comparing a group that lacks offsets with its newest snapshot.
+
+    Attributes:
+        positions: number of offsets that the group had.
+        absent_at: the time, if the group didn't exist.
+        message: what has vanished, and what Sluice did; empty if nothing has.
+        restored: offsets that were committed again.
+        lost: offsets that can't be committed now. Later snapshots have them, too.
+        recreated: as in `Loss`.
+        outdated: the snapshot has offsets that must never be restored, so a newer one is due.
+    """
+
+    positions: int = 0
+    absent_at: datetime | None = None
+    message: str = ""
+    restored: Positions = field(default_factory=dict)
+    lost: Positions = field(default_factory=dict)
+    recreated: Mapping[str, str] = field(default_factory=dict)
+    outdated: bool = False
+
+
+NO_FINDING: Final = Finding()
+_MARGIN: Final = 0.9
+"""Share of the retention within which offsets count as deleted: clocks differ, and members are read in turns."""
+
+
+def with_finding(status: SnapshotsStatus, finding: Finding, now: datetime, *, committed: bool) -> SnapshotsStatus:
+    """The status with the last loss, and with the time at which a group was created that has offsets by now."""
+    if finding.absent_at is not None and committed:
+        status = status.model_copy(update={"active_at": finding.absent_at.replace(microsecond=0)})
+    lasts = bool(finding.lost) or finding.outdated
+    if finding.message and not (lasts and (status.last_loss or "").endswith(finding.message)):
+        status = status.model_copy(update={"last_loss": f"{stamp(now)}: {finding.message}"})
+    return status
+
+
+def with_recreated(begun: Begun, finding: Finding | None) -> Begun:
+    """The topics in which a group has started, with those that only its snapshot knows: its status may be lost."""
+    return begun if finding is None else Begun({**finding.recreated, **begun.topic_ids}, begun.partitions)
+
+
+def with_rewinds(snapshot: Snapshot, rewinds: Iterable[Rewound]) -> Snapshot:
+    """The snapshot with the offsets to which Rewinds have moved its group since, so that a restore undoes none."""
+    taken, positions = datetime.fromisoformat(snapshot.taken_at), dict(snapshot.positions)
+    for rewind in sorted((one for one in rewinds if one.group == snapshot.group), key=lambda one: one.at):
+        if rewind.at >= taken:
+            positions |= {
+                place: offset
+                for place, offset in rewind.positions.items()
+                if rewind.topic_ids.get(place.topic) == snapshot.topic_ids.get(place.topic)
+            }
+    return snapshot if positions == snapshot.positions else replace(snapshot, positions=positions, rewound=True)
+
+
+def loss_since(snapshot: Snapshot, names: Collection[str], committed: Positions, topics: Topics) -> Loss:
+    """The loss in the topics ``names``. Offsets in topics that a group no longer consumes may expire."""
+    missing = [p for p in partitions_of(names, topics) if p in snapshot.positions and p not in committed]
+    former = {place.topic: snapshot.topic_ids.get(place.topic, "") for place in missing}
+    recreated = {name: id_ for name, id_ in former.items() if id_ != topics[name].id}
+    return Loss({place: snapshot.positions[place] for place in missing if place.topic not in recreated}, recreated)
+
+
+def is_deleted(committed: Positions, active_at: datetime, retention: timedelta, now: datetime) -> bool:
+    """Whether all offsets of a group have vanished before Kafka could let them expire. In doubt they have expired."""
+    return not committed and timedelta(0) <= now - active_at < retention * _MARGIN
+
+
+def vanished_topics(names: Iterable[str], begun: Begun, committed: Positions, topics: Topics) -> list[str]:
+    """Topics in which a group had offsets and has none now, though they are the same topics."""
+    standing = {place.topic for place in committed}
+    return [
+        name
+        for name in names
+        if name not in standing and name in topics and begun.topic_ids.get(name) == topics[name].id
+    ]
+
+
+def restored(snapshot: Snapshot, lost: Positions) -> str:
+    """The message about offsets that were committed again."""
+    return (
+        f"offsets in {places_of(sorted(lost))} had expired or were deleted: Sluice has restored them from snapshot"
+        f" {snapshot.name}{' and the Rewinds that followed it' if snapshot.rewound else ''}"
+    )
+
+
+def not_restored(snapshot: Snapshot, lost: Positions, why: str) -> str:
+    """The message about offsets that can't be committed again now."""
+    return (
+        f"offsets in {places_of(sorted(lost))} have expired or were deleted, and Sluice can't restore them: {why}."
+        f" Members that start there follow their auto.offset.reset. Stop them, and rewind the group to"
+        f" snapshot:{snapshot.name}"
+    )
+
+
+def deleted(snapshot: Snapshot, active_at: datetime, retention: timedelta) -> str:
+    """The message about a group that somebody deleted."""
+    return (
+        f"somebody deleted the offsets of group {snapshot.group}. They can't have expired: the group was in use after"
+        f" {stamp(active_at)}, and Kafka keeps offsets for {in_words(retention)}. The group starts like a new group."
+        f" To get its offsets back, rewind it to snapshot:{snapshot.name}"
+    )
+
+
+def recreated(snapshot: Snapshot, names: Sequence[str]) -> str:
+    """The message about topics whose offsets are gone with them."""
+    return (
+        f"{named('topic', names, 'were')} deleted and created again after snapshot {snapshot.name}, so its offsets"
+        " there aren't restored: they belong to other records"
+    )
+
+
+def damaged(names: Sequence[str], topic: str) -> str:
+    """The message about records that have the keys of a group's snapshots, and other values."""
+    return (
+        f"Sluice can't read {named('snapshot', names)}, and uses the group's other snapshots: somebody else has"
+        f" written to topic {topic}. Allow only Sluice to write there"
+    )
+
+
+def unprotected(names: Sequence[str], *, scheduled: bool) -> str:
+    """The message for a group without a schedule of snapshots, or of which Kafka has none all the same."""
+    remedy = (
+        "Kafka has no snapshot to restore them from: see the condition SnapshotsTaken"
+        if scheduled
+        else "To have expired offsets restored in future, set spec.snapshots"
+    )
+    return (
+        f"the group's offsets in {named('topic', names)} have expired or were deleted, so it starts there like a new"
+        f" group. {remedy}"
+    )

@@ -1,0 +1,55 @@
+"""The condition ``Ready`` of a ConsumerGroup that was scanned."""
+
+from __future__ import annotations
+
+from collections.abc import Container, Mapping
+from typing import Final, NamedTuple
+
+from sluice.api.group import ConsumerGroupSpec, StartFrom
+from sluice.api.reasons import Reason
+from sluice.plan.group.lag import Lag, astray
+from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.text import are
+
+
+class Readiness(NamedTuple):
+    """Reason and message. With ``PositionOutOfRange`` the group is ready all the same."""
+
+    reason: Reason
+    message: str
+
+
+_READY: Final = Readiness(Reason.READY, "")
+
+
+def readiness(
+    spec: ConsumerGroupSpec,
+    topics: Container[str],
+    committed: Mapping[TopicPartition, int],
+    lags: Mapping[TopicPartition, Lag],
+    withheld: str | None,
+) -> Readiness:
+    """Whether a group is ready; ``withheld``: the message of a read-only cluster that gets no start positions."""
+    if missing := [name for name in spec.topics if name not in topics]:
+        return Readiness(
+            Reason.TOPIC_NOT_FOUND,
+            f"topic {missing[0]} doesn't exist"
+            + (f" ({len(missing) - 1} more {are(len(missing) - 1)} missing)" if len(missing) > 1 else "")
+            + ": create it, or correct spec.topics. Start positions are committed as soon as it is there",
+        )
+    if withheld:
+        return Readiness(Reason.READ_ONLY, withheld)
+    if strays := {place.topic for place, lag in lags.items() if not lag.in_range}:
+        return Readiness(Reason.POSITION_OUT_OF_RANGE, astray(sorted(strays)))
+    if lags.keys() <= committed.keys():
+        return _READY
+    why = (
+        "startPosition.from is Client"
+        if spec.start_position.from_ is StartFrom.CLIENT
+        else "the group has members, so Kafka accepts no start position from Sluice"
+    )
+    if spec.is_share:
+        return Readiness(Reason.READY, f"{why}: in partitions without a start offset, share.auto.offset.reset decides")
+    return Readiness(
+        Reason.READY, f"{why}: in partitions without a committed offset, its members' auto.offset.reset decides"
+    )

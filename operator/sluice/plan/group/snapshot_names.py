@@ -1,0 +1,63 @@
+"""Names of the snapshots that are taken for a ConsumerGroup. A name tells group, time and cause."""
+
+from __future__ import annotations
+
+import hashlib
+import re
+from datetime import UTC, datetime
+from enum import StrEnum
+from typing import Final
+
+_STEM_LENGTH: Final = 100
+_UNSAFE: Final = re.compile(r"[^A-Za-z0-9._-]")
+_NAME: Final = re.compile(r"(?P<stem>.+)-(?P<time>[12]\d{7}t\d{6}z)(?P<suffix>-manual|-[0-9a-f]{4})?", re.ASCII)
+_MANUAL: Final = "-manual"
+
+
+class Cause(StrEnum):
+    """Reason for which a snapshot was taken."""
+
+    SCHEDULE = "schedule"
+    MANUAL = "manual"
+    REWIND = "Rewind"
+
+
+def stem(group: str) -> str:
+    """The start of the names of a group's snapshots: its id, with a hash if the id is long or needs quotes."""
+    safe = _UNSAFE.sub("_", group)[:_STEM_LENGTH]
+    return safe if safe == group else f"{safe}~{hashlib.sha256(group.encode()).hexdigest()[:12]}"
+
+
+def name_of(group: str, time: datetime, cause: Cause) -> str:
+    """Name of a scheduled or manual snapshot."""
+    return f"{stem(group)}-{time.astimezone(UTC):%Y%m%dt%H%M%Sz}{_MANUAL if cause is Cause.MANUAL else ''}"
+
+
+def cause_of(name: str) -> Cause | None:
+    """Cause of a snapshot; None for those of deletion windows, and for text that names no snapshot."""
+    match = _NAME.fullmatch(name)
+    if match is None:
+        return None
+    try:
+        datetime.fromisoformat(match["time"].upper())
+    except ValueError:
+        return None
+    return {None: Cause.SCHEDULE, _MANUAL: Cause.MANUAL}.get(match["suffix"], Cause.REWIND)
+
+
+def is_of_consumer_group(name: str) -> bool:
+    """Whether a snapshot is a scheduled or a manual one."""
+    return cause_of(name) in (Cause.SCHEDULE, Cause.MANUAL)
+
+
+def stem_of(name: str) -> str:
+    """The `stem` in the name of a scheduled or manual snapshot."""
+    return name.removesuffix(_MANUAL).rpartition("-")[0]
+
+
+def time_of(name: str) -> datetime:
+    """The time in the name of a snapshot that has a `Cause`."""
+    match = _NAME.fullmatch(name)
+    if match is None:
+        raise ValueError(f"{name} isn't the name of a snapshot")
+    return datetime.fromisoformat(match["time"].upper())

@@ -1,0 +1,122 @@
+"""The schedule of a group's snapshots, the removal of old ones, and their record in the status."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterable, Mapping, Sequence
+from datetime import datetime, timedelta
+from typing import Final
+
+from sluice.api.duration import milliseconds
+from sluice.api.group_snapshots import SNAPSHOT_ANNOTATION, SnapshotSchedule, SnapshotsStatus
+from sluice.api.objects import ConsumerGroup
+from sluice.plan.group.snapshot import Positions, Snapshot
+from sluice.plan.group.snapshot_names import Cause, cause_of, name_of, time_of
+from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.times import stamp
+
+LEAD: Final = timedelta(seconds=30)
+"""A period's snapshot is due two scans early, so that the one for 14:00 has no offset that was committed later."""
+MANUAL_KEPT: Final = 20
+NONE_OF_SHARE_GROUPS: Final = "no snapshot is taken, because a share group has no committed offsets"
+_REQUEST_LENGTH: Final = 200
+
+
+def uses_snapshots(group: ConsumerGroup) -> bool:
+    """Whether a group has snapshots, or asks for some."""
+    asks = group.spec.snapshots is not None or bool(group.annotations.get(SNAPSHOT_ANNOTATION))
+    return asks or group.status.snapshots is not None
+
+
+def recorded(group: ConsumerGroup, cluster_id: str) -> SnapshotsStatus | None:
+    """The status of a group's snapshots, unless it is about another Kafka."""
+    status = group.status.snapshots
+    return status if status is not None and status.cluster_id == cluster_id else None
+
+
+def open_request(group: ConsumerGroup, status: SnapshotsStatus) -> str | None:
+    """The annotation's value, if no snapshot was taken for it yet."""
+    value = group.annotations.get(SNAPSHOT_ANNOTATION, "")[:_REQUEST_LENGTH]
+    return value if value and value != status.request else None
+
+
+def periods_behind(schedule: SnapshotSchedule, kept: Sequence[str], now: datetime) -> int | None:
+    """Periods since the last scheduled snapshot, negative if the clock was set back; None if there is none."""
+    last = next((name for name in reversed(kept) if cause_of(name) is Cause.SCHEDULE), None)
+    if last is None:
+        return None
+    seconds = milliseconds(schedule.every) / 1000
+    return int((now + LEAD).timestamp() // seconds - (time_of(last) + LEAD).timestamp() // seconds)
+
+
+def moved_back(before: Positions, committed: Positions) -> bool:
+    """Whether an offset is lower than it was."""
+    return any(committed.get(place, offset) < offset for place, offset in before.items())
+
+
+def new_snapshot(
+    group: str,
+    cause: Cause,
+    now: datetime,
+    positions: Positions,
+    topic_ids: Mapping[str, str],
+    status: SnapshotsStatus,
+) -> Snapshot:
+    """A snapshot with a name that no kept one has. A topic that doesn't exist gets an id that no topic will have."""
+    time = now
+    while name_of(group, time, cause) in status.kept:
+        time += timedelta(seconds=1)
+    ids = {topic: topic_ids.get(topic, "") for topic in sorted({place.topic for place in positions})}
+    active_at = None if status.active_at is None else stamp(status.active_at)
+    return Snapshot(name_of(group, time, cause), group, stamp(time), ids, positions, active_at)
+
+
+def with_newest(status: SnapshotsStatus, snapshot: Snapshot) -> SnapshotsStatus:
+    """The status with this snapshot as the newest."""
+    kept = [*(name for name in status.kept if name != snapshot.name), snapshot.name]
+    hashes = {"partitions_hash": partitions_hash(snapshot.positions), "offsets_hash": offsets_hash(snapshot.positions)}
+    return status.model_copy(update={"kept": kept, **hashes})
+
+
+def as_listed(status: SnapshotsStatus, names: Sequence[str], newest: Snapshot | None) -> SnapshotsStatus:
+    """The status with the snapshots that Kafka has."""
+    listed = status.model_copy(update={"kept": list(names), "partitions_hash": None, "offsets_hash": None})
+    if newest is None:
+        return listed
+    active_at = status.active_at or (datetime.fromisoformat(newest.active_at) if newest.active_at else None)
+    return with_newest(listed, newest).model_copy(update={"active_at": active_at})
+
+
+def surplus(kept: Sequence[str], schedule: SnapshotSchedule | None) -> list[str]:
+    """The snapshots to remove. Manual ones are counted apart, and without a schedule the scheduled ones stay."""
+    manual = [name for name in kept if cause_of(name) is Cause.MANUAL]
+    scheduled = [name for name in kept if cause_of(name) is Cause.SCHEDULE]
+    return [*manual[:-MANUAL_KEPT], *(scheduled[: -schedule.keep] if schedule is not None else ())]
+
+
+def with_activity(status: SnapshotsStatus, committed: Positions, *, members: bool) -> SnapshotsStatus:
+    """The status with a later ``active_at``, if the group has members and has committed since its newest snapshot.
+
+    Either alone proves nothing: Kafka counts from the last member's leaving for classic groups, and from each commit
+    for the others.
+    """
+    if not members or not committed or not status.kept or offsets_hash(committed) == status.offsets_hash:
+        return status
+    if partitions_hash(committed) != status.partitions_hash:  # the difference may be a loss, and no commit
+        return status
+    since = time_of(status.kept[-1])
+    return status.model_copy(update={"active_at": max(since, status.active_at or since)})
+
+
+def partitions_hash(places: Iterable[TopicPartition]) -> str:
+    """Hash of a set of partitions."""
+    return _hash(f"{place.topic}/{place.partition}" for place in places)
+
+
+def offsets_hash(positions: Positions) -> str:
+    """Hash of positions."""
+    return _hash(f"{place.topic}/{place.partition}={offset}" for place, offset in positions.items())
+
+
+def _hash(lines: Iterable[str]) -> str:
+    return hashlib.sha256("\n".join(sorted(lines)).encode()).hexdigest()[:12]

@@ -1,0 +1,242 @@
+"""Knowledge of one partition that all its groups share: which offsets can be read, and the times of their records.
+
+One Fetch reads at one offset of each partition, however many groups there are. So what was read is remembered, and a
+position in between gets its time from the records around it, and from when the partition's end passed it.
+"""
+
+from __future__ import annotations
+
+from array import array
+from bisect import bisect_left, bisect_right
+from collections.abc import Collection, Iterable, Sequence
+from typing import Final, NamedTuple
+
+from sluice.plan.group.lag import Ends, Lag
+
+TOLERANCE_MS: Final = 15_000
+"""Largest error of an age. A position whose age is less certain is read with another request."""
+ROUGH_SHARE: Final = 0.1
+"""Largest error, as a share of the age, that is still reported when a scan has no request left."""
+LATENCY_MS: Final = 5_000
+"""A record counts as punctual if its time is within this of its arrival."""
+MOST_RUNS: Final = 64
+MOST_ARRIVALS: Final = 1024
+RECHECK_MS: Final = 600_000
+"""Interval at which positions that stand still are read again, because compaction may have removed their records."""
+_STANDING_TURN: Final = 4
+"""Positions that stand still go before the newest one in every fourth scan."""
+
+
+class Run(NamedTuple):
+    """Offsets from ``start`` to before ``end``, of which those before ``first`` have no record that can be read.
+
+    If ``first < end``, the last offset has one, and the records' times lie from ``earliest_ms`` to ``latest_ms``.
+    """
+
+    start: int
+    first: int
+    end: int
+    earliest_ms: int = 0
+    latest_ms: int = 0
+
+    @property
+    def readable(self) -> bool:
+        """Whether it has a record that consumers get."""
+        return self.first < self.end
+
+
+class Timeline:
+    """One partition of one topic.
+
+    Attributes:
+        ends: its first and end offset.
+        stable: its last stable offset. Records from there on may still be aborted.
+    """
+
+    def __init__(self, ends: Ends, now_ms: int) -> None:
+        self.ends = ends
+        self.stable = ends.end
+        self._runs: list[Run] = []
+        self._starts: list[int] = []
+        self._arrived = array("q", [ends.end])
+        """End offsets, and in ``_arrived_ms`` when they were seen."""
+        self._arrived_ms = array("q", [now_ms])
+        self._watched_from = ends.end
+        """Offset from which the end was seen often enough to tell each arrival within the tolerance."""
+        self._punctual = False
+        """Whether the last record that was read has about the time of its arrival."""
+        self._stood: Collection[int] = ()
+        self._recheck: set[int] = set()
+        self._rechecked_ms = now_ms
+        self._scans = 0
+
+    # Learning
+
+    def see(self, ends: Ends, stable: int, now_ms: int) -> None:
+        """Take in the partition's present offsets."""
+        if ends.end != self.ends.end and not 0 <= now_ms - self._arrived_ms[-1] <= 2 * TOLERANCE_MS - LATENCY_MS:
+            self._watched_from = ends.end
+        if ends.end < self.ends.end or now_ms < self._arrived_ms[-1]:  # records were lost, or the clock was set back
+            self._keep([])
+            self._arrived, self._arrived_ms = array("q", [ends.end]), array("q", [now_ms])
+        elif len(self._arrived) > 1 and self._arrived[-2] == ends.end:
+            self._arrived_ms[-1] = now_ms
+        else:
+            self._arrived.append(ends.end)
+            self._arrived_ms.append(now_ms)
+            self._forget_arrivals(len(self._arrived) - MOST_ARRIVALS)
+        if stable != self.stable and self._runs and self._runs[-1].end > self.stable:
+            self._keep([run for run in self._runs if run.end <= self.stable])
+        self.ends, self.stable = ends, stable
+
+    def learn(self, runs: Sequence[Run]) -> None:
+        """Take in runs that follow each other; they replace what was known of their offsets."""
+        start, end = runs[0].start, runs[-1].end
+        self._recheck = {position for position in self._recheck if not start <= position < end}
+        before, after = self._runs[: bisect_left(self._starts, start)], self._runs[bisect_left(self._starts, end) :]
+        if before and before[-1].end > start:
+            cut = before.pop()
+            if cut.first >= start:
+                before.append(Run(cut.start, start, start))
+        self._keep([*before, *runs, *after])
+        if (run := next((run for run in runs if run.readable), None)) is not None:
+            self._compare_with_arrival(run)
+
+    def settle(self, positions: Collection[int], now_ms: int) -> None:
+        """End a scan of all groups: note where they stand, and forget what none of them needs."""
+        self._scans += 1
+        self._stood = array("q", [position for position in positions if position < self.ends.end])
+        if abs(now_ms - self._rechecked_ms) >= RECHECK_MS:
+            self._rechecked_ms, self._recheck = now_ms, set(self._stood)
+        lowest = min(positions, default=self.ends.end)
+        self._forget_arrivals(bisect_right(self._arrived, lowest) - 1)
+        if (passed := bisect_right(self._starts, lowest) - 2) > 0:
+            self._keep(self._runs[passed:])
+        while len(self._runs) > MOST_RUNS and (spare := self._spare(positions)):
+            self._keep([run for index, run in enumerate(self._runs) if index not in spare])
+
+    # Answers
+
+    def lag(self, position: int | None, now_ms: int) -> Lag:
+        """Lag at a committed offset, or at the partition's start for None."""
+        start, end = self.ends
+        if position is not None and position > end:
+            return Lag(None, None, in_range=False)
+        in_range = position is None or position >= start
+        at, index, known = self._next(start if position is None or position < start else position)
+        if at >= end:
+            return Lag(0, 0.0, in_range)
+        bounds = self._bounds(at, index, now_ms) if known is None else (known.earliest_ms, known.latest_ms, 0.0)
+        if bounds is None or bounds[0] < 0:  # -1: a record without a time
+            return Lag(end - at, None, in_range)
+        earliest, latest, share = bounds
+        time = earliest + (latest - earliest) * share
+        if latest - earliest <= 2 * TOLERANCE_MS:
+            time = min(max(time, latest - TOLERANCE_MS), earliest + TOLERANCE_MS)
+        elif latest - earliest > ROUGH_SHARE * (now_ms - latest):
+            return Lag(end - at, None, in_range)
+        doubt = 0.0 if known is not None else (latest - time) / 1000
+        return Lag(end - at, max(0.0, round(now_ms - time) / 1000), in_range, doubt)
+
+    def choice(self, positions: Collection[int], now_ms: int) -> int:
+        """The offset to read at with the request that also tells the partition's new end."""
+        start, end = self.ends
+        standing = sorted({*positions}.intersection(self._stood), reverse=True)
+        unread = [at for position in standing if (at := self._unread(position)) is not None]
+        if unread and unread[0] > self._last_readable():
+            return unread[0]
+        lowest = self._unread(max(start, min(positions, default=end)))
+        if lowest is not None and lowest < end and self._is_vague(lowest, now_ms):
+            return lowest
+        waiting = unread[-1:] or [position for position in standing if position in self._recheck]
+        newest = self._unread(max((position for position in positions if position != end), default=end))
+        if waiting and (newest in (None, end) or self._scans % _STANDING_TURN == 0):
+            return waiting[0]
+        return end if newest is None else newest
+
+    def need(self, positions: Iterable[int], now_ms: int, *, all_stand: bool) -> int | None:
+        """An offset that is worth another request: nothing may be left to read there, or its age is too vague.
+
+        ``all_stand``: whether to take all positions as standing still, and not only those that the last scan saw.
+        """
+        standing, last = None if all_stand else {*self._stood}, self._last_readable()
+        timed = max(self._watched_from, self._arrived[0]) if self._punctual else self.ends.end
+        open_ = (position for position in positions if not timed <= position <= last)
+        unread = {at: position for position in open_ if (at := self._unread(position)) is not None}
+        behind = sorted(at for at in unread if at < self.ends.end)
+        if doubted := [at for at in behind if at > last and (standing is None or unread[at] in standing)]:
+            return doubted[-1]
+        vague = [at for at in behind if self._is_vague(at, now_ms)]
+        return vague[len(vague) // 2] if vague else None
+
+    # Inside
+
+    def _next(self, at: int) -> tuple[int, int, Run | None]:
+        """The first offset from ``at`` on that may be readable, the index of the run after it, and its own run."""
+        index = bisect_right(self._starts, at)
+        while index and at < (run := self._runs[index - 1]).end:
+            if run.first < run.end:
+                return max(at, run.first), index, run
+            at = run.end
+            index = bisect_right(self._starts, at)
+        return at, index, None
+
+    def _unread(self, position: int) -> int | None:
+        """The offset to read at for a position; None if its next record is known."""
+        at, _, known = self._next(max(position, self.ends.start))
+        return at if known is None else None
+
+    def _is_vague(self, at: int, now_ms: int) -> bool:
+        bounds = self._bounds(at, bisect_right(self._starts, at), now_ms)
+        return bounds is None or bounds[1] - bounds[0] > 2 * TOLERANCE_MS
+
+    def _bounds(self, at: int, index: int, now_ms: int) -> tuple[int, int, float] | None:
+        """Earliest and latest time of a record that wasn't read, and how far between them its offset lies."""
+        runs, arrived = self._runs, self._arrived
+        low = high = None
+        for run in runs[max(0, index - 2) : index]:
+            if run.first < run.end:
+                low = run.end - 1, run.earliest_ms
+        for run in runs[index : index + 2]:
+            if high is None and run.first < run.end:
+                high = run.first, run.latest_ms
+        if self._punctual and 0 < (mark := bisect_right(arrived, at)) < len(arrived):
+            not_before, not_after = self._arrived_ms[mark - 1] - LATENCY_MS, self._arrived_ms[mark]
+            if low is None or low[1] < not_before:
+                low = arrived[mark - 1], not_before
+            if high is None or high[1] > not_after:
+                high = arrived[mark], not_after
+        if low is None:
+            return None
+        if high is None:
+            high = self.ends.end, max(now_ms, low[1])
+        if high[1] < low[1]:  # records aren't in order of time
+            return high[1], low[1], 0.5
+        return low[1], high[1], (at - low[0]) / (high[0] - low[0])
+
+    def _last_readable(self) -> int:
+        return next((run.end - 1 for run in reversed(self._runs) if run.readable), -1)
+
+    def _compare_with_arrival(self, run: Run) -> None:
+        """Arrivals stand in for records' times only from a punctual record on, and until one isn't."""
+        mark = bisect_right(self._arrived, run.first)
+        if not 0 < mark < len(self._arrived):
+            return
+        punctual = self._arrived_ms[mark - 1] - LATENCY_MS <= run.earliest_ms <= self._arrived_ms[mark] + LATENCY_MS
+        if not punctual or not self._punctual:
+            self._forget_arrivals(mark - 1 if punctual else mark)
+        self._punctual = punctual
+
+    def _forget_arrivals(self, count: int) -> None:
+        if count > 0:
+            del self._arrived[:count], self._arrived_ms[:count]
+
+    def _keep(self, runs: list[Run]) -> None:
+        self._runs, self._starts = runs, [run.start for run in runs]
+
+    def _spare(self, positions: Iterable[int]) -> set[int]:
+        """Indexes of runs that no group is in, and whose neighbours are closest in time; no two are neighbours."""
+        runs, used = self._runs, {bisect_right(self._starts, position) - 1 for position in positions}
+        free = [index for index in range(1, len(runs) - 1) if index not in used][::2]
+        free.sort(key=lambda index: abs(runs[index + 1].earliest_ms - runs[index - 1].earliest_ms))
+        return set(free[: max(len(runs) - MOST_RUNS, MOST_RUNS // 8)])

@@ -1,0 +1,31 @@
+"""Listeners that take tokens: the realms of their subjects, and their audiences."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from sluice.api.base import GROUP
+from sluice.api.listener import Listener
+from sluice.api.objects import Cluster
+from sluice.manifests import names
+
+KUBERNETES: Final = "kubernetes"
+"""Realm of ServiceAccounts."""
+
+
+def token_listeners(cluster: Cluster) -> list[Listener]:
+    """The cluster's listeners that take tokens."""
+    return [listener for listener in cluster.spec.listeners if listener.authentication.by_token]
+
+
+def realm_of(listener: Listener) -> str:
+    """Name of the listener's set of subjects. Equal subjects of two realms have nothing to do with each other."""
+    oidc = listener.oidc
+    if oidc is None:
+        return KUBERNETES
+    return "oidc-" + names.content_hash({"iss": oidc.issuer, "aud": oidc.audience, "claim": oidc.subject_claim})
+
+
+def audience_of(cluster: Cluster, listener: Listener) -> str:
+    """Audience of the tokens that a listener takes. Neither another cluster nor the API server accepts it."""
+    return listener.oidc.audience if listener.oidc else f"{GROUP}/{cluster.namespace}/{cluster.name}"

@@ -1,0 +1,51 @@
+"""Records that are dated so far ahead that they break the ``atMost`` of a class.
+
+Kafka deletes from the start of a partition only, so such a record keeps all later ones. A topic with ``atMost`` refuses
+them. One search after its settings have changed is therefore enough, and further ones only while there is a finding.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from datetime import datetime
+
+from sluice.api.base import ConditionType
+from sluice.api.duration import milliseconds
+from sluice.api.objects import Topic
+from sluice.api.reasons import Reason
+from sluice.api.retention import AppliedRetention
+from sluice.plan.group.lag import Ends
+from sluice.plan.kafka_types import TopicDescription, TopicPartition
+from sluice.plan.text import some
+from sluice.plan.topic.changes import TopicPlan
+from sluice.plan.topic.retention_change import applied
+from sluice.plan.topic.retention_readers import Positions
+from sluice.plan.topic.retention_watch import Verdict
+
+
+def to_search(topic: Topic, plan: TopicPlan, described: TopicDescription) -> AppliedRetention | None:
+    """The retention of a topic that has to be searched now; None for all others."""
+    retention, status = applied(topic, plan.retention, plan.refused), topic.status
+    if retention is None or retention.at_most is None or plan.create is not None:
+        return None
+    has_finding = any(one.type == ConditionType.CEILING_KEPT.value for one in status.conditions)
+    changed = plan.due or status.retention != retention or status.topic_id != described.id
+    return retention if has_finding or changed else None
+
+
+def harmless_until(retention: AppliedRetention, now: datetime) -> int:
+    """The latest timestamp with which a record is due by the ``atMost`` of one that is written now."""
+    return int(now.timestamp() * 1000) + milliseconds(retention.at_most or "0s") - retention.longest_ms
+
+
+def judge(retention: AppliedRetention, ends: Mapping[TopicPartition, Ends], harmless: Positions) -> Verdict | None:
+    """The condition if there are such records; ``harmless`` are the offsets before which there is none."""
+    places = [f"offset {at} of {place}" for place, at in sorted(harmless.items()) if at < ends[place].end]
+    if not places:
+        return None
+    message = (
+        f"Kafka keeps records beyond atMost: {retention.at_most} of retention class {retention.class_}, because it"
+        f" deletes nothing behind a record that is dated far ahead ({some(places)}). Copy the records that you still"
+        " need, then delete each partition up to and including that offset with kafka-delete-records.sh"
+    )
+    return Verdict(ConditionType.CEILING_KEPT, False, Reason.FUTURE_RECORDS, message)

@@ -1,0 +1,198 @@
+"""Rotation on external clusters, where each login is a principal of its own with the User's ACLs and quotas.
+
+A principal's name is never used twice: Kafka leaves connections open when their password ends, and they would get
+their rights back.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from typing import Final
+
+from sluice.api.keys import MOST_MEMBERS, Cause, FormerLogin, FormerMember, UserKeys
+from sluice.api.objects import Cluster, User
+from sluice.api.user import AuthenticationType, PatternType, Permission, ResourceType
+from sluice.plan.kafka_types import AclBinding
+from sluice.plan.text import some
+from sluice.plan.times import in_words, stamp
+from sluice.plan.user.changes import ObservedUser, principal, user_name
+from sluice.plan.user.former_logins import UNUSED_FOR, Verdict
+from sluice.plan.user.rotation import Found, Replacement, length_of
+
+NOTHING: Final = ObservedUser(frozenset(), {}, {})
+_PAUSE: Final = timedelta(minutes=5)
+_UNSEEN: Final = "Kafka doesn't show which principal producers and other clients outside of groups use"
+
+
+def may_have_principals(user: User, cluster: Cluster) -> bool:
+    """Whether Kafka may have further principals of the User. It keeps them when ``spec.keys`` is removed."""
+    known = user.status.login or user.status.next_login
+    return cluster.spec.external is not None and (cluster.spec.keys is not None or known is not None)
+
+
+def rotates_by_principals(user: User, cluster: Cluster) -> bool:
+    """Whether the User's logins are principals."""
+    return may_have_principals(user, cluster) and user.spec.authentication is AuthenticationType.SCRAM_SHA_512
+
+
+def named_in_status(user: User) -> set[str]:
+    """Logins that the User's status knows."""
+    status = user.status
+    return {one.name for one in (status.login, status.next_login, *status.former_logins) if one is not None}
+
+
+def all_of(user: User, observed: ObservedUser) -> dict[str, ObservedUser]:
+    """The User's principals by name, with the one of its own name."""
+    return {user_name(user): observed, **observed.principals}
+
+
+def valid_ones(user: User, observed: ObservedUser, in_secret: str | None) -> set[str]:
+    """Principals that clients may be using."""
+    name, status = user_name(user), user.status
+    valid = {login for login, one in all_of(user, observed).items() if one.scram}
+    # From authentication: External, clients may log in by other means than a password.
+    if allowances(observed) and (status.login is None or name in {one.name for one in status.former_logins}):
+        valid.add(name)
+    if status.next_login and in_secret not in (None, status.next_login.name):
+        valid.discard(status.next_login.name)  # no Secret has had its password
+    return valid
+
+
+def allowances(observed: ObservedUser) -> set[AclBinding]:
+    """ACLs that allow a principal something."""
+    return {acl for acl in observed.acls or () if acl.permission == Permission.ALLOW}
+
+
+def is_left_over(observed: ObservedUser) -> bool:
+    """Whether a principal that isn't valid has something that has to be removed."""
+    return bool(observed.scram or observed.quotas or allowances(observed))
+
+
+def allows_everybody(acls: Iterable[AclBinding]) -> bool:
+    """Whether a connection would gain rights if its principal's Deny rules were deleted."""
+    return any(acl.principal == principal("*") and acl.permission == Permission.ALLOW for acl in acls)
+
+
+def acls_for(acls: Iterable[AclBinding], login: str) -> set[AclBinding]:
+    """The same ACLs for another principal."""
+    return {acl._replace(principal=principal(login)) for acl in acls}
+
+
+def can_wait(user: User, found: Found, replacement: Replacement | None, *, has_password: bool) -> bool:
+    """Whether a rotation may be put off, because the Secret has a present login that works."""
+    if replacement is None or replacement.cause is not Cause.ROTATION or found.issued is None or not has_password:
+        return False
+    login = found.issued.login
+    return login in found.listed and all(former.name != login for former in user.status.former_logins)
+
+
+def free_at(former: FormerLogin, policy: UserKeys) -> datetime:
+    """The time from which a further rotation may end a former principal, unless a client is seen with it."""
+    return max(former.replaced_at, former.last_used or former.replaced_at) + length_of(policy.unused_for or UNUSED_FOR)
+
+
+def in_the_way(formers: Sequence[FormerLogin], policy: UserKeys, now: datetime) -> str | None:
+    """The reason that a further rotation has to wait, with the remedy; None if it needn't."""
+    for former in formers:
+        if former.in_use or now < free_at(former, policy):
+            until = "is still in use" if former.in_use else f"stays valid until {stamp(free_at(former, policy))}"
+            return (
+                f"a further rotation would end the former principal {former.name}, which {until} (keys.unusedFor)."
+                " To end it earlier, set keys.maxOverlap, or revoke the User"
+            )
+    return None
+
+
+def own_groups(acls: Iterable[AclBinding], groups: Iterable[str]) -> list[str]:
+    """Groups that the ACLs let a client join, by name or prefix. ``*`` would name the groups of all applications."""
+    joining = [
+        acl
+        for acl in acls
+        if (acl.resource, acl.permission) == (ResourceType.GROUP, Permission.ALLOW) and acl.operation in ("Read", "All")
+    ]
+    prefixes = tuple(acl.name for acl in joining if acl.pattern == PatternType.PREFIXED)
+    names = {acl.name for acl in joining if acl.pattern == PatternType.LITERAL}
+    return sorted(group for group in groups if group in names or group.startswith(prefixes))
+
+
+@dataclass(frozen=True)
+class PrincipalVerdict(Verdict):
+    """The decision on a former principal. ``blind``: why no client is known to have it."""
+
+    blind: str | None = None
+
+    @property
+    def note(self) -> str:
+        """The condition's message about a principal that stays."""
+        login = self.login
+        end = stamp(login.ends_at_latest) if login.ends_at_latest else "the next rotation, or keys.maxOverlap"
+        stays = f"the former principal {login.name} stays valid until {end}"
+        if self.users:
+            return f"{stays}. Not restarted since it was replaced: {some(self.users)}. {_UNSEEN}"
+        if self.blind is not None:
+            return f"{stays}. Sluice can't list the members of the User's groups ({self.blind}), and {_UNSEEN}"
+        return f"{stays}. No group member from before the rotation is left, but {_UNSEEN}"
+
+
+@dataclass(frozen=True)
+class Members:
+    """Present members of the User's groups; ``error`` if they can't be listed."""
+
+    present: Collection[FormerMember] = ()
+    error: str | None = None
+
+
+def judge(user: User, name: str, members: Members, policy: UserKeys, now: datetime) -> PrincipalVerdict:
+    """Judge a former principal. A member that has kept its id since the rotation hasn't been restarted."""
+    before = next((one for one in user.status.former_logins if one.name == name), None)
+    login = before or FormerLogin(name=name, replaced_at=now.replace(microsecond=0))
+    left = login.members
+    if members.error is None:
+        candidates = sorted(members.present, key=lambda one: (one.group, one.id)) if left is None else left
+        left = [one for one in candidates if one in members.present][:MOST_MEMBERS]
+    users = [f"a member of group {one.group} at {one.host}" for one in left or ()]
+    users += [one.workload for one in user.status.restarts if one.login == name and one.due_since]
+    latest = login.replaced_at + length_of(policy.max_overlap) if policy.max_overlap else None
+    fields: dict[str, object] = {"members": left, "in_use": bool(users) or None, "ends_at_latest": latest}
+    if users:
+        fields |= {"last_used": now.replace(second=0, microsecond=0), "last_client": left[0].host if left else None}
+    login = login.model_copy(update=fields)
+    ends = None
+    if latest is not None and now >= latest:
+        ends = f"maxOverlap of {policy.max_overlap} is over" + (f", though {users[0]} still used it" if users else "")
+    coming = [time for time in (now + _PAUSE, free_at(login, policy), latest) if time is not None and time > now]
+    return PrincipalVerdict(login, ends, (), min(coming), users, members.error)
+
+
+def made_room(policy: UserKeys) -> str:
+    """The reason for the end of a former principal at the next rotation, for the audit log."""
+    unused_for = in_words(length_of(policy.unused_for or UNUSED_FOR))
+    return f"the next rotation is due, and no client has been seen with it for {unused_for}"
+
+
+def with_changes(quotas: Mapping[str, float], changes: Mapping[str, float | None]) -> dict[str, float]:
+    """Quotas as they are after changes."""
+    return {key: value for key, value in {**quotas, **changes}.items() if value is not None}
+
+
+def left_unmanaged(user: User, observed: ObservedUser) -> str | None:
+    """The reason to refuse another authentication for a User that has further principals; None if it has none."""
+    if not (names := sorted(name for name, one in observed.principals.items() if one.scram)):
+        return None
+    return (
+        f"Kafka has this User's rights under {some(names)}, from a rotation, and they would stay there unmanaged with"
+        f" authentication: {user.spec.authentication.value}. Set authentication: SCRAM-SHA-512, or create a User with"
+        " another userName"
+    )
+
+
+def left_alone(observed: ObservedUser) -> str:
+    """The condition's message about SCRAM users that only look like the User's principals; empty if there are none."""
+    if not observed.lookalikes:
+        return ""
+    return (
+        f"Kafka has passwords that Sluice didn't set for {some(observed.lookalikes)}. Such names look like principals"
+        " of this User, but rotations and revocations leave them alone"
+    )

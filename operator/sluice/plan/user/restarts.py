@@ -1,0 +1,244 @@
+"""Restarts of a User's clients: which workloads are due, and whose turn it is.
+
+The User's status remembers what is done, since GitOps tools may replace a workload. The workload's pod template shows
+whether the restart that is due has begun, so a restart that is repeated after an interruption changes nothing.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from typing import Any, Final
+
+from sluice.api.certificates import KeysStatus
+from sluice.api.keys import FormerLogin
+from sluice.api.reasons import Reason
+from sluice.api.restarts import Restart, RestartState
+from sluice.plan.maintenance_windows import Permission
+from sluice.plan.text import count, times
+from sluice.plan.times import in_words, stamp
+from sluice.plan.user.workloads import Workload
+
+ENDED: Final = "ended"
+"""In the place of a digest: the credentials that the pods have are about to be replaced without an overlap."""
+_ATTEMPTS: Final = 3
+_WAITING: Final = timedelta(minutes=5)
+_LOOK_AGAIN: Final = {
+    RestartState.ROLLING_OUT: timedelta(seconds=5),
+    RestartState.STUCK: timedelta(seconds=30),
+    RestartState.MISSING: timedelta(minutes=1),
+    RestartState.MANUAL: timedelta(minutes=1),
+}
+_REASONS: Final = {
+    RestartState.STUCK: Reason.ROLLOUT_STUCK,
+    RestartState.MANUAL: Reason.MANUAL_RESTART_NEEDED,
+    RestartState.MISSING: Reason.WORKLOAD_NOT_FOUND,
+    RestartState.ROLLING_OUT: Reason.ROLLING,
+    RestartState.WAITING: Reason.WAITING_FOR_WINDOW,
+}
+"""Reason of the condition by the state of a workload, the gravest first."""
+TROUBLE: Final = frozenset({Reason.ROLLOUT_STUCK, Reason.MANUAL_RESTART_NEEDED, Reason.WORKLOAD_NOT_FOUND})
+
+
+@dataclass(frozen=True)
+class Credentials:
+    """The present contents of the Secret.
+
+    Attributes:
+        digest: see `digest`.
+        login: its user name.
+        former: logins that are still valid; None if the User has no logins.
+        withheld: workloads that may not be restarted if the digest is new.
+    """
+
+    digest: str
+    login: str | None
+    former: Sequence[FormerLogin] | None = None
+    withheld: Collection[str] = ()
+
+
+def digest(login: str | None, certificates: Collection[str]) -> str:
+    """Digest of what is public in a Secret. People who may not read it see this, so no password goes into it."""
+    return hashlib.sha256("\n".join([login or "", *sorted(certificates)]).encode()).hexdigest()[:12]
+
+
+def mark(restart: Restart) -> str:
+    """Value of the pod template's annotation for the restart that is due."""
+    return f"{stamp(restart.due_since)} {restart.credentials}" if restart.due_since else ""
+
+
+def before_change(
+    name: str, known: Restart | None, secret: Credentials | None, *, running: bool, ending: bool
+) -> Restart:
+    """The record of a workload before Sluice changes the Secret.
+
+    Args:
+        name: the workload.
+        known: its record in the status.
+        secret: None if there is no Secret.
+        running: the workload has ready pods. Without a Secret they have the credentials of a former one.
+        ending: the pods' password ends in this reconciliation, which the digest doesn't show.
+    """
+    if known is None:
+        first = secret.digest if secret else ENDED if running else None
+        known = Restart(
+            workload=name, state=RestartState.UP_TO_DATE, credentials=first, login=secret.login if secret else None
+        )
+    return _with(known, credentials=ENDED) if ending and known.credentials else known
+
+
+def observed(restart: Restart, workload: Workload | None, secret: Credentials, now: datetime) -> Restart:
+    """The record after a look at the workload; None if that doesn't exist."""
+    settled = Restart(
+        workload=restart.workload,
+        state=RestartState.UP_TO_DATE,
+        credentials=secret.digest,
+        login=secret.login,
+        restarted_at=restart.restarted_at,
+    )
+    if workload is None:
+        why = "it doesn't exist in this namespace: create it, or correct spec.restartOnRotation"
+        return _with(settled, state=RestartState.MISSING, message=why)
+    if workload.of_sluice:
+        why = "it belongs to Sluice, and is no client: remove it from spec.restartOnRotation"
+        return _with(settled, state=RestartState.MANUAL, message=why)
+    if restart.credentials not in (None, secret.digest):
+        restart = _with(
+            restart,
+            credentials=secret.digest,
+            due_since=now,
+            urgent=restart.urgent or restart.credentials == ENDED or None,
+            withheld=restart.workload in secret.withheld or None,
+            attempts=None,
+        )
+    if restart.due_since is None:
+        return settled
+    by_hand = workload.by_hand is not None and restart.due_since < workload.by_hand <= now + timedelta(minutes=5)
+    if workload.mark != mark(restart) and not by_hand:
+        return _not_begun(restart, workload, now)
+    return _with(settled, restarted_at=now) if workload.rolled_out else _under_way(restart, workload, now)
+
+
+def _not_begun(restart: Restart, workload: Workload, now: datetime) -> Restart:
+    if restart.progress_at and (workload.rolled_out or now - restart.progress_at >= workload.deadline):
+        restart = _with(restart, progress_at=None, updated_pods=None)  # the rollout for an earlier change is over
+    if restart.withheld:
+        why = "the user who revoked the credentials may not restart it"
+    elif (restart.attempts or 0) >= _ATTEMPTS:
+        why = f"something has removed Sluice's annotation from its pod template {times(_ATTEMPTS)}"
+    else:
+        return _with(restart, state=RestartState.WAITING, message=None)
+    return _with(restart, state=RestartState.MANUAL, message=f"{why}: run kubectl rollout restart {_for(restart)}")
+
+
+def _under_way(restart: Restart, workload: Workload, now: datetime) -> Restart:
+    moved = restart.state is RestartState.WAITING or workload.updated > (restart.updated_pods or 0)
+    since = now if moved or restart.progress_at is None else restart.progress_at
+    restart = _with(restart, progress_at=since, updated_pods=workload.updated)
+    progress = f"{workload.updated:,} of {count(workload.wanted, 'pod')} replaced"
+    if workload.obstacle is not None:
+        return _with(restart, state=RestartState.STUCK, message=workload.obstacle)
+    if now - since >= workload.deadline:
+        why = f"{progress}, and no progress for {in_words(workload.deadline)}: run kubectl describe {_for(restart)}"
+        return _with(restart, state=RestartState.STUCK, message=why)
+    return _with(restart, state=RestartState.ROLLING_OUT, message=progress)
+
+
+def begun(restart: Restart, workload: Workload | None, secret: Credentials, now: datetime) -> Restart:
+    """The record of a workload that has just been patched."""
+    return observed(_with(restart, attempts=(restart.attempts or 0) + 1, progress_at=now), workload, secret, now)
+
+
+def refused(restart: Restart, why: str) -> Restart:
+    """The record of a workload whose patch the API server has refused."""
+    return _with(restart, state=RestartState.STUCK, message=f"Sluice can't restart it, and retries: {why}")
+
+
+def waits_for(restart: Restart, all_: Sequence[Restart], secret: Credentials, window: Permission) -> str | None:
+    """The reason that a due restart can't begin now; None if it can.
+
+    A stuck rollout may be the fault of the new credentials, so it holds up the clients that still work.
+    """
+    urgent = _is_urgent(restart, secret, window)
+    for other in all_:
+        rolling = other.progress_at is not None and other.state in (RestartState.ROLLING_OUT, RestartState.WAITING)
+        if rolling or (other.state is RestartState.STUCK and not urgent):
+            return f"it waits for the rollout of {other.workload}"
+    if urgent or window.open:
+        return None
+    if window.opens is None:
+        return "none of spec.restartWindows ever opens: correct them"
+    return f"it waits for the window that opens at {stamp(window.opens)}"
+
+
+def _is_urgent(restart: Restart, secret: Credentials, window: Permission) -> bool:
+    """Whether the pods' credentials have ended, or end before the next window."""
+    if restart.urgent or secret.former is None or restart.login == secret.login:
+        return bool(restart.urgent)
+    former = next((one for one in secret.former if one.name == restart.login), None)
+    if former is None:
+        return True
+    end = former.ends_at_latest
+    return not window.open and end is not None and (window.opens is None or end <= window.opens)
+
+
+def trust_ends(keys: KeysStatus, *, by_certificate: bool) -> datetime | None:
+    """The time from which pods with former files refuse brokers, or brokers refuse their certificates."""
+    clients = keys.clients_ca.former_trusted_until if by_certificate else None
+    return min(filter(None, [keys.ca.signs_at, keys.certificates.signs_at, clients]), default=None)
+
+
+def hurried(restart: Restart, deadline: datetime | None, window: Permission) -> Restart:
+    """The record when pods that aren't restarted by ``deadline`` can't connect."""
+    too_late = deadline is not None and not window.open and (window.opens is None or deadline <= window.opens)
+    return _with(restart, urgent=True) if too_late and restart.due_since else restart
+
+
+def next_one(restarts: Sequence[Restart], secret: Credentials, window: Permission) -> Restart | None:
+    """The workload to restart now."""
+    due = (one for one in restarts if one.state is RestartState.WAITING)
+    return next((one for one in due if waits_for(one, restarts, secret, window) is None), None)
+
+
+def explained(restarts: Sequence[Restart], secret: Credentials, window: Permission) -> list[Restart]:
+    """The records, with the reason of each wait."""
+    return [
+        _with(one, message=waits_for(one, restarts, secret, window) or "it is next")
+        if one.state is RestartState.WAITING
+        else one
+        for one in restarts
+    ]
+
+
+def summary(restarts: Sequence[Restart]) -> tuple[Reason, str]:
+    """Reason and message of the condition ``ClientsRestarted``."""
+    states = {one.state for one in restarts}
+    reason = next((reason for state, reason in _REASONS.items() if state in states), Reason.UP_TO_DATE)
+    if reason is Reason.WAITING_FOR_WINDOW and any(one.progress_at or one.attempts for one in restarts):
+        reason = Reason.ROLLING
+    return reason, ". ".join(f"{one.workload}: {one.message}" for one in restarts if one.message) or "no restart is due"
+
+
+def look_at(restarts: Sequence[Restart], window: Permission, now: datetime) -> datetime | None:
+    """The time of the next check; Sluice doesn't watch workloads."""
+    coming = [now + _LOOK_AGAIN[one.state] for one in restarts if one.state in _LOOK_AGAIN]
+    for one in restarts:
+        if one.state is RestartState.WAITING:
+            soon = now + _LOOK_AGAIN[RestartState.ROLLING_OUT]
+            coming += [soon] if one.progress_at else [min(window.opens or now + _WAITING, now + _WAITING)]
+    return min(coming, default=None)
+
+
+def by_workload(restarts: Sequence[Restart]) -> Mapping[str, Restart]:
+    """Records by the names of their workloads."""
+    return {one.workload: one for one in restarts}
+
+
+def _for(restart: Restart) -> str:
+    return restart.workload.lower()
+
+
+def _with(restart: Restart, **fields: Any) -> Restart:
+    return restart.model_copy(update=fields)

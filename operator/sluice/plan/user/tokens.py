@@ -1,0 +1,162 @@
+"""Subjects of Users with tokens: the one that a User gets, its right to that, and from when its tokens count."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from fnmatch import fnmatchcase
+
+from sluice.api.keys import REVOKE_ANNOTATION
+from sluice.api.listener import Listener
+from sluice.api.objects import Cluster, User
+from sluice.api.reasons import Reason
+from sluice.api.tokens import UserTokens
+from sluice.plan.problem import Problem
+from sluice.plan.text import named
+from sluice.plan.token_realms import audience_of, realm_of, token_listeners
+from sluice.plan.user.changes import principal, user_name
+from sluice.plan.user.token_acls import SubjectState
+
+
+@dataclass(frozen=True)
+class Claim:
+    """The subject that a User names, and the listener whose issuer it is of."""
+
+    listener: Listener
+    subject: str
+
+    @property
+    def in_kafka(self) -> str:
+        """The subject with its realm."""
+        return f"{realm_of(self.listener)}/{self.subject}"
+
+
+def claim_of(cluster: Cluster, user: User, present: str | None, usual: str | None) -> Claim | Problem | None:
+    """The User's claim, or why it has none yet; None if it uses no tokens.
+
+    ``present``: the listener in its Secret. ``usual``: the one that its Secret gets unless the spec names one.
+    """
+    spec = user.spec
+    if not spec.authentication.by_token:
+        return None
+    if cluster.spec.external is not None:
+        return Problem(
+            Reason.INVALID_SPEC,
+            f"MessagingCluster {cluster.name} is external, so Sluice can't make its brokers accept tokens: use"
+            " authentication: SCRAM-SHA-512 or External",
+        )
+    fitting = {one.name: one for one in cluster.spec.listeners if one.authentication is spec.authentication}
+    if spec.listener is None and present not in fitting and len(set(map(realm_of, fitting.values()))) > 1:
+        return Problem(
+            Reason.INVALID_SPEC,
+            f"{named('listener', sorted(fitting), 'take')} tokens of different issuers or audiences: set spec.listener"
+            " to the one that this subject belongs to",
+        )
+    listener = fitting.get(spec.listener or usual or "")
+    if listener is None:
+        message = (
+            f"{cluster.key} has no listener with authentication {spec.authentication.value}: add one to its"
+            " spec.listeners, or choose another authentication"
+        )
+        return Problem(Reason.CLUSTER_NOT_READY, message, waiting=True)
+    if not cluster.status.logins:
+        message = f"not all nodes of {cluster.key} have been restarted for spec.keys: see its conditions"
+        return Problem(Reason.CLUSTER_NOT_READY, message, waiting=True)
+    own = f"system:serviceaccount:{user.namespace}:{spec.service_account_name}"
+    return Claim(listener, own if listener.oidc is None else spec.subject or "")
+
+
+def other_issuer(user: User, claim: Claim, held: Collection[str]) -> Problem | None:
+    """The reason not to move a User to another issuer unasked: there, its subject may be somebody else's.
+
+    ``held``: its subjects in Kafka.
+    """
+    had = user.status.tokens
+    if had is None or user.spec.listener is not None or claim.listener.oidc is None or claim.in_kafka in held:
+        return None
+    if had.listener == claim.listener.name or had.subject != claim.subject:
+        return None
+    return Problem(
+        Reason.INVALID_SPEC,
+        f"this User used the tokens of listener {had.listener}, but listener {claim.listener.name} accepts tokens of"
+        f" another issuer or audience: if the subject {claim.subject} is the same client there, set spec.listener:"
+        f" {claim.listener.name}",
+    )
+
+
+def may_claim(cluster: Cluster, namespace: str, claim: Claim) -> bool:
+    """Whether Users of a namespace may name a subject. Otherwise any of them could take that of another's client."""
+    oidc = claim.listener.oidc
+    if oidc is None or namespace == cluster.namespace:
+        return True
+    patterns = [pattern for one in oidc.namespaces if one.namespace == namespace for pattern in one.subjects]
+    return any(fnmatchcase(claim.subject, pattern.replace("[", "[[]").replace("?", "[?]")) for pattern in patterns)
+
+
+def withdrawn(cluster: Cluster, user: User) -> Claim | None:
+    """The claim in a User's status, if its namespace may no longer name that subject.
+
+    If its listener is gone, the subject still logs in at the others with that issuer, so their lists count.
+    """
+    if (had := user.status.tokens) is None:
+        return None
+    alike = [one for one in token_listeners(cluster) if audience_of(cluster, one) == had.audience]
+    own = [one for one in token_listeners(cluster) if one.name == had.listener]
+    claims = [Claim(one, had.subject) for one in own or alike]
+    given = {claim.in_kafka for claim in claims if may_claim(cluster, user.namespace, claim)}
+    return next((claim for claim in claims if claim.in_kafka not in given), None)
+
+
+def refusal(cluster: Cluster, user: User, claim: Claim, state: SubjectState) -> Problem | None:
+    """The reason that the User can't have its subject, with the remedy; None if it can."""
+    if not may_claim(cluster, user.namespace, claim):
+        return Problem(
+            Reason.OUTSIDE_TENANT,
+            f"listener {claim.listener.name} of {cluster.key} doesn't give the subject {claim.subject} to namespace"
+            f" {user.namespace}, so its tokens don't log in as this User: ask the cluster's owner to add it to"
+            " oidc.namespaces",
+        )
+    if others := sorted(set(state.holders) - {user_name(user)}):
+        return Problem(
+            Reason.CONFLICT,
+            f"the subject {claim.subject} belongs to {principal(others[0])}, and a token can log in as one User only:"
+            " name another subject or ServiceAccount, or delete one of the two Users",
+        )
+    return None
+
+
+def revocation_asked(user: User, answered: str | None) -> str | None:
+    """Value of a request to revoke that wasn't applied to tokens yet. ``answered``: the one in the User's Secret."""
+    value = user.annotations.get(REVOKE_ANNOTATION)
+    return value if value and value not in (user.status.revoke, user.status.tokens_revoke, answered) else None
+
+
+def revoked_until(now: datetime) -> int:
+    """The cutoff that revokes every token issued until now: tokens have their time in whole seconds."""
+    return int(now.timestamp()) + 1
+
+
+def cutoff_of(user: User, claim: Claim, state: SubjectState, now: datetime) -> int:
+    """The time from which the User's tokens count, in seconds; zero if all do.
+
+    A subject that somebody had before counts from the User's creation: older tokens may be the former holder's. The
+    status brings back a revocation that a restored Kafka has forgotten.
+    """
+    times = list(state.cutoffs)
+    if times and user_name(user) not in state.holders:
+        times.append(int(user.created.timestamp()))
+    had = user.status.tokens
+    if had and had.not_before and had.subject == claim.subject and had.not_before <= now:
+        times.append(int(had.not_before.timestamp()))
+    return max(times, default=0)
+
+
+def status_of(cluster: Cluster, claim: Claim, cutoff: int) -> UserTokens:
+    """The User's ``status.tokens``."""
+    return UserTokens(
+        subject=claim.subject,
+        audience=audience_of(cluster, claim.listener),
+        listener=claim.listener.name,
+        not_before=datetime.fromtimestamp(cutoff, UTC) if cutoff else None,
+    )

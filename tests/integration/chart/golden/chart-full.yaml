@@ -1,0 +1,2198 @@
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: sluice
+  namespace: chart
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.1.0
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: sluice
+      app.kubernetes.io/instance: sluice
+      app.kubernetes.io/component: operator
+  policyTypes:
+  - Ingress
+  ingress:
+  - ports:
+    - port: webhook
+  - ports:
+    - port: metrics
+    from:
+    - podSelector: {}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: sluice
+  namespace: chart
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.1.0
+spec:
+  maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: sluice
+      app.kubernetes.io/instance: sluice
+      app.kubernetes.io/component: operator
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: sluice
+  namespace: chart
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.1.0
+  annotations:
+    a: b
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: chart-sluice
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.1.0
+rules:
+- apiGroups:
+  - admissionregistration.k8s.io
+  resources:
+  - validatingwebhookconfigurations
+  - mutatingwebhookconfigurations
+  resourceNames:
+  - chart-sluice
+  verbs:
+  - get
+  - patch
+- apiGroups:
+  - admissionregistration.k8s.io
+  resources:
+  - validatingadmissionpolicies
+  resourceNames:
+  - chart-sluice-held
+  verbs:
+  - create
+  - delete
+  - get
+  - patch
+- apiGroups:
+  - authorization.k8s.io
+  resources:
+  - subjectaccessreviews
+  verbs:
+  - create
+- apiGroups:
+  - storage.k8s.io
+  resources:
+  - storageclasses
+  verbs:
+  - list
+- apiGroups:
+  - ''
+  resources:
+  - namespaces
+  resourceNames:
+  - chart-a
+  - chart-b
+  verbs:
+  - get
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: sluice-view
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.1.0
+    rbac.authorization.k8s.io/aggregate-to-view: 'true'
+rules:
+- apiGroups:
+  - sluice.dev
+  resources:
+  - messagingclusters
+  - topics
+  - consumergroups
+  - replayjobs
+  - users
+  - retentionholds
+  - erasures
+  verbs:
+  - get
+  - list
+  - watch
+- apiGroups:
+  - sluice.dev
+  resources:
+  - deletedtopics
+  verbs:
+  - get
+  - list
+  - watch
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: sluice-edit
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.1.0
+    rbac.authorization.k8s.io/aggregate-to-edit: 'true'
+    rbac.authorization.k8s.io/aggregate-to-admin: 'true'
+rules:
+- apiGroups:
+  - sluice.dev
+  resources:
+  - messagingclusters
+  - topics
+  - consumergroups
+  - replayjobs
+  - users
+  - erasures
+  verbs:
+  - get
+  - list
+  - watch
+  - create
+  - update
+  - patch
+  - delete
+  - deletecollection
+- apiGroups:
+  - sluice.dev
+  resources:
+  - deletedtopics
+  verbs:
+  - get
+  - list
+  - watch
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: sluice-replay-approver
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.1.0
+rules:
+- apiGroups:
+  - sluice.dev
+  resources:
+  - replayjobs
+  - erasures
+  verbs:
+  - get
+  - list
+  - watch
+  - patch
+  - approve
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: sluice-replay-break-glass
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.1.0
+rules:
+- apiGroups:
+  - sluice.dev
+  resources:
+  - replayjobs
+  - erasures
+  verbs:
+  - get
+  - list
+  - watch
+  - patch
+  - break-glass
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: sluice-retention-hold
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.1.0
+rules:
+- apiGroups:
+  - sluice.dev
+  resources:
+  - retentionholds
+  verbs:
+  - get
+  - list
+  - watch
+  - create
+  - hold
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: sluice-retention-release
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.1.0
+rules:
+- apiGroups:
+  - sluice.dev
+  resources:
+  - retentionholds
+  verbs:
+  - get
+  - list
+  - watch
+  - patch
+  - delete
+  - release
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: chart-sluice
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.1.0
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: chart-sluice
+subjects:
+- kind: ServiceAccount
+  name: sluice
+  namespace: chart
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: sluice-own
+  namespace: chart
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.1.0
+rules:
+- apiGroups:
+  - coordination.k8s.io
+  resources:
+  - leases
+  verbs:
+  - create
+- apiGroups:
+  - coordination.k8s.io
+  resources:
+  - leases
+  resourceNames:
+  - sluice-operator
+  verbs:
+  - get
+  - patch
+- apiGroups:
+  - ''
+  resources:
+  - secrets
+  verbs:
+  - create
+- apiGroups:
+  - ''
+  resources:
+  - secrets
+  resourceNames:
+  - sluice-webhook
+  verbs:
+  - get
+  - patch
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: chart-sluice
+  namespace: chart-a
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.1.0
+rules:
+- apiGroups:
+  - sluice.dev
+  resources:
+  - messagingclusters
+  - topics
+  - consumergroups
+  - replayjobs
+  - users
+  - retentionholds
+  - erasures
+  verbs:
+  - get
+  - list
+  - watch
+  - patch
+- apiGroups:
+  - sluice.dev
+  resources:
+  - replayjobs
+  verbs:
+  - delete
+- apiGroups:
+  - sluice.dev
+  resources:
+  - deletedtopics
+  verbs:
+  - get
+  - list
+  - watch
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - sluice.dev
+  resources:
+  - deletedtopics/status
+  verbs:
+  - get
+  - patch
+- apiGroups:
+  - sluice.dev
+  resources:
+  - messagingclusters/status
+  - topics/status
+  - consumergroups/status
+  - replayjobs/status
+  - users/status
+  - retentionholds/status
+  - erasures/status
+  verbs:
+  - get
+  - patch
+- apiGroups:
+  - sluice.dev
+  resources:
+  - messagingclusters/finalizers
+  - topics/finalizers
+  - consumergroups/finalizers
+  - replayjobs/finalizers
+  - users/finalizers
+  - retentionholds/finalizers
+  - erasures/finalizers
+  verbs:
+  - update
+- apiGroups:
+  - apps
+  resources:
+  - statefulsets
+  verbs:
+  - get
+  - list
+  - watch
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - ''
+  resources:
+  - services
+  - secrets
+  - persistentvolumeclaims
+  verbs:
+  - get
+  - list
+  - watch
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - ''
+  resources:
+  - configmaps
+  verbs:
+  - get
+  - list
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - policy
+  resources:
+  - poddisruptionbudgets
+  verbs:
+  - get
+  - create
+  - patch
+- apiGroups:
+  - networking.k8s.io
+  resources:
+  - networkpolicies
+  verbs:
+  - get
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - gateway.networking.k8s.io
+  resources:
+  - tlsroutes
+  verbs:
+  - get
+  - list
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - gateway.networking.k8s.io
+  resources:
+  - gateways
+  verbs:
+  - get
+- apiGroups:
+  - apps
+  resources:
+  - deployments
+  - daemonsets
+  verbs:
+  - get
+  - patch
+- apiGroups:
+  - cert-manager.io
+  resources:
+  - certificates
+  verbs:
+  - get
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - cert-manager.io
+  resources:
+  - certificaterequests
+  verbs:
+  - list
+- apiGroups:
+  - ''
+  resources:
+  - pods
+  verbs:
+  - get
+  - list
+  - watch
+  - patch
+  - delete
+- apiGroups:
+  - ''
+  resources:
+  - pods/status
+  verbs:
+  - patch
+- apiGroups:
+  - batch
+  resources:
+  - jobs
+  verbs:
+  - get
+  - list
+  - watch
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - events.k8s.io
+  resources:
+  - events
+  verbs:
+  - create
+- apiGroups:
+  - ''
+  resources:
+  - serviceaccounts
+  verbs:
+  - get
+- apiGroups:
+  - ''
+  resources:
+  - namespaces
+  verbs:
+  - get
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: chart-sluice
+  namespace: chart-b
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.1.0
+rules:
+- apiGroups:
+  - sluice.dev
+  resources:
+  - messagingclusters
+  - topics
+  - consumergroups
+  - replayjobs
+  - users
+  - retentionholds
+  - erasures
+  verbs:
+  - get
+  - list
+  - watch
+  - patch
+- apiGroups:
+  - sluice.dev
+  resources:
+  - replayjobs
+  verbs:
+  - delete
+- apiGroups:
+  - sluice.dev
+  resources:
+  - deletedtopics
+  verbs:
+  - get
+  - list
+  - watch
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - sluice.dev
+  resources:
+  - deletedtopics/status
+  verbs:
+  - get
+  - patch
+- apiGroups:
+  - sluice.dev
+  resources:
+  - messagingclusters/status
+  - topics/status
+  - consumergroups/status
+  - replayjobs/status
+  - users/status
+  - retentionholds/status
+  - erasures/status
+  verbs:
+  - get
+  - patch
+- apiGroups:
+  - sluice.dev
+  resources:
+  - messagingclusters/finalizers
+  - topics/finalizers
+  - consumergroups/finalizers
+  - replayjobs/finalizers
+  - users/finalizers
+  - retentionholds/finalizers
+  - erasures/finalizers
+  verbs:
+  - update
+- apiGroups:
+  - apps
+  resources:
+  - statefulsets
+  verbs:
+  - get
+  - list
+  - watch
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - ''
+  resources:
+  - services
+  - secrets
+  - persistentvolumeclaims
+  verbs:
+  - get
+  - list
+  - watch
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - ''
+  resources:
+  - configmaps
+  verbs:
+  - get
+  - list
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - policy
+  resources:
+  - poddisruptionbudgets
+  verbs:
+  - get
+  - create
+  - patch
+- apiGroups:
+  - networking.k8s.io
+  resources:
+  - networkpolicies
+  verbs:
+  - get
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - gateway.networking.k8s.io
+  resources:
+  - tlsroutes
+  verbs:
+  - get
+  - list
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - gateway.networking.k8s.io
+  resources:
+  - gateways
+  verbs:
+  - get
+- apiGroups:
+  - apps
+  resources:
+  - deployments
+  - daemonsets
+  verbs:
+  - get
+  - patch
+- apiGroups:
+  - cert-manager.io
+  resources:
+  - certificates
+  verbs:
+  - get
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - cert-manager.io
+  resources:
+  - certificaterequests
+  verbs:
+  - list
+- apiGroups:
+  - ''
+  resources:
+  - pods
+  verbs:
+  - get
+  - list
+  - watch
+  - patch
+  - delete
+- apiGroups:
+  - ''
+  resources:
+  - pods/status
+  verbs:
+  - patch
+- apiGroups:
+  - batch
+  resources:
+  - jobs
+  verbs:
+  - get
+  - list
+  - watch
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - events.k8s.io
+  resources:
+  - events
+  verbs:
+  - create
+- apiGroups:
+  - ''
+  resources:
+  - serviceaccounts
+  verbs:
+  - get
+- apiGroups:
+  - ''
+  resources:
+  - namespaces
+  verbs:
+  - get
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: sluice-own
+  namespace: chart
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.1.0
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: sluice-own
+subjects:
+- kind: ServiceAccount
+  name: sluice
+  namespace: chart
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: chart-sluice
+  namespace: chart-a
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.1.0
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: chart-sluice
+subjects:
+- kind: ServiceAccount
+  name: sluice
+  namespace: chart
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: chart-sluice
+  namespace: chart-b
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.1.0
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: chart-sluice
+subjects:
+- kind: ServiceAccount
+  name: sluice
+  namespace: chart
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: sluice-webhook
+  namespace: chart
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.1.0
+spec:
+  selector:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+  ports:
+  - name: webhook
+    port: 443
+    targetPort: webhook
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: sluice-metrics
+  namespace: chart
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.1.0
+    sluice.dev/metrics: 'true'
+  annotations:
+    scrape: 'yes'
+spec:
+  clusterIP: None
+  selector:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+  ports:
+  - name: metrics
+    port: 8080
+    targetPort: metrics
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: sluice
+  namespace: chart
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.1.0
+spec:
+  replicas: 2
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: sluice
+      app.kubernetes.io/instance: sluice
+      app.kubernetes.io/component: operator
+  strategy:
+    type: RollingUpdate
+    rollingUpdate:
+      maxUnavailable: 0
+      maxSurge: 1
+  template:
+    metadata:
+      labels:
+        team: kafka
+        app.kubernetes.io/name: sluice
+        app.kubernetes.io/instance: sluice
+        app.kubernetes.io/component: operator
+      annotations:
+        kubectl.kubernetes.io/default-container: operator
+        a: b
+    spec:
+      serviceAccountName: sluice
+      imagePullSecrets:
+      - name: pull
+      priorityClassName: high
+      nodeSelector:
+        disk: ssd
+      affinity:
+        nodeAffinity: {}
+      tolerations:
+      - key: infra
+        operator: Exists
+      securityContext:
+        runAsNonRoot: true
+        seccompProfile:
+          type: RuntimeDefault
+      terminationGracePeriodSeconds: 30
+      containers:
+      - name: operator
+        image: registry.example/sluice:1.2.3
+        imagePullPolicy: Always
+        command:
+        - sluice
+        - operator
+        env:
+        - name: SLUICE_NAMESPACE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.namespace
+        - name: SLUICE_POD_NAME
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        - name: SLUICE_WATCH_NAMESPACES
+          value: chart-a,chart-b
+        - name: SLUICE_LEASE
+          value: sluice-operator
+        - name: SLUICE_SERVICE
+          value: sluice-webhook
+        - name: SLUICE_WEBHOOK_SECRET
+          value: sluice-webhook
+        - name: SLUICE_WEBHOOK_CONFIGURATION
+          value: chart-sluice
+        - name: SLUICE_OPERATOR_IMAGE
+          value: registry.example/sluice:1.2.3
+        - name: SLUICE_BROKER_IMAGE
+          value: registry.example/kafka:v1-{version}
+        - name: SLUICE_IMAGE_PULL_SECRETS
+          value: pull
+        - name: SLUICE_REPLAY_CREDENTIALS_SECONDS
+          value: '3600'
+        - name: SLUICE_REPLAY_APPROVING_SERVICE_ACCOUNTS
+          value: ''
+        - name: SLUICE_METRICS_PORT
+          value: '8080'
+        - name: SLUICE_WEBHOOK_PORT
+          value: '8443'
+        - name: SLUICE_LOG_LEVEL
+          value: DEBUG
+        ports:
+        - name: metrics
+          containerPort: 8080
+        - name: webhook
+          containerPort: 8443
+        startupProbe:
+          httpGet:
+            path: /healthz
+            port: metrics
+          periodSeconds: 2
+          failureThreshold: 30
+        livenessProbe:
+          httpGet:
+            path: /healthz
+            port: metrics
+          periodSeconds: 10
+          timeoutSeconds: 5
+          failureThreshold: 6
+        readinessProbe:
+          httpGet:
+            path: /readyz
+            port: metrics
+          periodSeconds: 5
+          timeoutSeconds: 5
+        resources:
+          limits:
+            memory: 512Mi
+          requests:
+            cpu: 50m
+            memory: 128Mi
+        securityContext:
+          allowPrivilegeEscalation: false
+          readOnlyRootFilesystem: true
+          capabilities:
+            drop:
+            - ALL
+        volumeMounts:
+        - name: tmp
+          mountPath: /tmp
+      volumes:
+      - name: tmp
+        emptyDir:
+          sizeLimit: 64Mi
+      topologySpreadConstraints:
+      - maxSkew: 1
+        topologyKey: kubernetes.io/hostname
+        whenUnsatisfiable: ScheduleAnyway
+        labelSelector:
+          matchLabels:
+            app.kubernetes.io/name: sluice
+            app.kubernetes.io/instance: sluice
+            app.kubernetes.io/component: operator
+      - maxSkew: 1
+        topologyKey: topology.kubernetes.io/zone
+        whenUnsatisfiable: ScheduleAnyway
+        labelSelector:
+          matchLabels:
+            app.kubernetes.io/name: sluice
+            app.kubernetes.io/instance: sluice
+            app.kubernetes.io/component: operator
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: MutatingWebhookConfiguration
+metadata:
+  name: chart-sluice
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.1.0
+webhooks:
+- name: guard-replayjobs.sluice.dev
+  admissionReviewVersions:
+  - v1
+  clientConfig:
+    service:
+      name: sluice-webhook
+      namespace: chart
+      path: /guard-replayjobs
+      port: 443
+  failurePolicy: Fail
+  matchConditions:
+  - name: changes-what-is-guarded
+    expression: '[''requested-by'', ''approve'', ''break-glass'', ''approved-by'', ''glass-broken-by'', ''steered-by''].exists(name,
+      (has(object.metadata.annotations) ? object.metadata.annotations[?''sluice.dev/'' + name].orValue('''') : '''') != (oldObject
+      != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations[?''sluice.dev/'' + name].orValue('''')
+      : ''''))'
+  matchPolicy: Equivalent
+  namespaceSelector:
+    matchExpressions:
+    - key: kubernetes.io/metadata.name
+      operator: In
+      values:
+      - chart-a
+      - chart-b
+  reinvocationPolicy: Never
+  rules:
+  - apiGroups:
+    - sluice.dev
+    apiVersions:
+    - v1alpha1
+    operations:
+    - CREATE
+    - UPDATE
+    resources:
+    - replayjobs
+    scope: Namespaced
+  sideEffects: None
+  timeoutSeconds: 10
+- name: mutate-replayjobs.sluice.dev
+  admissionReviewVersions:
+  - v1
+  clientConfig:
+    service:
+      name: sluice-webhook
+      namespace: chart
+      path: /mutate-replayjobs
+      port: 443
+  failurePolicy: Ignore
+  matchPolicy: Equivalent
+  namespaceSelector:
+    matchExpressions:
+    - key: kubernetes.io/metadata.name
+      operator: In
+      values:
+      - chart-a
+      - chart-b
+  reinvocationPolicy: Never
+  rules:
+  - apiGroups:
+    - sluice.dev
+    apiVersions:
+    - v1alpha1
+    operations:
+    - CREATE
+    - UPDATE
+    resources:
+    - replayjobs
+    scope: Namespaced
+  sideEffects: None
+  timeoutSeconds: 5
+- name: guard-topics.sluice.dev
+  admissionReviewVersions:
+  - v1
+  clientConfig:
+    service:
+      name: sluice-webhook
+      namespace: chart
+      path: /guard-topics
+      port: 443
+  failurePolicy: Fail
+  matchConditions:
+  - name: restores-a-topic
+    expression: '[''restore'', ''restored-by''].exists(name, (has(object.metadata.annotations) ? object.metadata.annotations[?''sluice.dev/''
+      + name].orValue('''') : '''') != (oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations[?''sluice.dev/''
+      + name].orValue('''') : ''''))'
+  matchPolicy: Equivalent
+  namespaceSelector:
+    matchExpressions:
+    - key: kubernetes.io/metadata.name
+      operator: In
+      values:
+      - chart-a
+      - chart-b
+  reinvocationPolicy: Never
+  rules:
+  - apiGroups:
+    - sluice.dev
+    apiVersions:
+    - v1alpha1
+    operations:
+    - CREATE
+    - UPDATE
+    resources:
+    - topics
+    scope: Namespaced
+  sideEffects: None
+  timeoutSeconds: 5
+- name: guard-retentionholds.sluice.dev
+  admissionReviewVersions:
+  - v1
+  clientConfig:
+    service:
+      name: sluice-webhook
+      namespace: chart
+      path: /guard-retentionholds
+      port: 443
+  failurePolicy: Fail
+  matchConditions:
+  - name: holds-or-changes-what-is-guarded
+    expression: 'oldObject == null || [''requested-by'', ''release'', ''released-by''].exists(name, (has(object.metadata.annotations)
+      ? object.metadata.annotations[?''sluice.dev/'' + name].orValue('''') : '''') != (has(oldObject.metadata.annotations)
+      ? oldObject.metadata.annotations[?''sluice.dev/'' + name].orValue('''') : ''''))'
+  matchPolicy: Equivalent
+  namespaceSelector:
+    matchExpressions:
+    - key: kubernetes.io/metadata.name
+      operator: In
+      values:
+      - chart-a
+      - chart-b
+  reinvocationPolicy: Never
+  rules:
+  - apiGroups:
+    - sluice.dev
+    apiVersions:
+    - v1alpha1
+    operations:
+    - CREATE
+    - UPDATE
+    resources:
+    - retentionholds
+    scope: Namespaced
+  sideEffects: None
+  timeoutSeconds: 10
+- name: guard-users.sluice.dev
+  admissionReviewVersions:
+  - v1
+  clientConfig:
+    service:
+      name: sluice-webhook
+      namespace: chart
+      path: /guard-users
+      port: 443
+  failurePolicy: Fail
+  matchConditions:
+  - name: changes-what-is-guarded
+    expression: '(has(object.spec) && has(object.spec.restartOnRotation) && (oldObject == null || object.spec != oldObject.spec))
+      || [''rotate'', ''revoke'', ''rotated-by'', ''revoked-by'', ''not-restarted''].exists(name, (has(object.metadata.annotations)
+      ? object.metadata.annotations[?''sluice.dev/'' + name].orValue('''') : '''') != (oldObject != null && has(oldObject.metadata.annotations)
+      ? oldObject.metadata.annotations[?''sluice.dev/'' + name].orValue('''') : ''''))'
+  matchPolicy: Equivalent
+  namespaceSelector:
+    matchExpressions:
+    - key: kubernetes.io/metadata.name
+      operator: In
+      values:
+      - chart-a
+      - chart-b
+  reinvocationPolicy: Never
+  rules:
+  - apiGroups:
+    - sluice.dev
+    apiVersions:
+    - v1alpha1
+    operations:
+    - CREATE
+    - UPDATE
+    resources:
+    - users
+    scope: Namespaced
+  sideEffects: None
+  timeoutSeconds: 10
+- name: guard-messagingclusters.sluice.dev
+  admissionReviewVersions:
+  - v1
+  clientConfig:
+    service:
+      name: sluice-webhook
+      namespace: chart
+      path: /guard-messagingclusters
+      port: 443
+  failurePolicy: Fail
+  matchConditions:
+  - name: changes-what-is-guarded
+    expression: '[''certificates'', ''ca'', ''clients-ca'', ''quorum-ca'', ''certificates-by'', ''ca-by'', ''clients-ca-by'',
+      ''quorum-ca-by''].exists(name, (has(object.metadata.annotations) ? object.metadata.annotations[?''sluice.dev/rotate-''
+      + name].orValue('''') : '''') != (oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations[?''sluice.dev/rotate-''
+      + name].orValue('''') : ''''))'
+  matchPolicy: Equivalent
+  namespaceSelector:
+    matchExpressions:
+    - key: kubernetes.io/metadata.name
+      operator: In
+      values:
+      - chart-a
+      - chart-b
+  reinvocationPolicy: Never
+  rules:
+  - apiGroups:
+    - sluice.dev
+    apiVersions:
+    - v1alpha1
+    operations:
+    - CREATE
+    - UPDATE
+    resources:
+    - messagingclusters
+    scope: Namespaced
+  sideEffects: None
+  timeoutSeconds: 5
+- name: guard-erasures.sluice.dev
+  admissionReviewVersions:
+  - v1
+  clientConfig:
+    service:
+      name: sluice-webhook
+      namespace: chart
+      path: /guard-erasures
+      port: 443
+  failurePolicy: Fail
+  matchConditions:
+  - name: asks-or-changes-what-is-guarded
+    expression: 'oldObject == null || [''requested-by'', ''approve'', ''break-glass'', ''approved-by'', ''glass-broken-by''].exists(name,
+      (has(object.metadata.annotations) ? object.metadata.annotations[?''sluice.dev/'' + name].orValue('''') : '''') != (has(oldObject.metadata.annotations)
+      ? oldObject.metadata.annotations[?''sluice.dev/'' + name].orValue('''') : ''''))'
+  matchPolicy: Equivalent
+  namespaceSelector:
+    matchExpressions:
+    - key: kubernetes.io/metadata.name
+      operator: In
+      values:
+      - chart-a
+      - chart-b
+  reinvocationPolicy: Never
+  rules:
+  - apiGroups:
+    - sluice.dev
+    apiVersions:
+    - v1alpha1
+    operations:
+    - CREATE
+    - UPDATE
+    resources:
+    - erasures
+    scope: Namespaced
+  sideEffects: None
+  timeoutSeconds: 10
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: sluice-kafka
+  namespace: chart
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.1.0
+    team: kafka
+spec:
+  namespaceSelector:
+    matchNames:
+    - chart-a
+    - chart-b
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: kafka
+      app.kubernetes.io/managed-by: sluice
+  podMetricsEndpoints:
+  - port: metrics
+    interval: 30s
+    relabelings:
+    - sourceLabels:
+      - __meta_kubernetes_pod_label_sluice_dev_cluster
+      targetLabel: cluster
+    - sourceLabels:
+      - __meta_kubernetes_pod_label_sluice_dev_node_id
+      targetLabel: broker
+    - sourceLabels:
+      - __meta_kubernetes_pod_label_sluice_dev_pool
+      targetLabel: pool
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: sluice
+  namespace: chart
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.1.0
+    team: kafka
+spec:
+  groups:
+  - name: sluice-probe
+    rules:
+    - record: sluice:probe_bad:ratio_rate5m
+      expr: "1 - sum by (namespace, cluster) (rate(sluice_probe_end_to_end_seconds_bucket{le=\"0.5\"}[5m]))\n  / (\n    sum\
+        \ by (namespace, cluster) (rate(sluice_probe_end_to_end_seconds_count[5m]))\n    + (\n      sum by (namespace, cluster)\
+        \ (rate(sluice_probe_errors_total{operation=~\"produce|end_to_end\"}[5m]))\n      or 0 * sum by (namespace, cluster)\
+        \ (rate(sluice_probe_end_to_end_seconds_count[5m]))\n    )\n  )\n"
+    - record: sluice:probe_bad:ratio_rate30m
+      expr: "1 - sum by (namespace, cluster) (rate(sluice_probe_end_to_end_seconds_bucket{le=\"0.5\"}[30m]))\n  / (\n    sum\
+        \ by (namespace, cluster) (rate(sluice_probe_end_to_end_seconds_count[30m]))\n    + (\n      sum by (namespace, cluster)\
+        \ (rate(sluice_probe_errors_total{operation=~\"produce|end_to_end\"}[30m]))\n      or 0 * sum by (namespace, cluster)\
+        \ (rate(sluice_probe_end_to_end_seconds_count[30m]))\n    )\n  )\n"
+    - record: sluice:probe_bad:ratio_rate1h
+      expr: "1 - sum by (namespace, cluster) (rate(sluice_probe_end_to_end_seconds_bucket{le=\"0.5\"}[1h]))\n  / (\n    sum\
+        \ by (namespace, cluster) (rate(sluice_probe_end_to_end_seconds_count[1h]))\n    + (\n      sum by (namespace, cluster)\
+        \ (rate(sluice_probe_errors_total{operation=~\"produce|end_to_end\"}[1h]))\n      or 0 * sum by (namespace, cluster)\
+        \ (rate(sluice_probe_end_to_end_seconds_count[1h]))\n    )\n  )\n"
+    - record: sluice:probe_bad:ratio_rate6h
+      expr: "1 - sum by (namespace, cluster) (rate(sluice_probe_end_to_end_seconds_bucket{le=\"0.5\"}[6h]))\n  / (\n    sum\
+        \ by (namespace, cluster) (rate(sluice_probe_end_to_end_seconds_count[6h]))\n    + (\n      sum by (namespace, cluster)\
+        \ (rate(sluice_probe_errors_total{operation=~\"produce|end_to_end\"}[6h]))\n      or 0 * sum by (namespace, cluster)\
+        \ (rate(sluice_probe_end_to_end_seconds_count[6h]))\n    )\n  )\n"
+    - alert: SluiceErrorBudgetBurn
+      expr: '(sluice:probe_bad:ratio_rate1h > 14.4 * 0.001 and sluice:probe_bad:ratio_rate5m > 14.4 * 0.001)
+
+        or (sluice:probe_bad:ratio_rate6h > 6 * 0.001 and sluice:probe_bad:ratio_rate30m > 6 * 0.001)
+
+        '
+      for: 2m
+      labels:
+        severity: critical
+      annotations:
+        summary: 'MessagingCluster {{ $labels.namespace }}/{{ $labels.cluster }}: writes fail or are slow'
+        description: '{{ $value | humanizePercentage }} of the probe''s records fail, or take more than 0.5 s to be written
+          and read back. At this rate, the error budget of a month (99.9 %) is used up within days: it burns 14.4 times too
+          fast over the last hour and the last five minutes, or 6 times too fast over the last six hours and the last 30 minutes.'
+        runbook_url: https://docs.example/runbooks/SluiceErrorBudgetBurn.md
+    - alert: SluiceBrokerDown
+      expr: "sum by (namespace, cluster, broker) (increase(sluice_probe_errors_total{broker!=\"\"}[5m])) > 0\nunless\nsum\
+        \ by (namespace, cluster, broker) (increase(sluice_probe_end_to_end_seconds_count[5m])) > 0\nand\n(\n  max by (namespace,\
+        \ cluster, broker) (max_over_time(sluice_probe_end_to_end_seconds_count[1d] offset 10m)) > 0\n  or\n  max by (namespace,\
+        \ cluster, broker) (max_over_time(ALERTS{alertname=\"SluiceBrokerDown\", alertstate=\"firing\"}[1h]))\n)\n"
+      for: 1m
+      labels:
+        severity: critical
+      annotations:
+        summary: 'MessagingCluster {{ $labels.namespace }}/{{ $labels.cluster }}: broker {{ $labels.broker }} takes no writes'
+        description: For five minutes, no record that the probe wrote through this broker could be read back. The broker is
+          down, leads no partition, or refuses requests. Other brokers lead its partitions if they have copies.
+        runbook_url: https://docs.example/runbooks/SluiceBrokerDown.md
+  - name: sluice-kafka
+    rules:
+    - alert: SluicePartitionsUnavailable
+      expr: 'max by (namespace, cluster) (kafka_controller_kafkacontroller_offlinepartitionscount) > 0
+
+        or
+
+        sum by (namespace, cluster) (kafka_server_replicamanager_underminisrpartitioncount) > 0
+
+        '
+      for: 1m
+      labels:
+        severity: critical
+      annotations:
+        summary: 'MessagingCluster {{ $labels.namespace }}/{{ $labels.cluster }}: partitions take no writes'
+        description: '{{ $value }} partitions have no leader, or fewer replicas in sync than min.insync.replicas: producers
+          with acks=all are refused there.'
+        runbook_url: https://docs.example/runbooks/SluicePartitionsUnavailable.md
+    - alert: SluiceReplicasMissing
+      expr: 'sum by (namespace, cluster) (kafka_server_replicamanager_underreplicatedpartitions) > 0
+
+        '
+      for: 15m
+      labels:
+        severity: warning
+      annotations:
+        summary: 'MessagingCluster {{ $labels.namespace }}/{{ $labels.cluster }}: replicas are missing'
+        description: '{{ $value }} partitions have had fewer replicas in sync than they should for 15 minutes: the next failure
+          may stop writes, and restarts of nodes wait.'
+        runbook_url: https://docs.example/runbooks/SluiceReplicasMissing.md
+    - alert: SluiceNoController
+      expr: 'sum by (namespace, cluster) (kafka_controller_kafkacontroller_activecontrollercount) != 1
+
+        '
+      for: 2m
+      labels:
+        severity: critical
+      annotations:
+        summary: 'MessagingCluster {{ $labels.namespace }}/{{ $labels.cluster }}: no active controller'
+        description: '{{ $value }} controllers report that they are the active controller, and it should be exactly one. Brokers
+          go on serving, but no partition gets another leader, and no topic is created.'
+        runbook_url: https://docs.example/runbooks/SluiceNoController.md
+  - name: sluice-operator
+    rules:
+    - alert: SluiceWithoutLeader
+      expr: 'sum by (namespace, job) (sluice_leader) != 1
+
+        or
+
+        absent(sluice_leader)
+
+        '
+      for: 2m
+      labels:
+        severity: critical
+      annotations:
+        summary: 'Sluice: the operator has no leader'
+        description: 'Kafka goes on, but Sluice does nothing: it changes no topic, restarts no node and starts no replay.
+          It probes no broker either, so other alerts may be silent.'
+        runbook_url: https://docs.example/runbooks/SluiceWithoutLeader.md
+    - alert: SluiceKafkaMetricsMissing
+      expr: 'max by (namespace, cluster) (sluice_disk_size_bytes)
+
+        unless
+
+        max by (namespace, cluster) (kafka_server_replicamanager_underreplicatedpartitions)
+
+        '
+      for: 15m
+      labels:
+        severity: warning
+      annotations:
+        summary: 'Namespace {{ $labels.namespace }}: no metrics of Kafka''s nodes{{ with $labels.cluster }} of MessagingCluster
+          {{ . }}{{ end }}'
+        description: For 15 minutes Prometheus has had no metrics of these nodes. Other alerts can't tell whether partitions
+          take writes, replicas are missing, or a controller is active.
+        runbook_url: https://docs.example/runbooks/SluiceKafkaMetricsMissing.md
+    - record: sluice:disk_free:bytes
+      expr: min by (namespace, cluster, broker) (sluice_disk_free_bytes)
+    - record: sluice:disk_free:ratio
+      expr: sluice:disk_free:bytes / min by (namespace, cluster, broker) (sluice_disk_size_bytes)
+    - alert: SluiceDiskFilling
+      expr: "sluice:disk_free:ratio < 0.1\nor\nsluice:disk_free:ratio\n  and predict_linear(sluice:disk_free:bytes[6h], 3\
+        \ * 86400) < 0\n  and sluice:disk_free:bytes offset 1h\n"
+      for: 15m
+      labels:
+        severity: warning
+      annotations:
+        summary: 'MessagingCluster {{ $labels.namespace }}/{{ $labels.cluster }}: the disk of broker {{ $labels.broker }}
+          fills'
+        description: '{{ $value | humanizePercentage }} of the disk is free. At the pace of the last hours, the disk is full
+          within three days, or it is nearly full now. A broker whose disk is full stops.'
+        runbook_url: https://docs.example/runbooks/SluiceDiskFilling.md
+    - alert: SluiceReconcileFailing
+      expr: 'sum by (kind) (increase(sluice_reconciles_total{outcome="error"}[15m])) > 2
+
+        or
+
+        max by (kind) (min_over_time(sluice_queue_depth[30m])) > 0
+
+        '
+      for: 15m
+      labels:
+        severity: warning
+      annotations:
+        summary: 'Sluice: {{ $labels.kind }} objects fail to be reconciled'
+        description: The operator keeps failing with objects of this kind, because Kafka or the Kubernetes API doesn't answer
+          or because of a bug in Sluice. Or objects of this kind have been waiting in its queue for half an hour.
+        runbook_url: https://docs.example/runbooks/SluiceReconcileFailing.md
+    - alert: SluiceObjectNotReady
+      expr: "max by (kind, namespace, name) (\n  sluice_object_ready{kind!=\"ReplayJob\", reason!~\"Rolling|RollBlocked|Upgrad.*\"\
+        } == 0\n)\nor\ntime() - max by (kind, namespace, name) (sluice_last_successful_reconcile_timestamp_seconds) > 3600\n\
+        \  and on (kind, namespace, name) sluice_object_ready == 1\n"
+      for: 15m
+      labels:
+        severity: warning
+      annotations:
+        summary: '{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} isn''t ready'
+        description: The object's condition Ready hasn't been True for 15 minutes. Or the operator hasn't checked the object
+          for an hour, though it checks each object every 15 minutes.
+        runbook_url: https://docs.example/runbooks/SluiceObjectNotReady.md
+    - alert: SluiceRollStuck
+      expr: "max by (kind, namespace, name) (\n  sluice_object_ready{kind=\"MessagingCluster\", reason=~\"Rolling|RollBlocked|Upgrad.*\"\
+        } == 0\n)\n"
+      for: 1h
+      labels:
+        severity: warning
+      annotations:
+        summary: '{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }}: a roll or an upgrade doesn''t come to its
+          end'
+        description: For an hour, nodes have been waiting for a restart, or an upgrade has been paused. Or an upgrade was
+          rolled back, and Sluice doesn't try it again.
+        runbook_url: https://docs.example/runbooks/SluiceRollStuck.md
+    - alert: SluiceMovesStuck
+      expr: 'max by (namespace, cluster) (sluice_replicas_to_move) > 0
+
+        and
+
+        max by (namespace, cluster) (changes(sluice_replicas_to_move[10m])) == 0
+
+        '
+      for: 3h
+      labels:
+        severity: warning
+      annotations:
+        summary: 'MessagingCluster {{ $labels.namespace }}/{{ $labels.cluster }}: a reassignment makes no progress'
+        description: '{{ $value }} replicas have to move to other brokers, and none has arrived there for three hours.'
+        runbook_url: https://docs.example/runbooks/SluiceMovesStuck.md
+    - alert: SluiceCertificateExpiring
+      expr: 'min by (kind, namespace, name, secret) (sluice_certificate_not_after_timestamp_seconds) - time() < 30 * 86400
+
+        unless
+
+        min by (kind, namespace, name, secret) (sluice_certificate_renewal_timestamp_seconds) > time() - 300
+
+        '
+      for: 1h
+      labels:
+        severity: warning
+      annotations:
+        summary: '{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }}: a certificate in Secret {{ $labels.secret
+          }} expires soon'
+        description: 'The certificate expires in {{ $value | humanizeDuration }}. Sluice renews certificates after two thirds
+          of their lifetime, so something prevents that: the condition Ready of the {{ $labels.kind }} says what. Sluice renews
+          CAs only if spec.keys gives them a lifetime: replace others yourself.'
+        runbook_url: https://docs.example/runbooks/SluiceCertificateExpiring.md
+    - alert: SluiceConsumerGroupBehind
+      expr: "max by (namespace, cluster, cluster_namespace, group, topic) (sluice_consumer_group_lag_seconds) > 300\nand\n\
+        sum by (namespace, cluster, cluster_namespace, group, topic) (sluice_consumer_group_lag_records)\n  > sum by (namespace,\
+        \ cluster, cluster_namespace, group, topic) (sluice_consumer_group_lag_records offset 15m)\n"
+      for: 5m
+      labels:
+        severity: warning
+      annotations:
+        summary: 'MessagingCluster {{ or $labels.cluster_namespace $labels.namespace }}/{{ $labels.cluster }}: group {{ $labels.group
+          }} falls behind in {{ $labels.topic }}'
+        description: The group is {{ $value | humanizeDuration }} behind, and by more records than 15 minutes ago.
+        runbook_url: https://docs.example/runbooks/SluiceConsumerGroupBehind.md
+    - alert: SluiceConsumerGroupBudgetBurnsFast
+      expr: 'max by (namespace, cluster, cluster_namespace, group) (sluice_consumer_group_error_budget_burn_rate{window="1h"})
+        > 14.4
+
+        and
+
+        max by (namespace, cluster, cluster_namespace, group) (sluice_consumer_group_error_budget_burn_rate{window="5m"})
+        > 14.4
+
+        '
+      labels:
+        severity: critical
+      annotations:
+        summary: 'MessagingCluster {{ or $labels.cluster_namespace $labels.namespace }}/{{ $labels.cluster }}: group {{ $labels.group
+          }} uses its error budget fast'
+        description: In the last hour the group used the error budget of its lag objective {{ $value | humanize }} times too
+          fast, and it still does. At this rate the budget of 30 days lasts about two days or less.
+        runbook_url: https://docs.example/runbooks/SluiceConsumerGroupBudgetBurnsFast.md
+    - alert: SluiceConsumerGroupBudgetBurns
+      expr: 'max by (namespace, cluster, cluster_namespace, group) (sluice_consumer_group_error_budget_burn_rate{window="6h"})
+        > 6
+
+        and
+
+        max by (namespace, cluster, cluster_namespace, group) (sluice_consumer_group_error_budget_burn_rate{window="30m"})
+        > 6
+
+        '
+      labels:
+        severity: warning
+      annotations:
+        summary: 'MessagingCluster {{ or $labels.cluster_namespace $labels.namespace }}/{{ $labels.cluster }}: group {{ $labels.group
+          }} keeps using its error budget'
+        description: In the last six hours the group used the error budget of its lag objective {{ $value | humanize }} times
+          too fast, and it still does. At this rate the budget of 30 days lasts five days or less.
+        runbook_url: https://docs.example/runbooks/SluiceConsumerGroupBudgetBurns.md
+    - alert: SluiceDeadLettersGrowing
+      expr: "max by (namespace, cluster, cluster_namespace, group, topic) (sluice_consumer_group_dead_letters)\n  > max by\
+        \ (namespace, cluster, cluster_namespace, group, topic) (sluice_consumer_group_dead_letters offset 15m)\n"
+      for: 30m
+      labels:
+        severity: warning
+      annotations:
+        summary: 'MessagingCluster {{ or $labels.cluster_namespace $labels.namespace }}/{{ $labels.cluster }}: dead letters
+          of group {{ $labels.group }} pile up in {{ $labels.topic }}'
+        description: The number of waiting dead letters has been growing for 30 minutes, and is {{ $value | humanize }} now.
+        runbook_url: https://docs.example/runbooks/SluiceDeadLettersGrowing.md
+    - alert: SluiceReplayFailed
+      expr: "max by (kind, namespace, name, reason) (\n  sluice_object_ready{kind=\"ReplayJob\", reason=~\"Refused|.*Failed|.*Exceeded|.*Lost|InvalidRecord\"\
+        } == 0\n)\nunless\nmax by (kind, namespace, name, reason) (\n  min_over_time(\n    sluice_object_ready{kind=\"ReplayJob\"\
+        , reason=~\"Refused|.*Failed|.*Exceeded|.*Lost|InvalidRecord\"}[30m] offset 1h\n  ) == 0\n)\n"
+      labels:
+        severity: warning
+      annotations:
+        summary: '{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} has failed: {{ $labels.reason }}'
+        description: The replay failed or was refused within the last hour. The records that it copied are in the target,
+          each once. This alert ends one hour after the replay did.
+        runbook_url: https://docs.example/runbooks/SluiceReplayFailed.md
+    - alert: SluiceReplayStuck
+      expr: "max by (kind, namespace, name, reason) (\n  sluice_object_ready{kind=\"ReplayJob\", reason=~\"AwaitingApproval|GroupActive|TopicNotFound|Cluster.*|Kafka.*\"\
+        } == 0\n)\nand\nmax by (kind, namespace, name, reason) (sluice_object_ready offset 1h) == 0\nor\nmax by (kind, namespace,\
+        \ name, reason) (sluice_object_ready{kind=\"ReplayJob\", reason=\"Running\"}) == 0\nand\nmax by (kind, namespace,\
+        \ name, reason) (sluice_object_ready offset 1h) == 0\nand on (namespace, name)\nmax by (namespace, name) (changes(sluice_replay_offsets_done[1h]))\
+        \ == 0\nunless on (namespace, name)\nmax by (namespace, name) (\n  present_over_time(sluice_object_ready{kind=\"ReplayJob\"\
+        , reason=~\"Suspended|Holding|Paused\"}[1h])\n)\n"
+      labels:
+        severity: warning
+      annotations:
+        summary: '{{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} doesn''t go on: {{ $labels.reason }}'
+        description: 'For an hour, the replay has been waiting for an approval, for a group without members or for its cluster.
+          Or it runs and made no progress in that hour. With pace.original, skipPresent or SkipSuperseded that can be normal:
+          the runbook says how to find out.'
+        runbook_url: https://docs.example/runbooks/SluiceReplayStuck.md
+    - alert: SluiceGlassBroken
+      expr: "sum by (namespace, name) (max_over_time(sluice_replay_glass_broken_total[1h]))\n>\n(\n  sum by (namespace, name)\
+        \ (max_over_time(sluice_replay_glass_broken_total[1h] offset 1h))\n  or\n  0 * sum by (namespace, name) (max_over_time(sluice_replay_glass_broken_total[1h]))\n\
+        )\n"
+      labels:
+        severity: warning
+      annotations:
+        summary: ReplayJob {{ $labels.namespace }}/{{ $labels.name }} has begun without the approvals that it needs
+        description: Within the last hour, somebody started the replay without the approvals that it needs. The replay's conditions
+          and the audit log say who it was, and why. This alert ends after one hour.
+        runbook_url: https://docs.example/runbooks/SluiceGlassBroken.md
+---
+apiVersion: monitoring.coreos.com/v1
+kind: ServiceMonitor
+metadata:
+  name: sluice
+  namespace: chart
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.1.0
+    team: kafka
+spec:
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: sluice
+      app.kubernetes.io/instance: sluice
+      app.kubernetes.io/component: operator
+      sluice.dev/metrics: 'true'
+  endpoints:
+  - port: metrics
+    interval: 30s
+    honorLabels: true
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: chart-sluice-holds
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.1.0
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector:
+      matchExpressions:
+      - key: kubernetes.io/metadata.name
+        operator: In
+        values:
+        - chart-a
+        - chart-b
+    resourceRules:
+    - apiGroups:
+      - sluice.dev
+      apiVersions:
+      - v1alpha1
+      operations:
+      - DELETE
+      resources:
+      - retentionholds
+  validations:
+  - expression: '!has(oldObject.status) || !has(oldObject.status.topics) || size(oldObject.status.topics) == 0 || (has(oldObject.metadata.annotations)
+      && ''sluice.dev/released-by'' in oldObject.metadata.annotations)'
+    reason: Forbidden
+    messageExpression: '''RetentionHold '' + oldObject.metadata.namespace + ''/'' + oldObject.metadata.name + '' keeps the
+      records of topics. Release it first: kubectl sluice hold release '' + oldObject.metadata.name + '' -n '' + oldObject.metadata.namespace'
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: chart-sluice-held
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.1.0
+spec:
+  policyName: chart-sluice-held
+  validationActions:
+  - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: chart-sluice-holds
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.1.0
+spec:
+  policyName: chart-sluice-holds
+  validationActions:
+  - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingWebhookConfiguration
+metadata:
+  name: chart-sluice
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: sluice-0.1.0
+webhooks:
+- name: validate-messagingclusters.sluice.dev
+  admissionReviewVersions:
+  - v1
+  clientConfig:
+    service:
+      name: sluice-webhook
+      namespace: chart
+      path: /validate-messagingclusters
+      port: 443
+  failurePolicy: Ignore
+  matchConditions:
+  - name: changes-the-spec
+    expression: oldObject == null || !has(object.spec) || !has(oldObject.spec) || object.spec != oldObject.spec
+  matchPolicy: Equivalent
+  namespaceSelector:
+    matchExpressions:
+    - key: kubernetes.io/metadata.name
+      operator: In
+      values:
+      - chart-a
+      - chart-b
+  rules:
+  - apiGroups:
+    - sluice.dev
+    apiVersions:
+    - v1alpha1
+    operations:
+    - CREATE
+    - UPDATE
+    resources:
+    - messagingclusters
+    scope: Namespaced
+  sideEffects: None
+  timeoutSeconds: 5
+- name: validate-topics.sluice.dev
+  admissionReviewVersions:
+  - v1
+  clientConfig:
+    service:
+      name: sluice-webhook
+      namespace: chart
+      path: /validate-topics
+      port: 443
+  failurePolicy: Ignore
+  matchConditions:
+  - name: changes-the-spec
+    expression: oldObject == null || !has(object.spec) || !has(oldObject.spec) || object.spec != oldObject.spec
+  matchPolicy: Equivalent
+  namespaceSelector:
+    matchExpressions:
+    - key: kubernetes.io/metadata.name
+      operator: In
+      values:
+      - chart-a
+      - chart-b
+  rules:
+  - apiGroups:
+    - sluice.dev
+    apiVersions:
+    - v1alpha1
+    operations:
+    - CREATE
+    - UPDATE
+    resources:
+    - topics
+    scope: Namespaced
+  sideEffects: None
+  timeoutSeconds: 5
+- name: validate-consumergroups.sluice.dev
+  admissionReviewVersions:
+  - v1
+  clientConfig:
+    service:
+      name: sluice-webhook
+      namespace: chart
+      path: /validate-consumergroups
+      port: 443
+  failurePolicy: Ignore
+  matchConditions:
+  - name: changes-the-spec
+    expression: oldObject == null || !has(object.spec) || !has(oldObject.spec) || object.spec != oldObject.spec
+  matchPolicy: Equivalent
+  namespaceSelector:
+    matchExpressions:
+    - key: kubernetes.io/metadata.name
+      operator: In
+      values:
+      - chart-a
+      - chart-b
+  rules:
+  - apiGroups:
+    - sluice.dev
+    apiVersions:
+    - v1alpha1
+    operations:
+    - CREATE
+    - UPDATE
+    resources:
+    - consumergroups
+    scope: Namespaced
+  sideEffects: None
+  timeoutSeconds: 5
+- name: validate-replayjobs.sluice.dev
+  admissionReviewVersions:
+  - v1
+  clientConfig:
+    service:
+      name: sluice-webhook
+      namespace: chart
+      path: /validate-replayjobs
+      port: 443
+  failurePolicy: Ignore
+  matchConditions:
+  - name: changes-the-spec
+    expression: oldObject == null || !has(object.spec) || !has(oldObject.spec) || object.spec != oldObject.spec
+  matchPolicy: Equivalent
+  namespaceSelector:
+    matchExpressions:
+    - key: kubernetes.io/metadata.name
+      operator: In
+      values:
+      - chart-a
+      - chart-b
+  rules:
+  - apiGroups:
+    - sluice.dev
+    apiVersions:
+    - v1alpha1
+    operations:
+    - CREATE
+    - UPDATE
+    resources:
+    - replayjobs
+    scope: Namespaced
+  sideEffects: None
+  timeoutSeconds: 5
+- name: validate-users.sluice.dev
+  admissionReviewVersions:
+  - v1
+  clientConfig:
+    service:
+      name: sluice-webhook
+      namespace: chart
+      path: /validate-users
+      port: 443
+  failurePolicy: Ignore
+  matchConditions:
+  - name: changes-the-spec
+    expression: oldObject == null || !has(object.spec) || !has(oldObject.spec) || object.spec != oldObject.spec
+  matchPolicy: Equivalent
+  namespaceSelector:
+    matchExpressions:
+    - key: kubernetes.io/metadata.name
+      operator: In
+      values:
+      - chart-a
+      - chart-b
+  rules:
+  - apiGroups:
+    - sluice.dev
+    apiVersions:
+    - v1alpha1
+    operations:
+    - CREATE
+    - UPDATE
+    resources:
+    - users
+    scope: Namespaced
+  sideEffects: None
+  timeoutSeconds: 5
+- name: validate-deletedtopics.sluice.dev
+  admissionReviewVersions:
+  - v1
+  clientConfig:
+    service:
+      name: sluice-webhook
+      namespace: chart
+      path: /validate-deletedtopics
+      port: 443
+  failurePolicy: Ignore
+  matchConditions:
+  - name: changes-the-spec
+    expression: oldObject == null || !has(object.spec) || !has(oldObject.spec) || object.spec != oldObject.spec
+  matchPolicy: Equivalent
+  namespaceSelector:
+    matchExpressions:
+    - key: kubernetes.io/metadata.name
+      operator: In
+      values:
+      - chart-a
+      - chart-b
+  rules:
+  - apiGroups:
+    - sluice.dev
+    apiVersions:
+    - v1alpha1
+    operations:
+    - CREATE
+    - UPDATE
+    resources:
+    - deletedtopics
+    scope: Namespaced
+  sideEffects: None
+  timeoutSeconds: 5
+- name: validate-retentionholds.sluice.dev
+  admissionReviewVersions:
+  - v1
+  clientConfig:
+    service:
+      name: sluice-webhook
+      namespace: chart
+      path: /validate-retentionholds
+      port: 443
+  failurePolicy: Ignore
+  matchConditions:
+  - name: changes-the-spec
+    expression: oldObject == null || !has(object.spec) || !has(oldObject.spec) || object.spec != oldObject.spec
+  matchPolicy: Equivalent
+  namespaceSelector:
+    matchExpressions:
+    - key: kubernetes.io/metadata.name
+      operator: In
+      values:
+      - chart-a
+      - chart-b
+  rules:
+  - apiGroups:
+    - sluice.dev
+    apiVersions:
+    - v1alpha1
+    operations:
+    - CREATE
+    - UPDATE
+    resources:
+    - retentionholds
+    scope: Namespaced
+  sideEffects: None
+  timeoutSeconds: 5
+- name: validate-erasures.sluice.dev
+  admissionReviewVersions:
+  - v1
+  clientConfig:
+    service:
+      name: sluice-webhook
+      namespace: chart
+      path: /validate-erasures
+      port: 443
+  failurePolicy: Ignore
+  matchConditions:
+  - name: changes-the-spec
+    expression: oldObject == null || !has(object.spec) || !has(oldObject.spec) || object.spec != oldObject.spec
+  matchPolicy: Equivalent
+  namespaceSelector:
+    matchExpressions:
+    - key: kubernetes.io/metadata.name
+      operator: In
+      values:
+      - chart-a
+      - chart-b
+  rules:
+  - apiGroups:
+    - sluice.dev
+    apiVersions:
+    - v1alpha1
+    operations:
+    - CREATE
+    - UPDATE
+    resources:
+    - erasures
+    scope: Namespaced
+  sideEffects: None
+  timeoutSeconds: 5
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: sluice-uninstall
+  namespace: chart
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: uninstall
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    helm.sh/hook: post-delete
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+    helm.sh/hook-weight: '-2'
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: chart-sluice-uninstall
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: uninstall
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    helm.sh/hook: post-delete
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+    helm.sh/hook-weight: '-2'
+rules:
+- apiGroups:
+  - sluice.dev
+  resources:
+  - messagingclusters
+  - topics
+  - consumergroups
+  - replayjobs
+  - users
+  - retentionholds
+  - erasures
+  verbs:
+  - get
+  - list
+  - patch
+- apiGroups:
+  - sluice.dev
+  resources:
+  - deletedtopics
+  verbs:
+  - get
+  - list
+  - patch
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: chart-sluice-uninstall
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: uninstall
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    helm.sh/hook: post-delete
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+    helm.sh/hook-weight: '-1'
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: chart-sluice-uninstall
+subjects:
+- kind: ServiceAccount
+  name: sluice-uninstall
+  namespace: chart
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: sluice-uninstall
+  namespace: chart
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/component: uninstall
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    helm.sh/hook: post-delete
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+    helm.sh/hook-weight: '0'
+spec:
+  backoffLimit: 3
+  activeDeadlineSeconds: 180
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: sluice
+        app.kubernetes.io/instance: sluice
+        app.kubernetes.io/component: uninstall
+        app.kubernetes.io/managed-by: Helm
+    spec:
+      restartPolicy: OnFailure
+      serviceAccountName: sluice-uninstall
+      imagePullSecrets:
+      - name: pull
+      priorityClassName: high
+      nodeSelector:
+        disk: ssd
+      affinity:
+        nodeAffinity: {}
+      tolerations:
+      - key: infra
+        operator: Exists
+      securityContext:
+        runAsNonRoot: true
+        seccompProfile:
+          type: RuntimeDefault
+      containers:
+      - name: let-go
+        image: registry.example/sluice:1.2.3
+        imagePullPolicy: Always
+        command:
+        - python3
+        - -m
+        - sluice.kube.remove_finalizers
+        env:
+        - name: SLUICE_WATCH_NAMESPACES
+          value: chart-a,chart-b
+        resources:
+          requests:
+            cpu: 50m
+            memory: 64Mi
+          limits:
+            memory: 256Mi
+        securityContext:
+          allowPrivilegeEscalation: false
+          readOnlyRootFilesystem: true
+          capabilities:
+            drop:
+            - ALL

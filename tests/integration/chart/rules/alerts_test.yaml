@@ -1,0 +1,702 @@
+# Tests of the alerts: promtool test rules, which makes the series, lets time pass, and compares what fires.
+# What an alert says in words isn't repeated here.
+rule_files: [../../../../helm/sluice/rules/alerts.yaml]
+evaluation_interval: 1m
+tests:
+  - name: 'a broker without trouble alarms nobody'
+    interval: 1m
+    input_series:
+      - series: 'sluice_probe_end_to_end_seconds_count{namespace="demo",cluster="kafka",broker="1"}'
+        values: '0+12x400'
+      - series: 'sluice_probe_end_to_end_seconds_bucket{le="0.5",namespace="demo",cluster="kafka",broker="1"}'
+        values: '0+12x400'
+    promql_expr_test:
+      - expr: count by (severity) (ALERTS{alertname="SluiceErrorBudgetBurn", alertstate="firing"})
+        eval_time: 3h
+      - expr: count by (severity) (ALERTS{alertname="SluiceBrokerDown", alertstate="firing"})
+        eval_time: 3h
+  - name: 'every tenth write fails: the budget burns within the hour, and the broker is not down'
+    interval: 1m
+    input_series:
+      - series: 'sluice_probe_end_to_end_seconds_count{namespace="demo",cluster="kafka",broker="1"}'
+        values: '0+9x120'
+      - series: 'sluice_probe_end_to_end_seconds_bucket{le="0.5",namespace="demo",cluster="kafka",broker="1"}'
+        values: '0+9x120'
+      - series: 'sluice_probe_errors_total{operation="produce",namespace="demo",cluster="kafka",broker="1"}'
+        values: '0+1x120'
+    promql_expr_test:
+      - expr: count by (cluster, namespace, severity) (ALERTS{alertname="SluiceErrorBudgetBurn", alertstate="firing"})
+        eval_time: 1h10m
+        exp_samples:
+          - labels: '{severity="critical", namespace="demo", cluster="kafka"}'
+            value: 1
+      - expr: count by (severity) (ALERTS{alertname="SluiceBrokerDown", alertstate="firing"})
+        eval_time: 1h10m
+  - name: 'slow is bad too'
+    interval: 1m
+    input_series:
+      - series: 'sluice_probe_end_to_end_seconds_count{namespace="demo",cluster="kafka",broker="1"}'
+        values: '0+12x120'
+      - series: 'sluice_probe_end_to_end_seconds_bucket{le="0.5",namespace="demo",cluster="kafka",broker="1"}'
+        values: '0+10x120'
+    promql_expr_test:
+      - expr: count by (cluster, namespace, severity) (ALERTS{alertname="SluiceErrorBudgetBurn", alertstate="firing"})
+        eval_time: 1h10m
+        exp_samples:
+          - labels: '{severity="critical", namespace="demo", cluster="kafka"}'
+            value: 1
+  - name: 'one per cent, for hours: the slow burn; a roll alone, when a broker leads nothing, burns nothing'
+    interval: 1m
+    input_series:
+      - series: 'sluice_probe_end_to_end_seconds_count{namespace="demo",cluster="kafka",broker="1"}'
+        values: '0+99x400'
+      - series: 'sluice_probe_end_to_end_seconds_bucket{le="0.5",namespace="demo",cluster="kafka",broker="1"}'
+        values: '0+98x400'
+      - series: 'sluice_probe_errors_total{operation="end_to_end",namespace="demo",cluster="kafka",broker="1"}'
+        values: '0+0x400'
+      - series: 'sluice_probe_errors_total{operation="leader",namespace="demo",cluster="kafka",broker="1"}'
+        values: '0+1x400'
+    promql_expr_test:
+      - expr: count by (cluster, namespace, severity) (ALERTS{alertname="SluiceErrorBudgetBurn", alertstate="firing"})
+        eval_time: 6h5m
+        exp_samples:
+          - labels: '{severity="critical", namespace="demo", cluster="kafka"}'
+            value: 1
+      - expr: count by (severity) (ALERTS{alertname="SluiceBrokerDown", alertstate="firing"})
+        eval_time: 6h5m
+  - name: 'too much within an hour, after hours without trouble: the fast burn alone'
+    interval: 1m
+    input_series:
+      - series: 'sluice_probe_end_to_end_seconds_count{namespace="demo",cluster="kafka",broker="1"}'
+        values: '0+1000x500'
+      - series: 'sluice_probe_end_to_end_seconds_bucket{le="0.5",namespace="demo",cluster="kafka",broker="1"}'
+        values: '0+1000x360 360984+984x140'
+    promql_expr_test:
+      - expr: count by (cluster, namespace, severity) (ALERTS{alertname="SluiceErrorBudgetBurn", alertstate="firing"})
+        eval_time: 6h30m
+      - expr: count by (cluster, namespace, severity) (ALERTS{alertname="SluiceErrorBudgetBurn", alertstate="firing"})
+        eval_time: 7h5m
+        exp_samples:
+          - labels: '{severity="critical", namespace="demo", cluster="kafka"}'
+            value: 1
+  - name: 'what was bad and is good again is told no longer'
+    interval: 1m
+    input_series:
+      - series: 'sluice_probe_end_to_end_seconds_count{namespace="demo",cluster="kafka",broker="1"}'
+        values: '0+12x120'
+      - series: 'sluice_probe_end_to_end_seconds_bucket{le="0.5",namespace="demo",cluster="kafka",broker="1"}'
+        values: '0+6x40 252+12x80'
+    promql_expr_test:
+      - expr: count by (cluster, namespace, severity) (ALERTS{alertname="SluiceErrorBudgetBurn", alertstate="firing"})
+        eval_time: 35m
+        exp_samples:
+          - labels: '{severity="critical", namespace="demo", cluster="kafka"}'
+            value: 1
+      - expr: count by (severity) (ALERTS{alertname="SluiceErrorBudgetBurn", alertstate="firing"})
+        eval_time: 1h15m
+  - name: 'a broker is down; another still answers'
+    interval: 1m
+    input_series:
+      - series: 'sluice_probe_errors_total{operation="leader",namespace="demo",cluster="kafka",broker="1"}'
+        values: '0+0x10 12+12x30'
+      - series: 'sluice_probe_end_to_end_seconds_count{namespace="demo",cluster="kafka",broker="1"}'
+        values: '0+12x10 120+0x30'
+      - series: 'sluice_probe_end_to_end_seconds_count{namespace="demo",cluster="kafka",broker="2"}'
+        values: '0+12x60'
+    promql_expr_test:
+      - expr: count by (severity) (ALERTS{alertname="SluiceBrokerDown", alertstate="firing"})
+        eval_time: 10m
+      - expr: count by (broker, cluster, namespace, severity) (ALERTS{alertname="SluiceBrokerDown", alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - labels: '{severity="critical", broker="1", namespace="demo", cluster="kafka"}'
+            value: 1
+  - name: 'brokers that are only being made page nobody; one that came up and went again does, ten minutes after'
+    interval: 1m
+    input_series:
+      - series: 'sluice_probe_end_to_end_seconds_count{namespace="demo",cluster="kafka",broker="1",pod="a"}'
+        values: '0+12x60'
+      - series: 'sluice_probe_errors_total{operation="leader",namespace="demo",cluster="kafka",broker="3",pod="a"}'
+        values: '0+12x60'
+      - series: 'sluice_probe_errors_total{operation="leader",namespace="demo",cluster="kafka",broker="4",pod="a"}'
+        values: '0+12x60'
+      - series: 'sluice_probe_end_to_end_seconds_count{namespace="demo",cluster="kafka",broker="4",pod="a"}'
+        values: '0x60'
+      - series: 'sluice_probe_errors_total{operation="leader",namespace="demo",cluster="kafka",broker="5",pod="a"}'
+        values: '0+12x20 240 252+12x60'
+      - series: 'sluice_probe_end_to_end_seconds_count{namespace="demo",cluster="kafka",broker="5",pod="a"}'
+        values: '_x21 1x60'
+    promql_expr_test:
+      - expr: count by (severity) (ALERTS{alertname="SluiceBrokerDown", alertstate="firing"})
+        eval_time: 20m
+      - expr: count by (severity) (ALERTS{alertname="SluiceBrokerDown", alertstate="firing"})
+        eval_time: 28m
+      - expr: count by (broker, cluster, namespace, severity) (ALERTS{alertname="SluiceBrokerDown", alertstate="firing"})
+        eval_time: 40m
+        exp_samples:
+          - labels: '{severity="critical", broker="5", namespace="demo", cluster="kafka"}'
+            value: 1
+  - name: 'a broker that stays down is told for as long, also by a replica that has never seen it work'
+    interval: 1m
+    input_series:
+      - series: 'sluice_probe_end_to_end_seconds_count{namespace="demo",cluster="kafka",broker="1",pod="a"}'
+        values: '0+12x30 360x150 stale'
+      - series: 'sluice_probe_errors_total{operation="leader",namespace="demo",cluster="kafka",broker="1",pod="a"}'
+        values: '0x30 12+12x150 stale'
+      - series: 'sluice_probe_errors_total{operation="leader",namespace="demo",cluster="kafka",broker="1",pod="b"}'
+        values: '_x186 0+12x1700'
+      - series: 'sluice_probe_end_to_end_seconds_count{namespace="demo",cluster="kafka",broker="2",pod="a"}'
+        values: '0+12x181 stale'
+      - series: 'sluice_probe_end_to_end_seconds_count{namespace="demo",cluster="kafka",broker="2",pod="b"}'
+        values: '_x186 0+12x1700'
+      - series: 'sluice_probe_end_to_end_seconds_count{namespace="demo",cluster="same-leader",broker="1",pod="a"}'
+        values: '0+12x30 360x1800'
+      - series: 'sluice_probe_errors_total{operation="leader",namespace="demo",cluster="same-leader",broker="1",pod="a"}'
+        values: '0x30 12+12x1800'
+    promql_expr_test:
+      - expr: count by (severity) (ALERTS{alertname="SluiceBrokerDown", alertstate="firing"})
+        eval_time: 30m
+      - expr: count by (broker, cluster, namespace, severity) (ALERTS{alertname="SluiceBrokerDown", alertstate="firing"})
+        eval_time: 3h
+        exp_samples:
+          - labels: '{severity="critical", broker="1", namespace="demo", cluster="kafka"}'
+            value: 1
+          - labels: '{severity="critical", broker="1", namespace="demo", cluster="same-leader"}'
+            value: 1
+      - expr: count by (broker, cluster, namespace, severity) (ALERTS{alertname="SluiceBrokerDown", alertstate="firing"})
+        eval_time: 3h15m
+        exp_samples:
+          - labels: '{severity="critical", broker="1", namespace="demo", cluster="kafka"}'
+            value: 1
+          - labels: '{severity="critical", broker="1", namespace="demo", cluster="same-leader"}'
+            value: 1
+      - expr: count by (broker, cluster, namespace, severity) (ALERTS{alertname="SluiceBrokerDown", alertstate="firing"})
+        eval_time: 20h
+        exp_samples:
+          - labels: '{severity="critical", broker="1", namespace="demo", cluster="kafka"}'
+            value: 1
+          - labels: '{severity="critical", broker="1", namespace="demo", cluster="same-leader"}'
+            value: 1
+      - expr: count by (broker, cluster, namespace, severity) (ALERTS{alertname="SluiceBrokerDown", alertstate="firing"})
+        eval_time: 30h
+        exp_samples:
+          - labels: '{severity="critical", broker="1", namespace="demo", cluster="kafka"}'
+            value: 1
+          - labels: '{severity="critical", broker="1", namespace="demo", cluster="same-leader"}'
+            value: 1
+  - name: 'a broker that is down when the operator comes back after hours is told: another replica saw it work'
+    interval: 1m
+    input_series:
+      - series: 'sluice_probe_end_to_end_seconds_count{namespace="demo",cluster="kafka",broker="1",pod="a"}'
+        values: '0+12x60 stale'
+      - series: 'sluice_probe_errors_total{operation="leader",namespace="demo",cluster="kafka",broker="1",pod="b"}'
+        values: '_x300 0+12x60'
+    promql_expr_test:
+      - expr: count by (broker, cluster, namespace, severity) (ALERTS{alertname="SluiceBrokerDown", alertstate="firing"})
+        eval_time: 5h20m
+        exp_samples:
+          - labels: '{severity="critical", broker="1", namespace="demo", cluster="kafka"}'
+            value: 1
+  - name: 'partitions without a leader, and too few replicas'
+    interval: 1m
+    input_series:
+      - series: 'kafka_controller_kafkacontroller_offlinepartitionscount{instance="a",namespace="demo",cluster="kafka"}'
+        values: '0x5 3x10'
+      - series: 'kafka_server_replicamanager_underminisrpartitioncount{instance="a",namespace="demo",cluster="kafka"}'
+        values: '0x30'
+      - series: 'kafka_server_replicamanager_underminisrpartitioncount{instance="b",namespace="demo",cluster="other"}'
+        values: '0x5 2x10'
+      - series: 'kafka_server_replicamanager_underreplicatedpartitions{instance="a",namespace="demo",cluster="kafka"}'
+        values: '0x5 4x30'
+    promql_expr_test:
+      - expr: count by (severity) (ALERTS{alertname="SluicePartitionsUnavailable", alertstate="firing"})
+        eval_time: 4m
+      - expr: count by (cluster, namespace, severity) (ALERTS{alertname="SluicePartitionsUnavailable", alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - labels: '{severity="critical", namespace="demo", cluster="kafka"}'
+            value: 1
+          - labels: '{severity="critical", namespace="demo", cluster="other"}'
+            value: 1
+      - expr: count by (severity) (ALERTS{alertname="SluiceReplicasMissing", alertstate="firing"})
+        eval_time: 15m
+      - expr: count by (cluster, namespace, severity) (ALERTS{alertname="SluiceReplicasMissing", alertstate="firing"})
+        eval_time: 25m
+        exp_samples:
+          - labels: '{severity="warning", namespace="demo", cluster="kafka"}'
+            value: 1
+  - name: 'no controller is active'
+    interval: 1m
+    input_series:
+      - series: 'kafka_controller_kafkacontroller_activecontrollercount{instance="a",namespace="demo",cluster="kafka"}'
+        values: '1x5 0x20'
+      - series: 'kafka_controller_kafkacontroller_activecontrollercount{instance="b",namespace="demo",cluster="kafka"}'
+        values: '0x30'
+    promql_expr_test:
+      - expr: count by (severity) (ALERTS{alertname="SluiceNoController", alertstate="firing"})
+        eval_time: 5m
+      - expr: count by (cluster, namespace, severity) (ALERTS{alertname="SluiceNoController", alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - labels: '{severity="critical", namespace="demo", cluster="kafka"}'
+            value: 1
+  - name: 'one replica leads, then none'
+    interval: 1m
+    input_series:
+      - series: 'sluice_leader{namespace="sluice-system",job="sluice-metrics",pod="a"}'
+        values: '1x10 0x20'
+      - series: 'sluice_leader{namespace="sluice-system",job="sluice-metrics",pod="b"}'
+        values: '0x30'
+    promql_expr_test:
+      - expr: count by (severity) (ALERTS{alertname="SluiceWithoutLeader", alertstate="firing"})
+        eval_time: 10m
+      - expr: count by (job, namespace, severity) (ALERTS{alertname="SluiceWithoutLeader", alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - labels: '{severity="critical", namespace="sluice-system", job="sluice-metrics"}'
+            value: 1
+  - name: 'no operator at all'
+    interval: 1m
+    input_series:
+      - series: 'up{job="sluice-metrics"}'
+        values: '0x10'
+    promql_expr_test:
+      - expr: count by (severity) (ALERTS{alertname="SluiceWithoutLeader", alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - labels: '{severity="critical"}'
+            value: 1
+  - name: 'errors again and again; one of a moment does not count; a queue that is never empty'
+    interval: 1m
+    input_series:
+      - series: 'sluice_reconciles_total{kind="Topic",outcome="error"}'
+        values: '0+1x60'
+      - series: 'sluice_reconciles_total{kind="User",outcome="error"}'
+        values: '0x20 2x40'
+      - series: 'sluice_queue_depth{kind="ReplayJob",pod="a"}'
+        values: '3x70'
+      - series: 'sluice_queue_depth{kind="ReplayJob",pod="b"}'
+        values: '0x70'
+      - series: 'sluice_queue_depth{kind="Topic",pod="a"}'
+        values: '5 0 7 0 5x60'
+    promql_expr_test:
+      - expr: count by (kind, severity) (ALERTS{alertname="SluiceReconcileFailing", alertstate="firing"})
+        eval_time: 25m
+        exp_samples:
+          - labels: '{severity="warning", kind="Topic"}'
+            value: 1
+          - labels: '{severity="warning", kind="ReplayJob"}'
+            value: 1
+  - name: 'an object that is not ready, whatever its reason; one that is rolled is told as a roll'
+    interval: 1m
+    input_series:
+      - series: 'sluice_object_ready{kind="Topic",namespace="demo",name="orders",reason="TooFewBrokers"}'
+        values: '0x10 _x60'
+      - series: 'sluice_object_ready{kind="Topic",namespace="demo",name="orders",reason="KafkaUnreachable"}'
+        values: '_x10 0x60'
+      - series: 'sluice_object_ready{kind="Topic",namespace="demo",name="fine",reason="Ready"}'
+        values: '1x70'
+      - series: 'sluice_object_ready{kind="MessagingCluster",namespace="demo",name="kafka",reason="Upgrading"}'
+        values: '0x30 _x60'
+      - series: 'sluice_object_ready{kind="MessagingCluster",namespace="demo",name="kafka",reason="UpgradePaused"}'
+        values: '_x30 0x60'
+      - series: 'sluice_last_successful_reconcile_timestamp_seconds{kind="Topic",namespace="demo",name="fine"}'
+        values: '0+60x80'
+    promql_expr_test:
+      - expr: count by (severity) (ALERTS{alertname="SluiceObjectNotReady", alertstate="firing"})
+        eval_time: 14m
+      - expr: count by (kind, name, namespace, severity) (ALERTS{alertname="SluiceObjectNotReady", alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - labels: '{severity="warning", kind="Topic", namespace="demo", name="orders"}'
+            value: 1
+      - expr: count by (severity) (ALERTS{alertname="SluiceRollStuck", alertstate="firing"})
+        eval_time: 50m
+      - expr: count by (kind, name, namespace, severity) (ALERTS{alertname="SluiceRollStuck", alertstate="firing"})
+        eval_time: 65m
+        exp_samples:
+          - labels: '{severity="warning", kind="MessagingCluster", namespace="demo", name="kafka"}'
+            value: 1
+  - name: 'replicas that are moved, slowly in one cluster and not at all in the other'
+    interval: 1m
+    input_series:
+      - series: 'sluice_replicas_to_move{namespace="demo",cluster="kafka"}'
+        values: '7x220'
+      - series: 'sluice_replicas_to_move{namespace="demo",cluster="slow"}'
+        values: '9x110 8x110'
+    promql_expr_test:
+      - expr: count by (severity) (ALERTS{alertname="SluiceMovesStuck", alertstate="firing"})
+        eval_time: 170m
+      - expr: count by (namespace, cluster, severity) (ALERTS{alertname="SluiceMovesStuck", alertstate="firing"})
+        eval_time: 200m
+        exp_samples:
+          - labels: '{severity="warning", namespace="demo", cluster="kafka"}'
+            value: 1
+  - name: 'an object that nobody looks at'
+    interval: 1m
+    input_series:
+      - series: 'sluice_object_ready{kind="Topic",namespace="demo",name="orders",reason="Ready"}'
+        values: '1x100'
+      - series: 'sluice_last_successful_reconcile_timestamp_seconds{kind="Topic",namespace="demo",name="orders"}'
+        values: '0x100'
+    promql_expr_test:
+      - expr: count by (severity) (ALERTS{alertname="SluiceObjectNotReady", alertstate="firing"})
+        eval_time: 70m
+      - expr: count by (kind, name, namespace, severity) (ALERTS{alertname="SluiceObjectNotReady", alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - labels: '{severity="warning", kind="Topic", namespace="demo", name="orders"}'
+            value: 1
+  - name: 'a certificate ends soon'
+    interval: 1m
+    input_series:
+      - series: 'sluice_certificate_not_after_timestamp_seconds{secret="kafka-node-certificates",kind="MessagingCluster",namespace="demo",name="kafka"}'
+        values: '1728000x90'
+      - series: 'sluice_certificate_not_after_timestamp_seconds{secret="kafka-cluster-ca",kind="MessagingCluster",namespace="demo",name="kafka"}'
+        values: '8640000x90'
+      # It lives for hours, and is renewed in time.
+      - series: 'sluice_certificate_not_after_timestamp_seconds{secret="kafka-nodes-0-listeners",kind="MessagingCluster",namespace="demo",name="kafka"}'
+        values: '21600x90'
+      - series: 'sluice_certificate_renewal_timestamp_seconds{secret="kafka-nodes-0-listeners",kind="MessagingCluster",namespace="demo",name="kafka"}'
+        values: '14400x90'
+    promql_expr_test:
+      - expr: count by (severity) (ALERTS{alertname="SluiceCertificateExpiring", alertstate="firing"})
+        eval_time: 30m
+      - expr: count by (kind, name, namespace, secret, severity) (ALERTS{alertname="SluiceCertificateExpiring", alertstate="firing"})
+        eval_time: 70m
+        exp_samples:
+          - labels: '{severity="warning", secret="kafka-node-certificates", kind="MessagingCluster", namespace="demo", name="kafka"}'
+            value: 1
+  - name: 'a group that falls behind; one that catches up'
+    interval: 1m
+    input_series:
+      - series: 'sluice_consumer_group_lag_seconds{group="slow",partition="0",namespace="demo",cluster="kafka",topic="orders"}'
+        values: '0+60x60'
+      - series: 'sluice_consumer_group_lag_records{group="slow",partition="0",namespace="demo",cluster="kafka",topic="orders"}'
+        values: '0+100x60'
+      - series: 'sluice_consumer_group_lag_seconds{group="quick",partition="0",namespace="demo",cluster="kafka",topic="orders"}'
+        values: '9000-60x60'
+      - series: 'sluice_consumer_group_lag_records{group="quick",partition="0",namespace="demo",cluster="kafka",topic="orders"}'
+        values: '9000-100x60'
+    promql_expr_test:
+      - expr: count by (severity) (ALERTS{alertname="SluiceConsumerGroupBehind", alertstate="firing"})
+        eval_time: 15m
+      - expr: count by (cluster, group, namespace, severity, topic) (ALERTS{alertname="SluiceConsumerGroupBehind", alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - labels: '{severity="warning", group="slow", namespace="demo", cluster="kafka", topic="orders"}'
+            value: 1
+  - name: 'dead letters that keep coming until a Redrive; one burst; old ones'
+    interval: 1m
+    input_series:
+      - series: 'sluice_consumer_group_dead_letters{group="failing",namespace="demo",cluster="kafka",topic="dlq"}'
+        values: '0x19 1+1x40 0x10'
+      - series: 'sluice_consumer_group_dead_letters{group="burst",namespace="demo",cluster="kafka",topic="dlq"}'
+        values: '0x19 500x50'
+      - series: 'sluice_consumer_group_dead_letters{group="old",namespace="demo",cluster="kafka",topic="dlq"}'
+        values: '70x70'
+    promql_expr_test:
+      - expr: count by (cluster, group, namespace, severity, topic) (ALERTS{alertname="SluiceDeadLettersGrowing", alertstate="firing"})
+        eval_time: 45m
+      - expr: count by (cluster, group, namespace, severity, topic) (ALERTS{alertname="SluiceDeadLettersGrowing", alertstate="firing"})
+        eval_time: 55m
+        exp_samples:
+          - labels: '{severity="warning", group="failing", namespace="demo", cluster="kafka", topic="dlq"}'
+            value: 1
+      - expr: count by (cluster, group, namespace, severity, topic) (ALERTS{alertname="SluiceDeadLettersGrowing", alertstate="firing"})
+        eval_time: 65m
+  - name: 'groups of one id on clusters of one name do not hide each other'
+    interval: 1m
+    input_series:
+      - series: 'sluice_consumer_group_lag_seconds{group="g",partition="0",namespace="demo",cluster="kafka",cluster_namespace="shared",topic="orders"}'
+        values: '0+60x60'
+      - series: 'sluice_consumer_group_lag_records{group="g",partition="0",namespace="demo",cluster="kafka",cluster_namespace="shared",topic="orders"}'
+        values: '0+100x60'
+      - series: 'sluice_consumer_group_lag_records{group="g",partition="0",namespace="demo",cluster="kafka",topic="orders"}'
+        values: '90000-1000x60'
+    promql_expr_test:
+      - expr: count by (cluster_namespace) (ALERTS{alertname="SluiceConsumerGroupBehind", alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - labels: '{cluster_namespace="shared"}'
+            value: 1
+  - name: 'a budget burns only while both of two windows say so'
+    interval: 1m
+    input_series:
+      - series: 'sluice_consumer_group_error_budget_burn_rate{group="now",window="5m",namespace="demo",cluster="kafka"}'
+        values: '1000x5'
+      - series: 'sluice_consumer_group_error_budget_burn_rate{group="now",window="30m",namespace="demo",cluster="kafka"}'
+        values: '33x5'
+      - series: 'sluice_consumer_group_error_budget_burn_rate{group="now",window="1h",namespace="demo",cluster="kafka"}'
+        values: '17x5'
+      - series: 'sluice_consumer_group_error_budget_burn_rate{group="now",window="6h",namespace="demo",cluster="kafka"}'
+        values: '2.8x5'
+      - series: 'sluice_consumer_group_error_budget_burn_rate{group="long",window="5m",namespace="demo",cluster="kafka"}'
+        values: '0x5'
+      - series: 'sluice_consumer_group_error_budget_burn_rate{group="long",window="30m",namespace="demo",cluster="kafka"}'
+        values: '8x5'
+      - series: 'sluice_consumer_group_error_budget_burn_rate{group="long",window="1h",namespace="demo",cluster="kafka"}'
+        values: '8x5'
+      - series: 'sluice_consumer_group_error_budget_burn_rate{group="long",window="6h",namespace="demo",cluster="kafka"}'
+        values: '7x5'
+      - series: 'sluice_consumer_group_error_budget_burn_rate{group="over",window="5m",namespace="demo",cluster="kafka"}'
+        values: '0x5'
+      - series: 'sluice_consumer_group_error_budget_burn_rate{group="over",window="30m",namespace="demo",cluster="kafka"}'
+        values: '0x5'
+      - series: 'sluice_consumer_group_error_budget_burn_rate{group="over",window="1h",namespace="demo",cluster="kafka"}'
+        values: '100x5'
+      - series: 'sluice_consumer_group_error_budget_burn_rate{group="over",window="6h",namespace="demo",cluster="kafka"}'
+        values: '17x5'
+      - series: 'sluice_consumer_group_error_budget_burn_rate{group="brief",window="5m",namespace="demo",cluster="kafka"}'
+        values: '100x5'
+      - series: 'sluice_consumer_group_error_budget_burn_rate{group="brief",window="30m",namespace="demo",cluster="kafka"}'
+        values: '17x5'
+      - series: 'sluice_consumer_group_error_budget_burn_rate{group="brief",window="1h",namespace="demo",cluster="kafka"}'
+        values: '8x5'
+      - series: 'sluice_consumer_group_error_budget_burn_rate{group="brief",window="6h",namespace="demo",cluster="kafka"}'
+        values: '1.4x5'
+    promql_expr_test:
+      - expr: count by (cluster, group, namespace, severity) (ALERTS{alertname="SluiceConsumerGroupBudgetBurnsFast", alertstate="firing"})
+        eval_time: 2m
+        exp_samples:
+          - labels: '{severity="critical", group="now", namespace="demo", cluster="kafka"}'
+            value: 1
+      - expr: count by (cluster, group, namespace, severity) (ALERTS{alertname="SluiceConsumerGroupBudgetBurns", alertstate="firing"})
+        eval_time: 2m
+        exp_samples:
+          - labels: '{severity="warning", group="long", namespace="demo", cluster="kafka"}'
+            value: 1
+  - name: 'a replay that has failed is told for an hour; what people gave up is not'
+    interval: 1m
+    input_series:
+      - series: 'sluice_object_ready{kind="ReplayJob",namespace="demo",name="bad",reason="Running"}'
+        values: '0x10'
+      - series: 'sluice_object_ready{kind="ReplayJob",namespace="demo",name="bad",reason="PositionLost"}'
+        values: '_x10 0x100'
+      - series: 'sluice_object_ready{kind="ReplayJob",namespace="demo",name="given-up",reason="Cancelled"}'
+        values: '0x100'
+    promql_expr_test:
+      - expr: count by (kind, name, namespace, reason, severity) (ALERTS{alertname="SluiceReplayFailed", alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - labels: '{severity="warning", reason="PositionLost", kind="ReplayJob", namespace="demo", name="bad"}'
+            value: 1
+      - expr: count by (kind, name, namespace, reason, severity) (ALERTS{alertname="SluiceReplayFailed", alertstate="firing"})
+        eval_time: 65m
+        exp_samples:
+          - labels: '{severity="warning", reason="PositionLost", kind="ReplayJob", namespace="demo", name="bad"}'
+            value: 1
+      - expr: count by (severity) (ALERTS{alertname="SluiceReplayFailed", alertstate="firing"})
+        eval_time: 80m
+  - name: 'a replay that has failed is told once, though nobody spoke of it while another replica took the lead'
+    interval: 1m
+    input_series:
+      - series: 'sluice_object_ready{kind="ReplayJob",namespace="demo",name="old",reason="WorkerFailed",pod="a"}'
+        values: '0x80 stale'
+      - series: 'sluice_object_ready{kind="ReplayJob",namespace="demo",name="old",reason="WorkerFailed",pod="b"}'
+        values: '_x96 0x120'
+      - series: 'sluice_object_ready{kind="ReplayJob",namespace="demo",name="meanwhile",reason="WorkerFailed",pod="b"}'
+        values: '_x96 0x120'
+    promql_expr_test:
+      - expr: count by (kind, name, namespace, reason, severity) (ALERTS{alertname="SluiceReplayFailed", alertstate="firing"})
+        eval_time: 59m
+        exp_samples:
+          - labels: '{severity="warning", reason="WorkerFailed", kind="ReplayJob", namespace="demo", name="old"}'
+            value: 1
+      - expr: count by (severity) (ALERTS{alertname="SluiceReplayFailed", alertstate="firing"})
+        eval_time: 80m
+      - expr: count by (kind, name, namespace, reason, severity) (ALERTS{alertname="SluiceReplayFailed", alertstate="firing"})
+        eval_time: 100m
+        exp_samples:
+          - labels: '{severity="warning", reason="WorkerFailed", kind="ReplayJob", namespace="demo", name="meanwhile"}'
+            value: 1
+      - expr: count by (kind, name, namespace, reason, severity) (ALERTS{alertname="SluiceReplayFailed", alertstate="firing"})
+        eval_time: 2h22m
+        exp_samples:
+          - labels: '{severity="warning", reason="WorkerFailed", kind="ReplayJob", namespace="demo", name="meanwhile"}'
+            value: 1
+      - expr: count by (kind, name, namespace, reason, severity) (ALERTS{alertname="SluiceReplayFailed", alertstate="firing"})
+        eval_time: 2h34m
+        exp_samples:
+          - labels: '{severity="warning", reason="WorkerFailed", kind="ReplayJob", namespace="demo", name="meanwhile"}'
+            value: 1
+      - expr: count by (severity) (ALERTS{alertname="SluiceReplayFailed", alertstate="firing"})
+        eval_time: 2h50m
+  - name: 'replays that wait for people, or run without getting on'
+    interval: 1m
+    input_series:
+      - series: 'sluice_object_ready{kind="ReplayJob",namespace="demo",name="waits",reason="AwaitingApproval"}'
+        values: '0x100'
+      - series: 'sluice_object_ready{kind="ReplayJob",namespace="demo",name="stuck",reason="Running"}'
+        values: '0x100'
+      - series: 'sluice_replay_offsets_done{namespace="demo",name="stuck"}'
+        values: '7x100'
+      - series: 'sluice_object_ready{kind="ReplayJob",namespace="demo",name="moves",reason="Running"}'
+        values: '0x100'
+      - series: 'sluice_replay_offsets_done{namespace="demo",name="moves"}'
+        values: '0+9x100'
+    promql_expr_test:
+      - expr: count by (severity) (ALERTS{alertname="SluiceReplayStuck", alertstate="firing"})
+        eval_time: 10m
+      - expr: count by (severity) (ALERTS{alertname="SluiceReplayStuck", alertstate="firing"})
+        eval_time: 55m
+      - expr: count by (kind, name, namespace, reason, severity) (ALERTS{alertname="SluiceReplayStuck", alertstate="firing"})
+        eval_time: 70m
+        exp_samples:
+          - labels: '{severity="warning", reason="Running", kind="ReplayJob", namespace="demo", name="stuck"}'
+            value: 1
+          - labels: '{severity="warning", reason="AwaitingApproval", kind="ReplayJob", namespace="demo", name="waits"}'
+            value: 1
+  - name: 'a replay with gaps of its source in it, one that has held, and one that another replica looks after'
+    interval: 1m
+    input_series:
+      - series: 'sluice_object_ready{kind="ReplayJob",namespace="demo",name="rhythm",reason="Running"}'
+        values: '0x180'
+      - series: 'sluice_replay_offsets_done{namespace="demo",name="rhythm"}'
+        values: '7x40 8x45 9x100'
+      - series: 'sluice_object_ready{kind="ReplayJob",namespace="demo",name="held",reason="Running"}'
+        values: '0x20 stale _x29 0x130'
+      - series: 'sluice_object_ready{kind="ReplayJob",namespace="demo",name="held",reason="Holding"}'
+        values: '_x21 0x29 stale'
+      - series: 'sluice_replay_offsets_done{namespace="demo",name="held"}'
+        values: '7x180'
+      - series: 'sluice_object_ready{kind="ReplayJob",namespace="demo",name="resumed",reason="Running"}'
+        values: '0x20 stale _x29 0x40 stale'
+      - series: 'sluice_object_ready{kind="ReplayJob",namespace="demo",name="resumed",reason="Suspended"}'
+        values: '_x21 0x29 stale'
+      - series: 'sluice_replay_offsets_done{namespace="demo",name="resumed"}'
+        values: '7x180'
+      - series: 'sluice_object_ready{kind="ReplayJob",namespace="demo",name="taken-over",reason="Running",pod="a"}'
+        values: '0x80 stale'
+      - series: 'sluice_object_ready{kind="ReplayJob",namespace="demo",name="taken-over",reason="Running",pod="b"}'
+        values: '_x83 0x100'
+      - series: 'sluice_replay_offsets_done{namespace="demo",name="taken-over",pod="a"}'
+        values: '7x80 stale'
+      - series: 'sluice_replay_offsets_done{namespace="demo",name="taken-over",pod="b"}'
+        values: '_x83 7x100'
+    promql_expr_test:
+      - expr: count by (kind, name, namespace, reason, severity) (ALERTS{alertname="SluiceReplayStuck", alertstate="firing"})
+        eval_time: 75m
+        exp_samples:
+          - labels: '{severity="warning", reason="Running", kind="ReplayJob", namespace="demo", name="taken-over"}'
+            value: 1
+      - expr: count by (kind, name, namespace, reason, severity) (ALERTS{alertname="SluiceReplayStuck", alertstate="firing"})
+        eval_time: 100m
+        exp_samples:
+          - labels: '{severity="warning", reason="Running", kind="ReplayJob", namespace="demo", name="taken-over"}'
+            value: 1
+      - expr: count by (kind, name, namespace, reason, severity) (ALERTS{alertname="SluiceReplayStuck", alertstate="firing"})
+        eval_time: 112m
+        exp_samples:
+          - labels: '{severity="warning", reason="Running", kind="ReplayJob", namespace="demo", name="taken-over"}'
+            value: 1
+          - labels: '{severity="warning", reason="Running", kind="ReplayJob", namespace="demo", name="held"}'
+            value: 1
+      - expr: count by (kind, name, namespace, reason, severity) (ALERTS{alertname="SluiceReplayStuck", alertstate="firing"})
+        eval_time: 150m
+        exp_samples:
+          - labels: '{severity="warning", reason="Running", kind="ReplayJob", namespace="demo", name="rhythm"}'
+            value: 1
+          - labels: '{severity="warning", reason="Running", kind="ReplayJob", namespace="demo", name="taken-over"}'
+            value: 1
+          - labels: '{severity="warning", reason="Running", kind="ReplayJob", namespace="demo", name="held"}'
+            value: 1
+  - name: 'a broken glass is told for an hour, also if the operator is restarted meanwhile, and the next one again'
+    interval: 1m
+    input_series:
+      - series: 'sluice_replay_glass_broken_total{namespace="demo",name="urgent",pod="a"}'
+        values: '_x10 1x20 stale'
+      - series: 'sluice_replay_glass_broken_total{namespace="demo",name="twice",pod="a"}'
+        values: '_x10 1x30 2x160'
+      - series: 'sluice_replay_glass_broken_total{namespace="demo",name="by-another-replica",pod="a"}'
+        values: '1x200'
+      - series: 'sluice_replay_glass_broken_total{namespace="demo",name="by-another-replica",pod="b"}'
+        values: '_x150 1x50'
+    promql_expr_test:
+      - expr: count by (name, namespace, severity) (ALERTS{alertname="SluiceGlassBroken", alertstate="firing", name!="by-another-replica"})
+        eval_time: 9m
+      - expr: count by (name, namespace, severity) (ALERTS{alertname="SluiceGlassBroken", alertstate="firing", name!="by-another-replica"})
+        eval_time: 60m
+        exp_samples:
+          - labels: '{severity="warning", namespace="demo", name="urgent"}'
+            value: 1
+          - labels: '{severity="warning", namespace="demo", name="twice"}'
+            value: 1
+      - expr: count by (name, namespace, severity) (ALERTS{alertname="SluiceGlassBroken", alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - labels: '{severity="warning", namespace="demo", name="twice"}'
+            value: 1
+      - expr: count by (name, namespace, severity) (ALERTS{alertname="SluiceGlassBroken", alertstate="firing"})
+        eval_time: 120m
+      - expr: count by (name, namespace, severity) (ALERTS{alertname="SluiceGlassBroken", alertstate="firing"})
+        eval_time: 160m
+        exp_samples:
+          - labels: '{severity="warning", namespace="demo", name="by-another-replica"}'
+            value: 1
+  - name: 'another replica takes the lead: nothing begins anew'
+    interval: 1m
+    input_series:
+      - series: 'sluice_object_ready{kind="Topic",namespace="demo",name="orders",reason="TooFewBrokers",pod="a"}'
+        values: '0x10 _x60'
+      - series: 'sluice_object_ready{kind="Topic",namespace="demo",name="orders",reason="TooFewBrokers",pod="b"}'
+        values: '_x10 0x60'
+    promql_expr_test:
+      - expr: count by (kind, name, namespace, severity) (ALERTS{alertname="SluiceObjectNotReady", alertstate="firing"})
+        eval_time: 17m
+        exp_samples:
+          - labels: '{severity="warning", kind="Topic", namespace="demo", name="orders"}'
+            value: 1
+  - name: 'a disk that is full in two days is told after an hour, also if another replica goes on measuring it'
+    interval: 1m
+    input_series:
+      - series: 'sluice_disk_size_bytes{namespace="demo",cluster="kafka",broker="1",pod="a"}'
+        values: '100000x60 _x120'
+      - series: 'sluice_disk_free_bytes{namespace="demo",cluster="kafka",broker="1",pod="a"}'
+        values: '57600-20x60 _x120'
+      - series: 'sluice_disk_size_bytes{namespace="demo",cluster="kafka",broker="1",pod="b"}'
+        values: '_x61 100000x119'
+      - series: 'sluice_disk_free_bytes{namespace="demo",cluster="kafka",broker="1",pod="b"}'
+        values: '_x61 56380-20x119'
+    promql_expr_test:
+      - expr: count by (severity) (ALERTS{alertname="SluiceDiskFilling", alertstate="firing"})
+        eval_time: 1h
+      - expr: count by (broker, cluster, namespace, severity) (ALERTS{alertname="SluiceDiskFilling", alertstate="firing"})
+        eval_time: 1h30m
+        exp_samples:
+          - labels: '{severity="warning", broker="1", namespace="demo", cluster="kafka"}'
+            value: 1
+  - name: 'a disk in balance, whose old segments go as new ones come, alarms nobody; one that is nearly full does'
+    interval: 1m
+    input_series:
+      - series: 'sluice_disk_size_bytes{namespace="demo",cluster="kafka",broker="1"}'
+        values: '100000x420'
+      - series: 'sluice_disk_free_bytes{namespace="demo",cluster="kafka",broker="1"}'
+        values: '30000-20x59 30000-20x59 30000-20x59 30000-20x59 30000-20x59 30000-20x59 30000-20x59'
+      - series: 'sluice_disk_size_bytes{namespace="demo",cluster="kafka",broker="2"}'
+        values: '100000x420'
+      - series: 'sluice_disk_free_bytes{namespace="demo",cluster="kafka",broker="2"}'
+        values: '9000x420'
+    promql_expr_test:
+      - expr: count by (broker, cluster, namespace, severity) (ALERTS{alertname="SluiceDiskFilling", alertstate="firing"})
+        eval_time: 6h59m
+        exp_samples:
+          - labels: '{severity="warning", broker="2", namespace="demo", cluster="kafka"}'
+            value: 1
+  - name: 'nobody collects the metrics of the nodes of one cluster, and those of another one come'
+    interval: 1m
+    input_series:
+      - series: 'sluice_disk_size_bytes{namespace="demo",cluster="kafka",broker="1"}'
+        values: '100x40'
+      - series: 'sluice_disk_size_bytes{namespace="demo",cluster="seen",broker="1"}'
+        values: '100x40'
+      - series: 'kafka_server_replicamanager_underreplicatedpartitions{namespace="demo",cluster="seen",broker="1"}'
+        values: '0x40'
+    promql_expr_test:
+      - expr: count by (severity) (ALERTS{alertname="SluiceKafkaMetricsMissing", alertstate="firing"})
+        eval_time: 10m
+      - expr: count by (cluster, namespace, severity) (ALERTS{alertname="SluiceKafkaMetricsMissing", alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - labels: '{severity="warning", namespace="demo", cluster="kafka"}'
+            value: 1

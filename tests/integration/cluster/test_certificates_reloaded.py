@@ -1,0 +1,113 @@
+"""Two real brokers get new certificates and CAs while they run, from an operator that is killed again and again."""
+
+from __future__ import annotations
+
+import asyncio
+from datetime import UTC, datetime, timedelta
+from itertools import count
+from pathlib import Path
+
+import pytest
+from confluent_kafka import Producer
+
+from e2e.support.waiting import PATIENCE
+from sluice.api.certificates import Subject
+from sluice.api.objects import parse
+from sluice.cli.rotate_cluster import rotate
+from sluice.journal.audit import Audit
+from sluice.kafka.errors import KafkaUnreachableError
+from sluice.kafka.settings import ConnectionSettings
+from sluice.plan.kafka_types import NewTopic
+from tests.integration.support.cluster_world import Killed, World, world
+from tests.integration.support.loopback import Loopback
+from tests.integration.support.made_nodes import made_cluster
+from tests.integration.support.world import eventually
+from tests.support.certificates import issuer_among
+from tests.support.configured_kafka import running_cluster
+from tests.support.librdkafka import librdkafka_config
+
+__all__ = ["world"]
+
+SIZE = {"storage": {"size": "1Gi"}, "replicas": 1}
+SPEC = {
+    "keys": {"caOverlap": "10s"},
+    "probe": {"enabled": False},
+    "config": {"transaction.state.log.num.partitions": "2"},
+    "nodePools": [
+        {"name": "nodes", "roles": ["controller", "broker"], **SIZE},
+        {"name": "more", "roles": ["broker"], **SIZE},
+    ],
+    "listeners": [
+        {"name": "tls", "port": 9093, "type": "NodePort", "advertisedHost": "127.0.0.1"},
+        {"name": "scram", "port": 9094, "authentication": "SCRAM-SHA-512"},
+    ],
+}
+
+
+def write_transaction(settings: ConnectionSettings) -> None:
+    """To both brokers: one of them has to ask the other, over connections that it opens only now."""
+    producer = Producer({**librdkafka_config(settings), "transactional.id": "after", "transaction.timeout.ms": 600_000})
+    producer.init_transactions(PATIENCE)
+    producer.begin_transaction()
+    for partition in (0, 1):
+        producer.produce("bills", b"bill", partition=partition)
+    producer.commit_transaction(PATIENCE)
+
+
+@pytest.mark.usefixtures("patient")
+async def test_brokers_take_new_certificates_and_cas_wherever_the_operator_dies(world: World, tmp_path: Path) -> None:
+    await world.apply(**SPEC)
+    await world.look()
+    kafka = await made_cluster(world, tmp_path, "nobody")
+    way, pods = Loopback(world, kafka), world.revisions()
+    world.connect, world.shake = way.connect, way.shake_hands
+    former, former_of_clients = await way.authority("cluster-ca"), await way.authority("clients-ca")
+    subjects = [Subject.CERTIFICATES, Subject.CA, Subject.CLIENTS_CA]
+    with running_cluster(kafka):
+        asking = asyncio.create_task(
+            rotate(world.outside, parse(await world.body()), subjects, "drill", 480, wait=True)
+        )
+        allowed = count(1)
+        while not asking.done():
+            await world.context.clusters.close()
+            world.restart_operator()
+            world.now = max(world.now + timedelta(seconds=1), datetime.now(UTC))
+            world.fence_after = world.writes + next(allowed)
+            try:
+                await world.look()
+                allowed = count(1)
+            except Killed:
+                pass
+            await way.mount()
+            trusted = (await way.secret("ca-cert"))["ca.crt"]
+            for shown in await way.handshakes(9093, await way.authority("clients-issuer")):
+                assert shown.failure == ""
+                assert issuer_among(shown.certificate or "", trusted) is not None
+        assert (asking.result(), world.revisions()) == (0, pods)
+
+        world.fence_after = None
+        await world.look()
+        new = await way.authority("cluster-ca")
+        assert (await way.secret("ca-cert"))["ca.crt"] == new.cert_pem != former.cert_pem
+        for port, authority in ((9091, new), (9093, former_of_clients), (9094, new)):
+            for shown in await way.handshakes(port, authority):
+                assert (shown.failure, issuer_among(shown.certificate or "", new.cert_pem)) == ("", new.cert_pem)
+        assert all(shown.failure for shown in await way.handshakes(9091, former))
+
+        admin = await world.context.clusters.admin_of(world.key)
+        await admin.create_topics([NewTopic("bills", 2, 2)])
+        await asyncio.to_thread(write_transaction, admin.settings)
+        assert not any(
+            one.overridden for key, one in (await admin.describe_broker_configs([0]))[0].items() if "ssl" in key
+        )
+
+        async def audited() -> bool:  # a look that finds the new topic without a leader leaves the rest to the next
+            await world.look()
+            try:
+                entries = await Audit(await world.context.clusters.admin_of(world.key), world.fence).read()
+            except KafkaUnreachableError:
+                return False
+            return {entry["keys"] for entry in entries} == {subject.value for subject in subjects}
+
+        await eventually(audited)
+        await world.context.clusters.close()

@@ -1,0 +1,115 @@
+"""Nodes get the classes for logins by one roll, and keep them; on a real API server, with played pods and Kafka."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from datetime import timedelta
+from itertools import count
+from unittest.mock import AsyncMock
+
+import pytest
+
+from sluice.api.base import API_VERSION
+from sluice.kafka.errors import KafkaUnreachableError
+from sluice.plan.cluster.broker_config import has_logins
+from tests.integration.support.cluster_world import Killed, World, world
+
+__all__ = ["world"]
+
+
+async def with_classes(world: World) -> list[bool]:
+    """Of each pod, whether its configuration has them."""
+    files = {body["metadata"]["name"]: body["data"] for body in await world.list("ConfigMap")}
+    return [
+        any(
+            has_logins(files[volume["configMap"]["name"]].get("server.properties", ""))
+            for volume in pod["spec"]["volumes"]
+            if volume.get("configMap", {}).get("name") in files
+        )
+        for pod in await world.list("Pod")
+    ]
+
+
+async def test_logins_begin_when_the_last_node_understands_them_and_outlast_the_field(world: World) -> None:
+    await world.apply()
+    assert "logins" not in (await world.settle())["status"]
+    assert await with_classes(world) == [False] * 3
+
+    await world.apply(keys={})
+    world.most_down = 0
+    for _ in range(40):
+        world.restart_operator()
+        await world.look()
+        if (await world.body())["status"].get("logins"):
+            break
+    assert await with_classes(world) == [True] * 3
+    status = (await world.body())["status"]
+    assert (status["logins"], status["upgrade"]["phase"], world.most_down) == (True, "Complete", 1)
+
+    await world.look()
+    await world.settle()
+    revisions = world.revisions()
+    await world.apply(keys={"users": {"passwordLifetime": "30d"}})
+    await world.settle()
+    await world.apply()
+    assert (await world.settle())["status"]["logins"]
+    assert "spec.keys was removed, but nodes keep Sluice's Java classes" in (await world.ready())["message"]
+    assert world.revisions() == revisions
+
+
+async def test_the_first_keys_restart_each_node_twice_and_then_only_another_quorum_ca_does_once(
+    world: World, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    pods: set[str] = set()
+
+    async def look_and_die_at_every_write() -> None:
+        """Each operator gets one write done; more only where the next one repeats it."""
+        for deaths in count():
+            world.restart_operator()
+            world.writes, world.fence_after = 0, 1 + deaths // 10
+            with suppress(Killed):
+                await world.look()
+                world.fence_after = None
+                return
+            await world.play_kubelet()
+            pods.update(world.revisions().values())
+
+    async def restarts_until_at_rest() -> int:
+        pods.clear()
+        pods.update(world.revisions().values())
+        for _ in range(40):
+            await look_and_die_at_every_write()
+            pods.update(world.revisions().values())
+            status = (await world.body())["status"]
+            busy = any("underWay" in one for one in status.get("keys", {}).values())
+            if "keys" in status and not busy and (await world.ready())["status"] == "True":
+                return len(pods) - 3
+        raise AssertionError(f"not at rest: {status}")
+
+    await world.apply()
+    await world.settle()
+    await world.apply(keys={})
+    assert await restarts_until_at_rest() == 6
+
+    world.now += timedelta(days=300)
+    before = (await world.body())["status"]["keys"]
+    assert await restarts_until_at_rest() == 0
+    assert (await world.body())["status"]["keys"]["certificates"]["since"] > before["certificates"]["since"]
+
+    no_audit_log = AsyncMock(side_effect=KafkaUnreachableError("it is played"))
+    monkeypatch.setattr("sluice.engine.cluster.keys.reload.keep_others_out", no_audit_log)
+    request = {"metadata": {"annotations": {"sluice.dev/rotate-quorum-ca": "now"}}}
+    await world.outside.patch(API_VERSION, "MessagingCluster", world.namespace, "demo", request)
+    assert await restarts_until_at_rest() == 3
+    assert world.most_down == 1
+
+
+async def test_a_roll_that_is_taken_back_hands_out_no_logins(world: World) -> None:
+    await world.apply()
+    await world.settle()
+    await world.apply(keys={})
+    while not any(await with_classes(world)):
+        await world.look()
+    await world.apply()
+    assert "logins" not in (await world.settle())["status"]
+    assert await with_classes(world) == [False] * 3

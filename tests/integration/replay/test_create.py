@@ -1,0 +1,76 @@
+"""``kubectl sluice replay create`` finds out by dry runs what it may not ask Kafka for, and leaves none behind."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import sys
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import pytest
+
+from sluice.api.base import API_VERSION
+from sluice.api.objects import key_of
+from tests.integration.replay.test_rewind import consumed
+from tests.integration.support.replay_world import with_replays
+from tests.integration.support.world import World, world
+from tests.support.kafka import KafkaCluster
+
+KIND = "ReplayJob"
+
+
+@pytest.fixture
+async def here(kubeconfig: Path, kafka: KafkaCluster) -> AsyncIterator[World]:
+    """A namespace with a Kafka of one broker, and an operator that looks at every ReplayJob."""
+    async with world(kubeconfig, kafka) as made:
+        with_replays(made)
+        operator = asyncio.create_task(_look_after_all(made))
+        yield made
+        operator.cancel()
+        with contextlib.suppress(asyncio.CancelledError):
+            await operator
+
+
+async def _look_after_all(here: World) -> None:
+    while True:
+        for body in await here.kube.list(API_VERSION, KIND, here.namespace):
+            await here.reconcile(key_of(body))
+        await asyncio.sleep(0.1)
+
+
+async def create(here: World, kubeconfig: Path, *flags: str) -> tuple[int, str]:
+    """Run the command as a script does; its exit code, and what it says."""
+    command = [str(Path(sys.executable).parent / "kubectl-sluice"), "-n", here.namespace, "replay", "create", "job"]
+    process = await asyncio.create_subprocess_exec(
+        *command,
+        "--cluster",
+        "demo",
+        *flags,
+        env={**os.environ, "KUBECONFIG": str(kubeconfig)},
+        stdin=asyncio.subprocess.DEVNULL,
+        stdout=asyncio.subprocess.PIPE,
+        stderr=asyncio.subprocess.STDOUT,
+    )
+    output, _ = await process.communicate()
+    assert process.returncode is not None
+    return process.returncode, output.decode()
+
+
+async def names(here: World) -> list[str]:
+    return [body["metadata"]["name"] for body in await here.kube.list(API_VERSION, KIND, here.namespace)]
+
+
+async def test_numbers_that_are_no_offsets_and_records_that_would_be_skipped_need_a_word(
+    here: World, kafka: KafkaCluster, kubeconfig: Path
+) -> None:
+    name = await consumed(here, kafka)  # offset 4 of 5
+    for flags in (("--rewind", name, "--to"), ("--source", name, "--target", f"{name}-again", "--from")):
+        code, said = await create(here, kubeconfig, *flags, "1706745600000")
+        assert (code, f"write {flags[-1]} 2024-02-01T00:00:00Z for the time" in said) == (2, True), said
+    code, said = await create(here, kubeconfig, "--rewind", name, "--to", "Latest")
+    assert (code, f"skips up to 1 record that it hasn't read: 1 in {name}" in said) == (1, True), said
+    assert await names(here) == []
+    code, said = await create(here, kubeconfig, "--rewind", name, "--to", "2")
+    assert (code, await names(here)) == (0, ["job"]), said

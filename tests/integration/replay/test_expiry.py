@@ -1,0 +1,117 @@
+"""Suspended replays whose positions expire in Kafka or are reset, and those whose positions are kept from it.
+
+Nothing waits for `offsets.retention.minutes`: positions are committed again, as they are, by the request of clients of
+before Kafka 2.1, which says how long they are to be kept. Kafka removes them as it does all others.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import subprocess
+from collections.abc import AsyncIterator
+from datetime import timedelta
+from pathlib import Path
+
+import pytest
+
+from sluice.api.objects import Key
+from sluice.journal.positions import read_places
+from tests.integration.support.expiry import expire, gone
+from tests.integration.support.replay import outcome
+from tests.integration.support.replay_midway import COUNT, annotate, begun, in_the_middle, stopped, whole
+from tests.integration.support.replay_world import apply, pod, run_of, started, until, with_replays
+from tests.integration.support.world import World, world
+from tests.support.kafka import KafkaCluster, java
+
+
+@pytest.fixture
+async def there(kubeconfig: Path, forgetful: KafkaCluster) -> AsyncIterator[World]:
+    """A namespace with that cluster."""
+    async with world(kubeconfig, forgetful) as made:
+        with_replays(made)
+        yield made
+
+
+async def suspended(here: World, kafka: KafkaCluster, folder: Path) -> tuple[Key, str, str]:
+    """A replay that was suspended in the middle, whose worker has stopped."""
+    key, replay, source, target = await begun(here, kafka, folder)
+    worker = await in_the_middle(replay)
+    await annotate(here, key, "suspend", "one")
+    await here.settle(key)
+    worker.terminate()
+    await asyncio.to_thread(outcome, worker)
+    await until(here, key, "Suspended")
+    await here.settle(key)
+    return key, source, target
+
+
+async def test_positions_that_expire_while_no_operator_runs_end_it_and_the_rest_is_copied_as_documented(
+    there: World, forgetful: KafkaCluster, tmp_path: Path
+) -> None:
+    """See "PositionLost" in docs/guides/replay-troubleshooting.md."""
+    key, source, target = await suspended(there, forgetful, tmp_path / "one")
+    copied, (_, group) = await whole(forgetful, target), run_of(there, key)
+    assert 0 < len(copied) < COUNT
+    await expire(there.admin, group, await read_places(there.admin, group), 1)
+    await gone(there.admin, group)
+    await annotate(there, key, "resume", "two")
+    status = await until(there, key, "Failed", restart=True)
+    assert await there.condition(key, "Failed") == ("True", "PositionLost")
+    assert "partition 0 is gone: it expired, or somebody reset" in status["conditions"][0]["message"]
+    assert await stopped(there, key)
+    await there.delete(key)
+    await there.settle(key)
+    again = await apply(there, source, target)
+    await until(there, again, "Failed", restart=True)
+    assert await there.condition(again, "Failed") == ("True", "PositionLost")
+    assert await whole(forgetful, target) == copied
+    (frozen,), (reached,) = status["plan"]["partitions"], status["progress"]["positions"]
+    left = {"partition": 0, "from": {"offset": reached}, "to": {"offset": frozen["end"]}}
+    rest = await there.apply(
+        "ReplayJob",
+        "rest",
+        {"source": {"topic": source, "range": {"partitions": [0], "overrides": [left]}}, "target": {"topic": target}},
+    )
+    await started(there, rest)
+    code, summary = await asyncio.to_thread((await pod(there, rest, tmp_path / "two", forgetful)).run)
+    assert (code, summary["records"]) == (0, COUNT - len(copied)), summary
+    await until(there, rest, "Completed")
+    assert await whole(forgetful, target) == await whole(forgetful, source)
+
+
+async def test_positions_that_somebody_resets_with_those_of_all_groups_end_it_and_dont_pass_for_copied(
+    there: World, forgetful: KafkaCluster, tmp_path: Path
+) -> None:
+    key, _, target = await suspended(there, forgetful, tmp_path / "one")
+    copied, reached = await whole(forgetful, target), (await there.status(key))["progress"]["positions"]
+    tool = "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand"
+    reset = ["--reset-offsets", "--all-groups", "--all-topics", "--to-latest", "--execute"]
+    command = [*java(forgetful.version), tool, "--bootstrap-server", forgetful.bootstrap, *reset]
+    done = await asyncio.to_thread(subprocess.run, command, capture_output=True, text=True)
+    assert run_of(there, key)[1] in done.stdout, done
+    await annotate(there, key, "resume", "two")
+    status = await until(there, key, "Failed")
+    assert await there.condition(key, "Failed") == ("True", "PositionLost")
+    assert status["progress"]["positions"] == reached
+    assert await whole(forgetful, target) == copied
+
+
+async def test_an_operator_that_runs_keeps_them_from_it_however_long_it_rests(
+    there: World, forgetful: KafkaCluster, tmp_path: Path
+) -> None:
+    key, source, target = await suspended(there, forgetful, tmp_path / "one")
+    _, group = run_of(there, key)
+    copied = await read_places(there.admin, group)
+    for name in (group, other := f"{group}-other"):
+        await expire(there.admin, name, copied, 10_000)
+    places = await read_places(there.admin, group)  # without the leader's epoch, which the old request doesn't know
+    there.now += timedelta(minutes=11)
+    await there.settle(key)
+    await gone(there.admin, other)  # which was committed later
+    assert await read_places(there.admin, group) == places
+    await annotate(there, key, "resume", "two")
+    await until(there, key, "Running")
+    code, summary = await asyncio.to_thread((await pod(there, key, tmp_path / "two", forgetful)).run)
+    assert (code, summary["records"]) == (0, COUNT), summary
+    await until(there, key, "Completed")
+    assert await whole(forgetful, target) == await whole(forgetful, source)

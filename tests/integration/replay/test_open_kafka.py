@@ -1,0 +1,184 @@
+"""Replays on a Kafka of others that allows everybody where there are no ACLs: nobody else notices them."""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+from collections.abc import AsyncIterator, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+import pytest
+from confluent_kafka import Consumer, KafkaException, Producer
+
+from sluice.engine.replay.credentials.grant import OPEN
+from sluice.kafka.settings import ConnectionSettings
+from sluice.plan.kafka_types import AclBinding
+from tests.integration.support.replay import fill
+from tests.integration.support.replay_midway import whole
+from tests.integration.support.replay_world import pod, started, topics, until, with_replays
+from tests.integration.support.world import World, eventually, world
+from tests.support.kafka import KafkaCluster, start_cluster
+from tests.support.librdkafka import librdkafka_config
+
+COUNT = 2_000
+PASSWORDS = {"admin": "secret", "shop": "of-the-shop"}
+
+
+@pytest.fixture(scope="module")
+def kafka_of_others(tmp_path_factory: pytest.TempPathFactory) -> Iterator[KafkaCluster]:
+    """Nobody is a super user, Sluice's own login neither."""
+    config = {
+        "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        "allow.everyone.if.no.acl.found": "true",
+    }
+    folder = tmp_path_factory.mktemp("open") / "cluster"
+    with start_cluster(folder, config=config, tls=True, scram=PASSWORDS) as cluster:
+        yield cluster
+
+
+@pytest.fixture
+async def here(kubeconfig: Path, kafka_of_others: KafkaCluster) -> AsyncIterator[World]:
+    """A namespace with that cluster, where Sluice logs in by a password."""
+    spec = {
+        "external": {
+            "bootstrapServers": kafka_of_others.bootstrap_of("SCRAM").split(","),
+            "tls": {"caSecretRef": {"name": "trust", "key": "ca.crt"}},
+            "authentication": {"type": "SCRAM-SHA-512", "secretName": "login"},
+        }
+    }
+    async with world(kubeconfig, kafka_of_others, spec, connects=True) as made:
+        assert kafka_of_others.ca is not None
+        await made.make_secret("trust", {"ca.crt": kafka_of_others.ca.ca_pem})
+        await made.make_secret("login", {"username": "admin", "password": PASSWORDS["admin"]})
+        with_replays(made)
+        yield made
+
+
+class Shop:
+    """Another user, who writes to a topic and reads it in a group, all the time."""
+
+    def __init__(self, kafka: KafkaCluster, topic: str, group: str) -> None:
+        assert kafka.ca is not None
+        settings = ConnectionSettings(
+            tuple(kafka.bootstrap_of("SCRAM").split(",")),
+            tls=True,
+            ca_pem=kafka.ca.ca_pem,
+            sasl_mechanism="SCRAM-SHA-512",
+            username="shop",
+            password=PASSWORDS["shop"],
+        )
+        login = librdkafka_config(settings)
+        self._topic = topic
+        self._producer = Producer({**login, "linger.ms": 0})
+        self._consumer = Consumer({**login, "group.id": group, "auto.offset.reset": "earliest"})
+        self._ends = threading.Event()
+        self._threads = [threading.Thread(target=work) for work in (self._write, self._read)]
+        self.refused: list[str] = []
+        self.written = self.committed = 0
+
+    def _delivered(self, error: Any, _: Any) -> None:
+        if error is None:
+            self.written += 1
+        else:
+            self.refused.append(f"write: {error}")
+
+    def _write(self) -> None:
+        while not self._ends.wait(0.01):
+            self._producer.produce(self._topic, key=b"live", value=b"x", partition=0, on_delivery=self._delivered)
+            self._producer.poll(0)
+        self._producer.flush(30)
+
+    def _read(self) -> None:
+        self._consumer.subscribe([self._topic])
+        while not self._ends.is_set():
+            try:
+                message = self._consumer.poll(0.1)
+                if message is not None and message.error() is None:
+                    self._consumer.commit(message, asynchronous=False)
+                    self.committed += 1
+                elif message is not None:
+                    self.refused.append(f"read: {message.error()}")
+            except KafkaException as error:
+                self.refused.append(f"commit: {error}")
+        self._consumer.close()
+
+    @contextmanager
+    def open(self) -> Iterator[None]:
+        """Open for business."""
+        for thread in self._threads:
+            thread.start()
+        try:
+            yield
+        finally:
+            self._ends.set()
+            for thread in self._threads:
+                thread.join()
+
+    async def goes_on(self) -> None:
+        """Until it has written and committed more."""
+        written, committed = self.written, self.committed
+
+        async def more() -> bool:
+            return bool(self.refused) or (self.written >= written + 20 and self.committed > committed)
+
+        await eventually(more, 60)
+        assert not self.refused
+
+
+def acl(topic: str, user: str) -> AclBinding:
+    return AclBinding("Topic", topic, "Literal", f"User:{user}", "*", "All", "Allow")
+
+
+@pytest.mark.parametrize("guarded", [False, True])
+async def test_a_replay_locks_nobody_out(
+    here: World, kafka_of_others: KafkaCluster, tmp_path: Path, guarded: bool
+) -> None:
+    """``guarded``: the target has ACLs of others, so that the replay's workers need some there."""
+    source, target = await topics(here, 1)
+    await asyncio.to_thread(fill, kafka_of_others, source, COUNT)
+    theirs = {acl(target, user) for user in ("ANONYMOUS", "admin")} if guarded else set()
+    await here.admin.create_acls(sorted(theirs))
+    shop, group = Shop(kafka_of_others, source, f"billing-{here.namespace}"), f"billing-{here.namespace}"
+    with shop.open():
+        await shop.goes_on()
+        pace = {"holdWhile": {"consumerGroup": {"group": group, "topics": [source], "lagAbove": 10**9}}}
+        spec = {"source": {"topic": source}, "target": {"topic": target}, "pace": pace}
+        key = await here.apply("ReplayJob", "replay", spec)
+        await started(here, key)
+        assert OPEN in (await here.status(key))["plan"]["warnings"]
+        ours = await here.admin.describe_acls() - theirs
+        assert {one.name for one in ours} == ({target} if guarded else set())
+        await shop.goes_on()
+        replay = await pod(here, key, tmp_path, kafka_of_others)
+        code, summary = await asyncio.to_thread(replay.run)
+        assert code == 0, summary
+        await until(here, key, "Completed")
+        await shop.goes_on()
+        await here.delete(key)
+        await here.settle(key)
+        await shop.goes_on()
+    assert await here.admin.describe_acls() == theirs
+    await here.admin.delete_acls(sorted(theirs))
+    copied = await whole(kafka_of_others, target)
+    assert len(copied) >= COUNT
+    assert copied == (await whole(kafka_of_others, source))[: len(copied)]
+
+
+async def test_a_user_whose_acls_are_the_first_ones_says_whom_they_lock_out(here: World) -> None:
+    orders, _ = await topics(here, 1)
+    rights = {"resource": "Topic", "name": orders, "operations": ["Read"]}
+    user = {"userName": here.namespace, "authentication": "SCRAM-SHA-512", "acls": [rights]}
+    key = await here.apply("User", "reader", user)
+    await here.settle(key)
+    (ready,) = [one for one in (await here.status(key))["conditions"] if one["type"] == "Ready"]
+    assert ready["status"] == "True"
+    assert f"only this User has ACLs on Topic {orders}, so all other clients are refused there" in ready["message"]
+    await here.admin.create_acls([acl(orders, "shop")])
+    await here.settle(key)
+    (ready,) = [one for one in (await here.status(key))["conditions"] if one["type"] == "Ready"]
+    assert not ready.get("message")
+    await here.delete(key)
+    await here.settle(key)
+    await here.admin.delete_acls([acl(orders, "shop")])

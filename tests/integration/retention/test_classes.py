@@ -1,0 +1,190 @@
+"""Retention classes on a real Kafka with short times: a floor is one, a ceiling is one, and the report says so."""
+
+from __future__ import annotations
+
+import asyncio
+import csv
+import io
+import time
+from collections.abc import AsyncIterator, Iterator
+from pathlib import Path
+from typing import Any, Final
+
+import pytest
+import yaml
+from confluent_kafka import KafkaError, Message, Producer
+
+from sluice.engine.runtime.errors import UserError
+from sluice.plan.kafka_types import TopicPartition
+from tests.integration.external.test_import import sluice
+from tests.integration.support.guides import text_of
+from tests.integration.support.world import CLUSTER, World, world
+from tests.support.docs import blocks
+from tests.support.kafka import KafkaCluster, start_cluster
+
+QUICK: Final = {
+    "log.retention.check.interval.ms": "500",
+    "log.segment.delete.delay.ms": "500",
+    "log.initial.task.delay.ms": "100",
+}
+AT_MOST: Final = 10.0
+AT_LEAST: Final = 5.0
+CLASSES: Final = [
+    {"name": "personal", "keep": "2s", "atMost": "10s"},
+    {"name": "payments", "keep": "7s", "atLeast": "5s"},
+]
+
+
+@pytest.fixture(scope="module")
+def quick(tmp_path_factory: pytest.TempPathFactory) -> Iterator[KafkaCluster]:
+    """A broker that looks for old segments all the time."""
+    with start_cluster(tmp_path_factory.mktemp("quick") / "cluster", config=QUICK) as cluster:
+        yield cluster
+
+
+@pytest.fixture
+async def here(kubeconfig: Path, quick: KafkaCluster) -> AsyncIterator[World]:
+    """A namespace whose cluster has classes."""
+    async with world(kubeconfig, quick, with_classes(quick, CLASSES)) as made:
+        yield made
+
+
+def with_classes(kafka: KafkaCluster, classes: list[dict[str, str]]) -> dict[str, Any]:
+    return {"external": {"bootstrapServers": kafka.bootstrap.split(",")}, "retention": {"classes": classes}}
+
+
+class Writer:
+    """Writes records, and knows when each was acknowledged."""
+
+    def __init__(self, kafka: KafkaCluster, topic: str) -> None:
+        self._producer = Producer({"bootstrap.servers": kafka.bootstrap, "linger.ms": 0})
+        self._topic = topic
+        self.written: dict[int, float] = {}
+        self.errors: list[KafkaError] = []
+
+    def write(self, shift: float = 0.0) -> None:
+        """Write a record whose timestamp is so many seconds ahead, or back."""
+        self._producer.produce(
+            self._topic, b"value", timestamp=int((time.time() + shift) * 1000), on_delivery=self._delivered
+        )
+        assert self._producer.flush(20) == 0
+
+    def write_for(self, seconds: float, shift: float) -> None:
+        """Write all the time, every other record with a timestamp ahead."""
+        end = time.monotonic() + seconds
+        while time.monotonic() < end:
+            self.write()
+            self.write(shift)
+            time.sleep(0.05)
+
+    def _delivered(self, error: KafkaError | None, message: Message) -> None:
+        if error is not None:
+            self.errors.append(error)
+        else:
+            offset = message.offset()
+            assert offset is not None
+            self.written[offset] = time.monotonic()
+
+
+async def first(here: World, topic: str) -> int:
+    """The first offset that can be read."""
+    place = TopicPartition(topic, 0)
+    return (await here.admin.earliest_offsets([place]))[place]
+
+
+async def test_no_record_can_be_read_after_the_ceiling_though_others_are_written_all_the_time(
+    here: World, quick: KafkaCluster
+) -> None:
+    classed = await here.apply("Topic", "people", {"replicas": 1, "retention": {"class": "personal"}})
+    plain = await here.apply("Topic", "plain", {"replicas": 1, "config": {"retention.ms": "2000"}})
+    await here.settle(classed, plain)
+    key = "message.timestamp.after.max.ms"
+    ahead = int((await here.admin.describe_topic_configs({"people": [key]}))["people"][key].value or 0) / 1000
+    assert ahead > 1
+    people, others = Writer(quick, "people"), Writer(quick, "plain")
+    writing = [
+        asyncio.create_task(asyncio.to_thread(one.write_for, 1.6 * AT_MOST, ahead - 0.5)) for one in (people, others)
+    ]
+    oldest = 0.0
+    while not all(task.done() for task in writing):
+        asked = time.monotonic()
+        offset = await first(here, "people")
+        if offset in people.written:
+            oldest = max(oldest, asked - people.written[offset])
+        await asyncio.sleep(0.05)
+    assert not people.errors
+    assert 2 < oldest <= AT_MOST
+    # With the same retention.ms alone, Kafka has deleted nothing: each segment has new records.
+    assert await first(here, "plain") == 0
+
+
+async def test_every_record_stays_as_long_as_the_floor_says_or_its_producer_gets_an_error(
+    here: World, quick: KafkaCluster
+) -> None:
+    key = await here.apply("Topic", "paid", {"replicas": 1, "retention": {"class": "payments"}})
+    await here.settle(key)
+    # What others change for the whole cluster doesn't reach the topic.
+    await here.admin.alter_broker_configs({"log.retention.bytes": "1", "log.retention.ms": "1"})
+    try:
+        writer = Writer(quick, "paid")
+        writer.write(-60)
+        assert [error.code() for error in writer.errors] == [KafkaError.INVALID_TIMESTAMP]
+        writer.write(-1.5)
+        [(offset, written)] = writer.written.items()
+        while await first(here, "paid") <= offset:
+            assert time.monotonic() < written + 30
+            await asyncio.sleep(0.05)
+        assert time.monotonic() - written >= AT_LEAST
+    finally:
+        await here.admin.alter_broker_configs({"log.retention.bytes": None, "log.retention.ms": None})
+
+
+async def test_the_guides_classes_can_be_applied_reported_and_lowered(
+    here: World, kubeconfig: Path, quick: KafkaCluster
+) -> None:
+    parts = [part for block in blocks(text_of("retention.md"), "yaml") for part in yaml.safe_load_all(block)]
+    body = next(part for part in parts if part["kind"] == "Topic")
+    first_classes, lowered = [part["spec"]["retention"]["classes"] for part in parts if part["kind"] != "Topic"]
+    cluster = await here.apply("MessagingCluster", CLUSTER, with_classes(quick, first_classes))
+    spec, name = {**body["spec"], "replicas": 1}, f"{here.namespace}-invoices"
+    await here.settle(await here.apply("Topic", "invoices", {**spec, "topicName": name}))
+    standard = {"replicas": 1, "topicName": f"{here.namespace}-orders", "retention": {"class": "standard"}}
+    orders = await here.apply("Topic", "orders", standard)
+    await here.settle(orders)
+
+    command = asyncio.create_task(sluice(kubeconfig, "retention", "report", CLUSTER, "-n", here.namespace, "-o", "csv"))
+    while not command.done():
+        await here.reconcile(cluster)
+        await asyncio.sleep(0.2)
+    code, output, errors = await command
+    assert (code, errors) == (0, "")
+    row = {row["topic"]: row for row in csv.DictReader(io.StringIO(output))}[name]
+    assert (row["class"], row["keeps"]) == ("payments", "400d")
+    assert row["promisedUntil"]
+
+    await asyncio.to_thread(Writer(quick, f"{here.namespace}-orders").write)
+    [of] = lowered
+    without = {key: value for key, value in of.items() if key != "allowShorterKeep"}
+    await here.apply("MessagingCluster", CLUSTER, with_classes(quick, [without, *first_classes[1:]]))
+    assert isinstance((await here.reconcile(orders))[orders], UserError)
+    await here.reconcile(cluster)
+    told = next(one["message"] for one in (await here.status(cluster))["conditions"] if one["type"] == "Ready")
+    assert f"Topic {here.namespace}/orders keeps records for longer than 3d" in told
+    assert "set allowShorterKeep: 3d" in told
+    await here.apply("MessagingCluster", CLUSTER, with_classes(quick, [of, *first_classes[1:]]))
+    await here.settle(orders)
+    assert (await here.status(orders))["retention"]["keep"] == "3d"
+
+
+async def test_a_record_from_before_the_class_that_is_dated_far_ahead_is_named(
+    here: World, quick: KafkaCluster
+) -> None:
+    config = {"retention.ms": "2000", "message.timestamp.after.max.ms": str(2**62)}
+    key = await here.apply("Topic", "ahead", {"replicas": 1, "config": config})
+    await here.settle(key)
+    await asyncio.to_thread(Writer(quick, "ahead").write, 86_400)
+    await here.apply("Topic", "ahead", {"replicas": 1, "retention": {"class": "personal"}})
+    await here.reconcile(key)
+    [ceiling] = [one for one in (await here.status(key))["conditions"] if one["type"] == "CeilingKept"]
+    assert ceiling["status"] == "False"
+    assert f"offset 0 of {TopicPartition('ahead', 0)}" in ceiling["message"]

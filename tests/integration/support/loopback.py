@@ -1,0 +1,56 @@
+"""Real brokers on loopback, as the operator of a world reaches them."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import UTC, datetime
+
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.handshake import Handshake, shake_hands
+from sluice.kafka.settings import ConnectionSettings
+from sluice.kube import pki
+from sluice.kube.pki import KeyPair
+from sluice.manifests import labels, node_files
+from sluice.manifests.metadata import decode
+from tests.integration.support.cluster_world import World
+from tests.support.configured_kafka import RunningCluster
+
+LISTENERS = {9091: "REPLICATION", 9093: "TLS", 9094: "SCRAM"}
+
+
+class Loopback:
+    """The way from the operator to the brokers, and the kubelet's part."""
+
+    def __init__(self, world: World, kafka: RunningCluster) -> None:
+        self.world, self.kafka = world, kafka
+
+    def settings(self, settings: ConnectionSettings) -> ConnectionSettings:
+        servers = tuple(f"127.0.0.1:{node.ports['REPLICATION']}" for node in self.kafka.nodes.values())
+        return replace(settings, bootstrap_servers=servers)
+
+    def connect(self, settings: ConnectionSettings) -> KafkaAdmin:
+        return KafkaAdmin(self.settings(settings), fence=self.world.fence)
+
+    async def shake_hands(self, host: str, port: int, cert_pem: str, key_pem: str) -> Handshake:
+        node = self.kafka.nodes[int(host.split("-")[2])]
+        return await shake_hands("127.0.0.1", node.ports[LISTENERS[port]], cert_pem, key_pem)
+
+    async def secret(self, name: str) -> dict[str, str]:
+        return decode(await self.world.outside.get("v1", "Secret", self.world.namespace, f"demo-{name}"))
+
+    async def authority(self, name: str) -> KeyPair:
+        data = await self.secret(name)
+        return KeyPair(data["ca.crt"], data["ca.key"])
+
+    async def mount(self) -> None:
+        part = {labels.PART: node_files.LISTENERS_PART}
+        for body in await self.world.outside.list("v1", "Secret", self.world.namespace, part):
+            node = self.kafka.nodes[int(body["metadata"]["labels"][labels.NODE_ID])]
+            for file, text in decode(body).items():
+                if (path := node.folder / "listeners" / file).read_text() != text:
+                    path.with_suffix(".new").write_text(text)
+                    path.with_suffix(".new").replace(path)
+
+    async def handshakes(self, port: int, authority: KeyPair) -> list[Handshake]:
+        pair = pki.issue(authority, "test", (), datetime.now(UTC))
+        return [await self.shake_hands(f"demo-n-{id}", port, pair.cert_pem, pair.key_pem) for id in self.kafka.nodes]

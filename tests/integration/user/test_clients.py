@@ -1,0 +1,275 @@
+"""Rotation on an external Kafka, restarts of clients, and the search for keys and passwords outside of Secrets."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from datetime import timedelta
+from pathlib import Path
+from typing import Any
+
+import pytest
+from confluent_kafka import Consumer
+
+from e2e.cluster.embedded import binaries
+from e2e.support.waiting import PATIENCE
+from sluice.api.base import API_VERSION
+from sluice.api.objects import Key, parse
+from sluice.cli.keys_request import request
+from sluice.engine.user.credentials import new_password
+from sluice.kube.client import Kube
+from sluice.kube.errors import ForbiddenError
+from sluice.manifests.metadata import encode
+from sluice.plan.kafka_types import AclBinding, NewTopic
+from tests.integration.support.admission import admission, people
+from tests.integration.support.cluster_world import open_world
+from tests.integration.support.company_broker import HOST, ONE_NODE, listeners, provide
+from tests.integration.support.leaks import Leaks, metrics_of
+from tests.integration.support.replica import running_replica
+from tests.integration.support.users import config_in, logs_in, produce
+from tests.integration.support.world import World, eventually, world
+from tests.integration.user.test_logins import DENIED, SCRAM, command, secret_of
+from tests.support.company_pki import authority, leaf
+from tests.support.helm import Helm
+from tests.support.kafka import KafkaCluster
+
+WORKLOADS = ["Deployment/shop", "StatefulSet/shop", "DaemonSet/shop"]
+
+
+@asynccontextmanager
+async def external(kubeconfig: Path, kafka: KafkaCluster) -> AsyncIterator[World]:
+    """A namespace whose cluster is external and has ``keys``. Sluice's principal has the namespace's name."""
+    assert kafka.ca is not None
+    where = {
+        "bootstrapServers": [kafka.bootstrap_of("SCRAM")],
+        "tls": {"caSecretRef": {"name": "own", "key": "ca.crt"}},
+        "authentication": {"type": SCRAM, "secretName": "own"},
+    }
+    spec = {"external": where, "keys": {}, "probe": {"enabled": False}}
+    async with world(kubeconfig, kafka, spec, connects=True) as here:
+        own = {"username": here.namespace, "password": new_password(), "ca.crt": kafka.ca.ca_pem}
+        await here.make_secret("own", own)
+        await here.admin.upsert_scram(here.namespace, own["password"])
+        await eventually(lambda: logs_in({**own, "bootstrap.servers": kafka.bootstrap_of("SCRAM")}))
+        try:
+            yield here
+        finally:
+            await here.admin.delete_scram(here.namespace, [SCRAM])
+
+
+@pytest.fixture
+async def here(kubeconfig: Path, guarded: KafkaCluster, patient: None) -> AsyncIterator[World]:
+    async with external(kubeconfig, guarded) as made:
+        resources = {"Cluster": "kafka-cluster", "Topic": "*", "Group": "*"}
+        own = f"User:{made.namespace}"
+        await made.admin.create_acls(
+            [AclBinding(kind, name, "Literal", own, "*", "All", "Allow") for kind, name in resources.items()]
+        )
+        await eventually(lambda: made.admin.describe_acls(own))
+        yield made
+        await made.admin.delete_acls_of(own)
+
+
+async def test_on_an_external_kafka_two_principals_have_equal_rights_until_a_revocation(here: World) -> None:
+    name = f"shop-{here.namespace}"
+    await here.admin.create_topics([NewTopic(name, 1, 1)])
+    acls = [{"resource": kind, "name": name, "operations": ["All"]} for kind in ("Topic", "Group")]
+    key = await here.apply("User", name, {"authentication": SCRAM, "acls": acls, "quotas": {"producerByteRate": 10**6}})
+    first = await secret_of(here, key)
+    by_client = {"batch": {"consumer_byte_rate": 5e6}, None: {"request_percentage": 200.0}}
+    await here.admin.alter_client_quotas(first["username"], by_client)
+    await here.admin.alter_user_quotas(first["username"], {"controller_mutation_rate": 7})
+    assert await asyncio.to_thread(produce, config_in(first, "librdkafka.json"), name) is None
+    consumer = Consumer(config_in(first, "librdkafka.json") | {"group.id": name, "auto.offset.reset": "earliest"})
+    consumer.subscribe([name])
+
+    async def heard() -> str | None:
+        message = await asyncio.to_thread(consumer.poll, 0.2)
+        return None if message is None else error.name() if (error := message.error()) else "record"
+
+    try:
+        assert await eventually(heard) == "record"
+        second = await command(here, key, revoke=False)
+        old, new = first["username"], second["username"]
+        assert await asyncio.to_thread(produce, config_in(second, "librdkafka.json"), name) is None
+        assert await eventually(heard) == "record", "the former principal goes on"
+        quotas = {"producer_byte_rate": 1e6, "controller_mutation_rate": 7.0}
+        assert await here.admin.describe_user_quotas([old, new]) == {old: quotas, new: quotas}
+        assert await here.admin.describe_client_quotas(new) == by_client
+        status = await here.status(key)
+        assert status["principals"] == [f"User:{new}", f"User:{old}"]
+        assert f"a member of group {name} at 127.0.0.1" in status["conditions"][0]["message"]
+        assert await request(here.kube, parse(await here.body(key)), "", 1, revoke=False) == 1
+
+        third = await command(here, key, revoke=True)
+        assert await eventually(heard) in (DENIED, "GROUP_AUTHORIZATION_FAILED"), "on its open connection"
+    finally:
+        consumer.close()
+    assert await here.admin.describe_scram([old, new]) == {}
+    assert await asyncio.to_thread(produce, config_in(third, "librdkafka.json"), name) is None
+    await here.delete(key)
+    await here.settle(key)
+
+    async def nothing_left() -> bool:
+        names = [one["username"] for one in (first, second, third)]
+        left = [await here.admin.describe_scram_of(name), await here.admin.describe_user_quotas(names)]
+        left += [await here.admin.describe_client_quotas(one) for one in names]
+        return not any(left) and not any(name in acl.principal for acl in await here.admin.describe_acls())
+
+    await eventually(nothing_left)
+
+
+def workload(namespace: str, kind: str) -> dict[str, Any]:
+    labels = {"app": kind}
+    pod = {"metadata": {"labels": labels}, "spec": {"containers": [{"name": "shop", "image": "shop"}]}}
+    spec = {
+        "selector": {"matchLabels": labels},
+        "template": pod,
+        **({"serviceName": "a"} if kind == "StatefulSet" else {}),
+    }
+    return {"apiVersion": "apps/v1", "kind": kind, "metadata": {"name": "shop", "namespace": namespace}, "spec": spec}
+
+
+async def restarts_one_by_one(here: World, key: Key, generation: int) -> None:
+    """Play the workloads' controllers, and see that the next is restarted only when the one before is rolled out."""
+    kinds = [name.partition("/")[0] for name in WORKLOADS]
+
+    async def generations() -> list[int]:
+        bodies = [await here.kube.get("apps/v1", kind, here.namespace, "shop") or {} for kind in kinds]
+        return [body["metadata"]["generation"] for body in bodies]
+
+    for number, kind in enumerate(kinds):
+
+        async def its_turn(number: int = number) -> bool:
+            return bool((await here.status(key))["restarts"][number]["state"] == "RollingOut")
+
+        await eventually(its_turn)
+        assert await generations() == [generation - (other > number) for other in range(3)]
+        counts = ["replicas", "updatedReplicas", "readyReplicas", "availableReplicas"]
+        if kind == "DaemonSet":
+            counts = [f"{one}NumberScheduled" for one in ("desired", "current", "updated")]
+            counts += ["numberReady", "numberAvailable"]
+        status = {"status": {"observedGeneration": generation, **dict.fromkeys(counts, 1)}}
+        await here.kube.patch("apps/v1", kind, here.namespace, "shop", status, subresource="status")
+        look = {"metadata": {"labels": {"look": f"{generation}-{number}"}}}  # sooner than in five seconds
+        await here.kube.patch(API_VERSION, "User", here.namespace, key.name, look)
+    await says(here, key, "UpToDate", "ClientsRestarted")
+    assert await generations() == [generation] * 3
+
+
+async def says(here: World, key: Key, reason: str, type_: str = "Ready") -> None:
+    async def said() -> bool:
+        conditions = (await here.status(key)).get("conditions", ())
+        return any((one["type"], one["reason"]) == (type_, reason) for one in conditions)
+
+    await eventually(said)
+
+
+async def test_the_operator_restarts_clients_for_those_who_may_and_shows_no_password_anywhere(
+    kubeconfig: Path, kafka_tls: KafkaCluster, tmp_path: Path
+) -> None:
+    chart, module = Helm(binaries.helm(), tmp_path).render(), ("tests.integration.support.sluice_command", "operator")
+    async with external(kubeconfig, kafka_tls) as here:
+        name, leaks = f"shop-{here.namespace}", Leaks(here.kube, here.namespace)
+        with running_replica(
+            kubeconfig, here.namespace, tmp_path, lease_seconds=30, module=module, SLUICE_LOG_LEVEL="DEBUG"
+        ) as replica:
+            for one in WORKLOADS:
+                await here.kube.apply(workload(here.namespace, one.partition("/")[0]))
+            await here.admin.create_topics([NewTopic(name, 1, 1), NewTopic(f"{name}-again", 1, 1)])
+            await asyncio.to_thread(produce, {"bootstrap.servers": kafka_tls.bootstrap}, name)
+            roles = {"ann": ["sluice-edit"]}
+            ann = (await asyncio.to_thread(people, kubeconfig, here.namespace, chart, roles, tmp_path))["ann"]
+            await eventually(replica.ready)
+            key = await here.apply("User", name, {"authentication": SCRAM, "restartOnRotation": WORKLOADS})
+            await here.apply("ReplayJob", "again", {"source": {"topic": name}, "target": {"topic": f"{name}-again"}})
+            await says(here, key, "UpToDate", "ClientsRestarted")
+            await eventually(lambda: here.kube.list("batch/v1", "Job", here.namespace))
+            await leaks.collect()
+
+            async with admission(here.kube, here.namespace, replica, chart, tmp_path):
+                as_ann = await Kube.connect(kubeconfig=str(ann))
+                await refused_to_add(as_ann, key)
+                assert await request(here.kube, parse(await here.body(key)), "", PATIENCE, revoke=False) == 0
+                await restarts_one_by_one(here, key, 2)
+                await leaks.collect()
+                assert await request(as_ann, parse(await here.body(key)), "", PATIENCE, revoke=True) == 0
+                assert await here.condition(key, "ClientsRestarted") == ("False", "ManualRestartNeeded")
+                await as_ann.close()
+
+            refused = {"authentication": SCRAM, "acls": [{"resource": "Topic", "name": name, "operations": ["Read"]}]}
+            await says(here, await here.apply("User", f"{name}-acls", refused), "KafkaRefused")
+            await leaks.collect()
+            wrong = {"data": encode({"password": new_password()})}
+            await here.kube.patch("v1", "Secret", here.namespace, "own", wrong)
+            demo = await here.body(Key("MessagingCluster", here.namespace, "demo"))
+            await says(here, await here.apply("MessagingCluster", "wrong", demo["spec"]), "KafkaUnreachable")
+            process = Path(f"/proc/{replica.process.pid}")
+            await leaks.assert_none(
+                log=(tmp_path / "one.log").read_text(),
+                metrics=(await replica.get("/metrics"))[1],
+                command_line=(process / "cmdline").read_text(),
+                environment=(process / "environ").read_text(),
+                at_least=6,
+            )
+
+
+async def test_keys_of_nodes_and_cas_are_only_in_secrets(kubeconfig: Path, caplog: pytest.LogCaptureFixture) -> None:
+    caplog.set_level(logging.DEBUG, "sluice")
+    async with open_world(kubeconfig) as here:
+        leaks = Leaks(here.outside, here.namespace)
+        await here.apply()
+        await here.settle()
+        await leaks.collect()
+        here.now += timedelta(days=300)  # certificates are renewed
+        await here.settle()
+        await leaks.damage_key("demo-clients-issuer", "ca.key")
+        await leaks.damage_key("demo-cluster-ca", "ca.key")
+        try:
+            await here.look()
+        except Exception:
+            logging.getLogger("sluice").exception("as the engine logs it")
+        await here.context.events.flush()
+        await leaks.assert_none(log=caplog.text, metrics=metrics_of(here.context.metrics), at_least=6)
+
+
+async def test_keys_that_are_reloaded_or_the_companys_are_only_in_secrets(
+    kubeconfig: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    caplog.set_level(logging.DEBUG, "sluice")
+    root = authority("Company root")
+    async with open_world(kubeconfig) as here:
+        leaks, given = Leaks(here.outside, here.namespace), leaf(root, [HOST]).files()
+        await provide(here, "kafka-tls", given)
+        await provide(here, "clients", authority("Kafka clients", root, days=500).files())
+        keys = {"clientsCa": {"secretName": "clients"}, "certificateLifetime": "1d"}
+        await here.apply(**ONE_NODE, keys=keys, listeners=listeners({"secretName": "kafka-tls"}))
+        await here.settle()
+        await leaks.collect()
+        here.now += timedelta(hours=20)  # certificates are renewed
+        await provide(here, "kafka-tls", given | {"tls.crt": given["tls.key"], "tls.key": given["tls.crt"]})
+        for name, key in (("clients", "tls.key"), ("demo-cluster-ca", "ca.key"), ("demo-quorum-ca", "ca.key")):
+            await leaks.damage_key(name, key)
+        await here.look()
+        assert "Secret kafka-tls" in (await here.ready())["message"]
+        await here.context.events.flush()
+        await leaks.assert_none(log=caplog.text or "empty", metrics=metrics_of(here.context.metrics), at_least=8)
+
+
+async def refused_to_add(kube: Kube, key: Key) -> None:
+    """Ann may edit Users and no workloads. The API server learns of webhooks and rights within a moment."""
+    spec = {"clusterRef": {"name": "demo"}, "restartOnRotation": WORKLOADS[:1]}
+    body = {"apiVersion": API_VERSION, "kind": "User", "metadata": {"name": "a", "namespace": key.namespace}}
+
+    async def refused() -> bool:
+        try:
+            await kube.create({**body, "spec": spec}, dry_run=True)
+        except ForbiddenError as error:
+            return "may not patch Deployment/shop" in str(error)
+        return False
+
+    await eventually(refused)
+    with pytest.raises(ForbiddenError, match="may not patch"):
+        await kube.patch(API_VERSION, "User", key.namespace, key.name, {"spec": {"keys": {"passwordLifetime": "10m"}}})

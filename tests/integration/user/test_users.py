@@ -1,0 +1,221 @@
+"""Users on a real Kafka with an authorizer, and a real API server: what their Secrets hold works."""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+import uuid
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import pytest
+import yaml
+from confluent_kafka import Consumer, TopicPartition
+
+from sluice.api.reasons import Reason
+from sluice.engine.runtime.errors import UserError
+from sluice.kube.client import Kube
+from sluice.kube.errors import KubeError
+from sluice.plan.kafka_types import AclBinding
+from tests.integration.support.users import READ, config_in, consume, eventually, own_cluster, produce
+from tests.integration.support.world import World
+from tests.support.kafka import KafkaCluster, has_java_compiler, java
+from tests.support.processes import Process
+
+LIST_TOPICS = """
+import java.io.FileReader;
+import java.util.Properties;
+import org.apache.kafka.clients.admin.Admin;
+
+class ListTopics {
+    public static void main(String[] arguments) throws Exception {
+        Properties properties = new Properties();
+        properties.load(new FileReader(arguments[0]));
+        try (Admin admin = Admin.create(properties)) {
+            System.out.println("topics: " + admin.listTopics().names().get());
+        }
+    }
+}
+"""
+
+
+@pytest.fixture
+async def here(kubeconfig: Path, guarded: KafkaCluster) -> AsyncIterator[World]:
+    async with own_cluster(kubeconfig, guarded) as made:
+        yield made
+
+
+@pytest.mark.parametrize("authentication", ["TLS", "SCRAM-SHA-512"])
+async def test_a_user_can_do_what_its_acls_say_with_what_its_secret_holds(here: World, authentication: str) -> None:
+    name = f"writer-{authentication[:3].lower()}"
+    acls = [
+        {"resource": "Topic", "name": "orders", "operations": ["Write", "Read", "Describe"]},
+        {"resource": "Group", "name": "any", "operations": ["Read"]},
+    ]
+    key = await here.apply("User", name, {"authentication": authentication, "acls": acls})
+    await here.settle(key)
+    assert await here.condition(key) == ("True", "Ready")
+    secret = await here.secret(f"{name}-kafka")
+    assert await asyncio.to_thread(produce, config_in(secret, "librdkafka-producer.json"), "orders") is None
+    assert await asyncio.to_thread(consume, config_in(secret, "librdkafka.json"), "orders") == b"value"
+    before, version = here.writes(), (await here.body(key))["metadata"]["resourceVersion"]
+    here.restart()
+    await here.settle(key)
+    assert here.writes() == before
+    assert (await here.body(key))["metadata"]["resourceVersion"] == version
+    await here.apply("User", name, {"authentication": authentication})
+    await here.settle(key)
+
+    async def refused() -> bool:
+        return bool(await asyncio.to_thread(produce, config_in(secret, "librdkafka-producer.json"), "orders"))
+
+    await eventually(refused)
+
+
+@pytest.mark.skipif(not has_java_compiler(), reason="this Java has no compiler for the client")
+@pytest.mark.parametrize("authentication", ["TLS", "SCRAM-SHA-512"])
+async def test_java_clients_can_use_the_properties_as_they_are(
+    here: World, guarded: KafkaCluster, tmp_path: Path, authentication: str
+) -> None:
+    acls = [{"resource": "Topic", "name": "orders", "operations": ["Describe"]}]
+    name = f"java-{authentication[:3].lower()}"
+    key = await here.apply("User", name, {"authentication": authentication, "acls": acls})
+    await here.settle(key)
+    secret = await here.secret(f"{name}-kafka")
+    assert secret is not None
+    (tmp_path / "client.properties").write_text(secret["client.properties"])
+    (tmp_path / "ListTopics.java").write_text(LIST_TOPICS)
+    command = [*java(guarded.version), str(tmp_path / "ListTopics.java"), str(tmp_path / "client.properties")]
+    process = Process(command, tmp_path / "java.log")
+    code = await asyncio.to_thread(process.wait)
+    text = (tmp_path / "java.log").read_text()
+    assert code == 0, text
+    assert "topics: [orders]" in text
+
+
+async def test_rights_are_exactly_those_listed(here: World) -> None:
+    key = await here.apply("User", "exact", {"acls": READ})
+    await here.settle(key)
+    by_hand = AclBinding("Topic", "orders", "Literal", "User:exact", "*", "Delete", "Allow")
+    await here.admin.create_acls([by_hand])
+
+    async def seen() -> bool:
+        return by_hand in await here.admin.describe_acls("User:exact")
+
+    await eventually(seen)
+    await here.settle(key)
+
+    async def exact() -> bool:
+        return {acl.operation for acl in await here.admin.describe_acls("User:exact")} == {"Read", "Describe"}
+
+    await eventually(exact)
+
+
+async def test_a_client_that_keeps_its_rights_reads_on_while_its_acls_change(here: World) -> None:
+    group = {"resource": "Group", "name": "any", "operations": ["Read"]}
+    by_name = [group, {"resource": "Topic", "name": "orders", "operations": ["Read"]}]
+    by_prefix = [group, {"resource": "Topic", "name": "ord", "pattern": "Prefixed", "operations": ["All"]}]
+    key = await here.apply("User", "busy", {"acls": by_name})
+    await here.settle(key)
+    config = config_in(await here.secret("busy-kafka"), "librdkafka.json")
+    changed, errors = threading.Event(), []
+
+    def read() -> int:
+        # Hundreds of fetches a second, so that one of them meets any gap.
+        consumer = Consumer(config | {"group.id": "any", "fetch.wait.max.ms": 1, "enable.auto.commit": False})
+        consumer.assign([TopicPartition("orders", 0, 0)])
+        polls = 0
+        while not changed.is_set():
+            message = consumer.poll(0.05)
+            if message is not None and message.error() is not None:
+                errors.append(message.error())
+            polls += 1
+        consumer.close()
+        return polls
+
+    reading = asyncio.create_task(asyncio.to_thread(read))
+    try:
+        for acls in (by_prefix, by_name) * 5:
+            await here.apply("User", "busy", {"acls": acls})
+            await here.settle(key)
+    finally:
+        changed.set()
+        polls = await reading
+    assert polls > 10
+    assert errors == []
+
+
+async def test_quotas_are_set_and_removed(here: World) -> None:
+    key = await here.apply("User", "thrifty", {"quotas": {"producerByteRate": 1000, "requestPercentage": 50}})
+    await here.settle(key)
+
+    async def set_() -> bool:
+        found = await here.admin.describe_user_quotas(["thrifty"])
+        return found == {"thrifty": {"producer_byte_rate": 1000.0, "request_percentage": 50.0}}
+
+    await eventually(set_)
+    await here.apply("User", "thrifty", {"quotas": {"producerByteRate": 2000}})
+    await here.settle(key)
+
+    async def changed() -> bool:
+        return await here.admin.describe_user_quotas(["thrifty"]) == {"thrifty": {"producer_byte_rate": 2000.0}}
+
+    await eventually(changed)
+
+
+async def test_a_user_that_goes_leaves_nothing_behind(here: World) -> None:
+    key = await here.apply(
+        "User",
+        "leaver",
+        {"authentication": "SCRAM-SHA-512", "acls": READ, "quotas": {"consumerByteRate": 5}},
+    )
+    await here.settle(key)
+    await here.delete(key)
+    await here.settle(key)
+    assert await here.secret("leaver-kafka") is None
+    assert await here.kube.get("sluice.dev/v1alpha1", "User", here.namespace, "leaver") is None
+
+    async def gone() -> bool:
+        return not (
+            await here.admin.describe_acls("User:leaver")
+            or await here.admin.describe_scram(["leaver"])
+            or await here.admin.describe_user_quotas(["leaver"])
+        )
+
+    await eventually(gone)
+
+
+async def test_one_principal_has_one_user(here: World) -> None:
+    first = await here.apply("User", "a", {"userName": "same"})
+    await here.settle(first)
+    await asyncio.sleep(1.1)  # creation times have whole seconds
+    second = await here.apply("User", "b", {"userName": "same"})
+    result = (await here.reconcile(first, second))[second]
+    assert isinstance(result, UserError)
+    assert result.reason is Reason.CONFLICT
+
+
+async def test_many_users_take_a_handful_of_requests_to_look_at(here: World) -> None:
+    keys = [await here.apply("User", f"many-{number}", {"acls": READ}) for number in range(20)]
+    await here.settle(*keys)
+    here.kafka_requests.clear()
+    await here.settle(*keys)
+    assert sum(here.kafka_requests.values()) <= 3
+
+
+async def test_the_pod_of_the_guide_is_admitted_where_pods_are_restricted(kubeconfig: Path) -> None:
+    guide = (Path(__file__).parents[3] / "docs" / "guides" / "connect-clients.md").read_text()
+    pod = yaml.safe_load(guide.split("```yaml")[1].split("```")[0])
+    name = pod["metadata"]["namespace"] = f"restricted-{uuid.uuid4().hex[:8]}"
+    kube = await Kube.connect(kubeconfig=str(kubeconfig))
+    try:
+        marks = {"pod-security.kubernetes.io/enforce": "restricted"}
+        await kube.create({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": marks}})
+        await kube.create(
+            {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "default", "namespace": name}}
+        )
+        with pytest.raises(KubeError, match="violates PodSecurity"):
+            await kube.create({**pod, "spec": {**pod["spec"], "securityContext": {}}})
+        await kube.create(pod)
+    finally:
+        await kube.close()

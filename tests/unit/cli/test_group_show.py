@@ -1,0 +1,65 @@
+"""``sluice group show`` waits for a measurement only if one can come."""
+
+from __future__ import annotations
+
+from contextlib import nullcontext
+from types import SimpleNamespace
+from typing import Any
+from unittest.mock import AsyncMock
+
+import pytest
+
+from sluice.api.group_lag import REPORT_ANNOTATION
+from sluice.cli import group_show
+
+THEN = "2026-12-01T00:00:00Z"
+CAUSE = "MessagingCluster ns/demo isn't ready: none of its nodes is ready yet"
+
+
+class Api:
+    """An API server with one group that isn't ready, and a clock that only sleeping advances."""
+
+    def __init__(self, monkeypatch: pytest.MonkeyPatch, reason: str, generation: int = 2) -> None:
+        self.now, self.answer_at = 0.0, float("inf")
+        self.patch = AsyncMock()
+        self.ready = {"type": "Ready", "status": "False", "reason": reason, "message": CAUSE}
+        self.ready |= {"observedGeneration": generation, "lastTransitionTime": THEN}
+        monkeypatch.setattr(group_show, "kubernetes", lambda _: nullcontext(self))
+        monkeypatch.setattr(group_show, "time", SimpleNamespace(monotonic=lambda: self.now))
+        monkeypatch.setattr(group_show, "asyncio", SimpleNamespace(run=group_show.asyncio.run, sleep=self.sleep))
+
+    async def sleep(self, seconds: float) -> None:
+        self.now += seconds
+
+    async def get(self, *_: str) -> dict[str, Any]:
+        status: dict[str, Any] = {"conditions": [self.ready]}
+        if self.now >= self.answer_at:
+            status["lagReport"] = {"request": "r", "time": THEN, "count": 0, "records": 0}
+        metadata = {"namespace": "ns", "name": "g", "uid": "u", "generation": 2, "creationTimestamp": THEN}
+        spec = {"clusterRef": {"name": "demo"}, "topics": ["orders"]}
+        return {"kind": "ConsumerGroup", "metadata": metadata, "spec": spec, "status": status}
+
+
+@pytest.mark.parametrize(
+    "reason", ["ClusterNotReady", "ClusterNotFound", "ClusterRefusesNamespace", "KafkaUnreachable"]
+)
+def test_the_cause_comes_at_once_if_the_cluster_isnt_ready(
+    reason: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    api = Api(monkeypatch, reason)
+    assert group_show.run_show("g", None, "ns", None) == 1
+    assert api.now < 1.5
+    assert capsys.readouterr().err == f"the lag of each partition is missing: {CAUSE}\n"
+    assert api.patch.call_args.args[-1] == {"metadata": {"annotations": {REPORT_ANNOTATION: None}}}
+
+
+@pytest.mark.parametrize(
+    ("reason", "generation", "answer_at"),
+    [("ClusterNotReady", 2, 0.5), ("ClusterNotFound", 1, 10), ("Progressing", 2, 10)],
+    ids=["the cluster has recovered", "the spec has changed", "another reason"],
+)
+def test_an_answer_that_can_come_is_awaited(
+    reason: str, generation: int, answer_at: float, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    Api(monkeypatch, reason, generation).answer_at = answer_at
+    assert group_show.run_show("g", None, "ns", None) == 0

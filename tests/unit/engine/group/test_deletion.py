@@ -1,0 +1,95 @@
+"""The deletion of a ConsumerGroup: its group stays, unless the object asks otherwise and may do so."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from sluice.api.objects import Key
+from sluice.api.reasons import Reason
+from sluice.engine.runtime.errors import WaitingError
+from tests.unit.engine.group.snapshot_fakes import RUNNING, A, B, Groups
+
+
+@pytest.fixture
+def world(monkeypatch: pytest.MonkeyPatch) -> Groups:
+    return Groups(monkeypatch)
+
+
+async def applied(world: Groups, **spec: Any) -> Key:
+    key = world.group(**{"deletionPolicy": "Delete", **spec})
+    await world.settle(key)
+    return key
+
+
+async def stays(world: Groups, key: Key) -> bool:
+    """Delete the object; whether its group stays."""
+    world.delete(key)
+    await world.settle(key)
+    assert key not in world.kube.objects
+    assert ("g" in world.kafka.offsets) == bool(world.topic.stored())
+    return "g" in world.kafka.offsets
+
+
+async def test_by_default_group_and_snapshots_stay_and_no_finalizer_is_set(world: Groups) -> None:
+    key = await applied(world, deletionPolicy=None)
+    assert "finalizers" not in world.kube.objects[key]["metadata"]
+    assert await stays(world, key)
+
+
+async def test_a_group_that_came_after_its_object_goes_with_its_snapshots(world: Groups) -> None:
+    key = await applied(world, deletionPolicy=None)
+    await applied(world)
+    assert (world.status(key)["origin"], world.condition(key, "DeletedWithObject")) == ("Created", ("True", "Ready"))
+    assert not await stays(world, key)
+
+
+@pytest.mark.parametrize(("consent", "kept"), [(None, True), ("another", True), ("g", False)])
+async def test_a_group_that_existed_before_needs_consent(world: Groups, consent: str | None, kept: bool) -> None:
+    world.kafka.offsets["g"] = {A: 1, B: 2}
+    key = await applied(world, allowRemovalOf=consent)
+    assert world.condition(key, "DeletedWithObject") == (("False", "Kept") if kept else ("True", "Ready"))
+    assert await stays(world, key) == kept
+    assert world.reasons() == ["GroupKept"] * kept
+
+
+async def test_the_group_of_an_object_of_an_earlier_release_needs_consent(world: Groups) -> None:
+    key = world.group(deletionPolicy="Delete")
+    world.context.index.put(world.kube.put({**world.kube.objects[key], "status": {"groupId": "g"}}))
+    await world.settle(key)
+    assert "origin" not in world.status(key)
+    assert await stays(world, key)
+
+
+async def test_a_group_with_members_is_waited_for_until_the_policy_is_taken_back(world: Groups) -> None:
+    key = await applied(world)
+    world.kafka.memberships["g"] = RUNNING
+    world.delete(key)
+    waiting = (await world.reconcile(key))[key]
+    assert isinstance(waiting, WaitingError)
+    assert waiting.reason is Reason.GROUP_ACTIVE
+    world.kube.objects[key]["spec"]["deletionPolicy"] = "Retain"
+    assert await stays(world, key)
+
+
+async def test_a_group_that_another_object_names_stays(world: Groups) -> None:
+    key = await applied(world)
+    world.group("successor", groupId="g")
+    assert await stays(world, key)
+
+
+async def test_a_namespace_that_the_cluster_no_longer_allows_deletes_nothing(world: Groups) -> None:
+    key = await applied(world)
+    world.cluster(["other"])
+    assert await stays(world, key)
+
+
+@pytest.mark.parametrize("effects", range(3))
+async def test_an_operator_killed_after_any_effect_of_a_deletion_is_continued(world: Groups, effects: int) -> None:
+    key = await applied(world)
+    world.delete(key)
+    assert await world.killed(key, effects)
+    if key in world.kube.objects:
+        await world.settle(key)
+    assert (key in world.kube.objects, world.kafka.offsets, world.topic.stored()) == (False, {}, {})

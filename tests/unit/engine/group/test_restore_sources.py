@@ -1,0 +1,143 @@
+"""A restore follows the Rewinds that came after its snapshot, and skips records that are no snapshots."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from datetime import UTC, datetime
+from typing import Any
+
+import pytest
+
+from sluice.journal.group_snapshots import SnapshotTopic
+from sluice.journal.rewind_ledger import RewindEntry, RewindState
+from sluice.kafka.errors import KafkaUnreachableError
+from sluice.plan.group.protection import with_rewinds
+from sluice.plan.group.snapshot import Rewound, Snapshot
+from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.replay.rewind.model import Move, RewindPlan
+from sluice.plan.times import stamp
+from tests.unit.engine.group.snapshot_fakes import RUNNING, A, B, Groups
+from tests.unit.engine.group.test_protection import READ, expired
+from tests.unit.engine.kafka_fakes import refusal
+
+
+class Rewinding(Groups):
+    def rewind(self, to: Mapping[TopicPartition, int], state: str = "completed", **other: Any) -> None:
+        """Enter a Rewind that no scan has seen."""
+        moves = tuple(Move(place, 0, offset) for place, offset in to.items())
+        plan = RewindPlan(other.get("group", "g"), self.now, "s", moves, {"a": other.get("topic_id", "id-1")})
+        entry = RewindEntry("ns/r", RewindState(state), "2", plan, other.get("at", stamp(self.now)))
+        self.ledger[f"{state}:ns/r"] = entry.to_json()
+
+
+@pytest.fixture
+def world(monkeypatch: pytest.MonkeyPatch) -> Rewinding:
+    return Rewinding(monkeypatch)
+
+
+@pytest.mark.parametrize("offset", [1, 90])
+async def test_offsets_that_expire_right_after_a_rewind_are_restored_as_it_left_them(
+    world: Rewinding, offset: int
+) -> None:
+    key = await expired(world)
+    world.rewind({A: offset})
+    world.restart()
+    await world.settle(key)
+    assert world.kafka.offsets["g"] == {A: offset, B: 7}
+    assert world.status(key)["snapshots"]["lastLoss"].endswith("and the Rewinds that followed it")
+
+
+async def test_a_rewind_that_was_undone_stays_undone(world: Rewinding) -> None:
+    key = await expired(world)
+    world.rewind({A: 90})
+    world.rewind({A: 6}, "undone")
+    await world.settle(key)
+    assert world.kafka.offsets["g"] == READ
+
+
+@pytest.mark.parametrize(
+    "other", [{"group": "h"}, {"topic_id": "former"}, {"at": "2026-11-25T00:00:00Z"}, {"state": "planned"}]
+)
+async def test_other_rewinds_do_not_count(world: Rewinding, other: dict[str, str]) -> None:
+    key = await expired(world)
+    world.rewind({A: 90}, **other)
+    await world.settle(key)
+    assert world.kafka.offsets["g"] == READ
+
+
+async def test_a_rewind_between_two_expiries_counts(world: Rewinding) -> None:
+    key, world.retention = await expired(world, snapshots={"every": "1d"}), None
+    await world.settle(key)
+    world.rewind({A: 90})
+    del world.kafka.offsets["g"]
+    await world.after(key, seconds=15)
+    assert world.kafka.offsets["g"] == {A: 90, B: 7}
+
+
+async def test_with_members_the_recommended_snapshot_has_the_rewinds_offsets(world: Rewinding) -> None:
+    key = await expired(world)
+    world.rewind({A: 90})
+    world.kafka.memberships["g"] = RUNNING
+    for _ in range(3):
+        await world.after(key, seconds=15)
+    name = world.message(key, "OffsetsKept").rpartition("snapshot:")[2]
+    assert (world.topic.stored()[name].positions, len(world.kept(key))) == ({A: 90, B: 7}, 4)
+
+
+async def test_a_restore_waits_for_the_ledger_unless_sluice_has_no_right_to_it(world: Rewinding) -> None:
+    key, world.ledger_error = await expired(world), KafkaUnreachableError("no leader")
+    await world.reconcile(key)
+    assert "g" not in world.kafka.offsets
+    world.ledger_error = refusal("TOPIC_AUTHORIZATION_FAILED")
+    await world.settle(key)
+    assert world.kafka.offsets["g"] == READ
+
+
+def record(**changed: Any) -> bytes:
+    sound = {"group": "g", "takenAt": "2026-12-01T01:10:10Z", "topics": {"a": "id-1"}, "positions": {"a": {"0": 50}}}
+    return json.dumps(sound | changed).encode()
+
+
+@pytest.mark.parametrize(
+    "value",
+    [
+        b"hello",
+        b"\xff",
+        b"[]",
+        b"{}",
+        record(group="h"),
+        record(takenAt="noon"),
+        record(takenAt="2026-12-01T01:10:10"),
+        record(activeAt=5),
+        record(topics=[]),
+        record(positions={"a": {"0": "50"}}),
+        record(positions={"a": {"0": -1}}),
+    ],
+)
+async def test_a_damaged_record_is_told_and_troubles_no_group(world: Rewinding, value: bytes) -> None:
+    key, name = await expired(world), "g-20261201t011010z"
+    world.topic.records.append((f"ns/{name}".encode(), value))
+    await world.settle(key, world.group("neighbour"))
+    assert (world.kafka.offsets["g"], world.kafka.offsets["neighbour"]) == (READ, {A: 100, B: 100})
+    assert world.reasons() == ["OffsetsRestored", "SnapshotDamaged"]
+    assert name in world.events[-1][2]
+    found = await SnapshotTopic(world.kafka, lambda: None).read("ns", [name], ["g"])  # type: ignore[arg-type]
+    assert list(found) == world.kept(key)
+
+
+@pytest.mark.parametrize("name", [b"g-20261399t996161z", b"g-99991231t235959z", b"g-\xff", b"g-notes"])
+async def test_a_key_that_names_no_snapshot_is_ignored(world: Rewinding, name: bytes) -> None:
+    key = await expired(world)
+    world.topic.records += [(b"ns/" + name, record()), (None, b"x")]
+    await world.settle(key)
+    assert world.kafka.offsets["g"] == READ
+    found = await SnapshotTopic(world.kafka, lambda: None).read("ns", [], ["g"])  # type: ignore[arg-type]
+    assert list(found) == world.kept(key)
+
+
+def test_a_rewind_counts_for_a_partition_that_is_newer_than_the_snapshot() -> None:
+    added, ids = TopicPartition(A.topic, 9), {A.topic: "id-1"}
+    snapshot = Snapshot(name="s", group="g", taken_at="2026-12-01T00:00:00Z", topic_ids=ids, positions={A: 5})
+    rewind = Rewound("g", datetime(2026, 12, 2, tzinfo=UTC), ids, {A: 500, added: 500})
+    assert with_rewinds(snapshot, [rewind]).positions == {A: 500, added: 500}

@@ -1,0 +1,53 @@
+"""``kubectl sluice group snapshot`` succeeds only if offsets were kept."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterable
+
+import pytest
+
+from sluice.api.group_snapshots import SNAPSHOT_ANNOTATION
+from sluice.api.objects import Key, parse
+from sluice.cli.group_snapshots import request
+from sluice.kafka.errors import Answers
+from tests.unit.engine.group.snapshot_fakes import Groups
+
+
+@pytest.fixture
+def world(monkeypatch: pytest.MonkeyPatch) -> Groups:
+    return Groups(monkeypatch)
+
+
+async def asked(world: Groups, key: Key) -> int:
+    """The command's exit code, with an operator that runs meanwhile."""
+    command = asyncio.create_task(request(world.context.kube, parse(world.kube.objects[key]), 60))
+    while not command.done():
+        await asyncio.wait([command], timeout=0.05)
+        world.context.index.put(world.kube.objects[key])
+        await world.reconcile(key)
+    return command.result()
+
+
+@pytest.mark.parametrize(("start", "code"), [("Earliest", 0), ("Client", 1)])
+async def test_a_snapshot_without_offsets_is_no_success(
+    world: Groups, start: str, code: int, capsys: pytest.CaptureFixture[str]
+) -> None:
+    key = world.group(snapshots=None, startPosition={"from": start})
+    assert await asked(world, key) == code
+    assert ("has no committed offsets" in capsys.readouterr().err) == bool(code)
+
+
+async def test_a_share_group_that_kafka_does_not_know_yet_gets_none(
+    world: Groups, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def nothing(groups: Iterable[str]) -> Answers[str, dict[str, str]]:
+        return Answers({group: {} for group in groups})
+
+    for name in ("each_share_offsets", "each_group_config"):
+        monkeypatch.setattr(world.kafka, name, nothing, raising=False)
+    key = world.group(snapshots=None, type="Share", topics=["later"], annotations={SNAPSHOT_ANNOTATION: "now"})
+    await world.reconcile(key)
+    assert (world.topic.records, world.condition(key, "SnapshotsTaken")) == ([], ("False", "InvalidSpec"))
+    assert await asked(world, key) == 1
+    assert "a share group has no committed offsets" in capsys.readouterr().err

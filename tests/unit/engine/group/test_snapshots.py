@@ -1,0 +1,164 @@
+"""Snapshots of groups: taken on time and on request, whole or missing, removed when old, and cheap in between."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+
+import pytest
+
+from sluice.api.group_snapshots import SNAPSHOT_ANNOTATION
+from sluice.journal.rewind_positions import MARK
+from sluice.kafka.errors import KafkaUnreachableError
+from sluice.plan.kafka_types import TopicPartition
+from tests.unit.engine.group.snapshot_fakes import A, B, Groups
+from tests.unit.engine.kafka_fakes import CLUSTER, refusal
+
+
+@pytest.fixture
+def world(monkeypatch: pytest.MonkeyPatch) -> Groups:
+    made = Groups(monkeypatch)
+    made.kafka.offsets["g"] = {A: 5, B: 7}
+    return made
+
+
+async def test_the_first_is_taken_at_once_and_the_next_just_before_the_hour(world: Groups) -> None:
+    key = world.group()
+    await world.settle(key)
+    world.kafka.offsets["g"][A] = 9
+    await world.after(key, minutes=49, seconds=20)
+    assert world.kept(key) == ["g-20261124t001000z"]
+    await world.after(key, seconds=15)
+    await world.after(key, seconds=30)
+    assert world.kept(key) == ["g-20261124t001000z", "g-20261124t005935z"] == list(world.topic.stored())
+    newest = world.topic.stored()["g-20261124t005935z"]
+    assert (newest.taken_at, newest.positions, newest.topic_ids) == (
+        "2026-11-24T00:59:35Z",
+        {A: 9, B: 7},
+        {"a": "id-1"},
+    )
+    assert world.condition(key, "SnapshotsTaken") == ("True", "Ready")
+
+
+async def test_it_has_the_offsets_in_all_topics_but_no_mark_of_a_rewind(world: Groups) -> None:
+    other = world.kafka.add_topic("other")
+    world.kafka.offsets["g"] |= {TopicPartition("other", 0): 3, TopicPartition("gone", 0): 1, MARK: 0}
+    await world.settle(world.group())
+    (snapshot,) = world.topic.stored().values()
+    assert snapshot.topic_ids == {"a": "id-1", "other": other.id, "gone": ""}
+
+
+async def test_old_ones_are_removed_and_manual_ones_are_counted_apart(world: Groups) -> None:
+    key = world.group(snapshots={"every": "10m", "keep": 2}, annotations={SNAPSHOT_ANNOTATION: "before-release"})
+    for _ in range(4):
+        await world.after(key, minutes=10)
+    assert world.kept(key) == ["g-20261124t002000z-manual", "g-20261124t004000z", "g-20261124t005000z"]
+    assert list(world.topic.stored()) == world.kept(key)
+
+
+async def test_each_value_of_the_annotation_takes_one_also_without_a_schedule(world: Groups) -> None:
+    for number in range(22):
+        key = world.group(snapshots=None, annotations={SNAPSHOT_ANNOTATION: str(number)})
+        await world.settle(key)
+        await world.settle(key)
+    status = world.status(key)["snapshots"]
+    assert (status["request"], status["requested"]) == ("21", status["kept"][-1])
+    assert (len(world.topic.stored()), world.topic.writes) == (20, 22)
+
+
+async def test_a_clock_that_was_set_back_stops_no_snapshots(world: Groups) -> None:
+    key = world.group(snapshots={"keep": 1})
+    await world.after(key, days=400)
+    await world.after(key, days=-400)
+    assert list(world.topic.stored()) == ["g-20261124t001000z"]
+
+
+async def test_many_groups_share_requests_and_a_new_operator_reads_nothing(world: Groups) -> None:
+    keys = [world.group(f"g{number}") for number in range(60)]
+    for batch in (keys[:30], keys[30:]):
+        await world.settle(*batch)
+    assert (world.topic.reads, world.topic.writes, len(world.topic.stored())) == (1, 2, 60)
+    writes = len(world.kube.writes)
+    world.restart()
+    world.now += timedelta(minutes=1)
+    await world.settle(*keys)
+    assert (world.topic.reads, world.topic.writes, len(world.kube.writes)) == (1, 2, writes)
+    world.now += timedelta(hours=1)
+    await world.settle(*keys)
+    assert (world.topic.reads, world.topic.writes) == (1, 3)
+
+
+async def test_a_group_without_snapshots_never_touches_their_topic(world: Groups) -> None:
+    key = world.group("new", snapshots=None)
+    await world.settle(key)
+    assert (world.topic.reads, world.topic.writes) == (0, 0)
+    assert "snapshots" not in world.status(key)
+
+
+async def test_they_survive_kubernetes_and_stay_in_their_namespace(world: Groups) -> None:
+    key = world.group()
+    await world.settle(key)
+    await world.after(key, hours=1)
+    before = world.kept(key)
+    world.lose_kubernetes(key)
+    await world.settle(world.group("renamed", groupId="g"))
+    assert world.kept(key._replace(name="renamed")) == before
+    world.lose_kubernetes(key._replace(name="renamed"))
+    stranger = world.group(namespace="other")
+    await world.after(stranger, minutes=1)
+    assert world.kept(stranger) == ["g-20261124t011100z"]
+
+
+async def test_none_is_stored_while_a_coordinator_or_a_topic_does_not_answer(world: Groups) -> None:
+    key = world.group()
+    world.kafka.refused["g"] = KafkaUnreachableError("the coordinator is gone")
+    assert isinstance((await world.reconcile(key))[key], KafkaUnreachableError)
+    world.kafka.refused = {"other": KafkaUnreachableError("no metadata")}
+    world.kafka.offsets["g"][TopicPartition("other", 0)] = 1
+    await world.settle(key)
+    assert (world.topic.records, world.condition(key, "SnapshotsTaken")) == ([], ("False", "KafkaUnreachable"))
+
+
+async def test_one_that_kafka_did_not_acknowledge_is_not_named_until_it_is_found(world: Groups) -> None:
+    key = world.group()
+    await world.settle(key)
+    world.topic.write_error, world.topic.stores_anyway = KafkaUnreachableError("timed out"), True
+    await world.after(key, hours=1)
+    assert (len(world.kept(key)), world.condition(key, "SnapshotsTaken")) == (1, ("False", "KafkaUnreachable"))
+    world.topic.write_error = None
+    await world.after(key, seconds=15)
+    assert world.kept(key) == list(world.topic.stored()) == ["g-20261124t001000z", "g-20261124t011000z"]
+
+
+async def test_missing_rights_are_a_condition_and_the_group_still_starts(world: Groups) -> None:
+    world.topic.read_error = refusal("TOPIC_AUTHORIZATION_FAILED")
+    key = world.group("new")
+    await world.settle(key)
+    assert world.kafka.offsets["new"] == {A: 100, B: 100}
+    assert world.condition(key, "SnapshotsTaken") == ("False", "KafkaRefused")
+    assert "sluice-group-snapshots" in world.message(key, "SnapshotsTaken")
+
+
+async def test_a_read_only_cluster_gets_none(world: Groups) -> None:
+    spec = {"external": {"bootstrapServers": ["a:1"], "readOnly": True}, "allowedNamespaces": ["ns"]}
+    world.put("MessagingCluster", CLUSTER.name, spec, namespace=CLUSTER.namespace)
+    key = world.group()
+    await world.settle(key)
+    assert (world.topic.writes, world.condition(key, "SnapshotsTaken")) == (0, ("False", "ReadOnly"))
+
+
+@pytest.mark.parametrize("effects", range(2))
+@pytest.mark.parametrize("away", [timedelta(seconds=20), timedelta(hours=5)])
+async def test_an_operator_killed_after_any_effect_leaves_no_snapshot_behind(
+    world: Groups, effects: int, away: timedelta
+) -> None:
+    key = world.group(snapshots={"keep": 1})
+    await world.settle(key)
+    world.now += timedelta(hours=1)
+    world.group(snapshots={"keep": 1}, annotations={SNAPSHOT_ANNOTATION: "now"})
+    assert await world.killed(key, effects)
+    await world.after(key, seconds=away.total_seconds())
+    assert world.status(key)["snapshots"]["requested"] in world.topic.stored()
+    for _ in range(24):
+        await world.after(key, hours=1)
+    assert world.kept(key) == list(world.topic.stored())
+    assert sum(not name.endswith("manual") for name in world.kept(key)) == 1

@@ -1,0 +1,38 @@
+"""Backpressure on a User that has two principals during a rotation on an external cluster."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+
+import pytest
+
+from sluice.plan.times import stamp
+from tests.unit.engine.user.test_principals import External
+
+
+@pytest.mark.parametrize("paused", [False, True])
+async def test_both_principals_are_slowed_and_released(*, paused: bool) -> None:
+    world = External()
+    first = await world.from_before()
+    wanted = {"users": [{"name": "billing"}], "minBytesPerSecond": 1024}
+    await world.apply(acls=[], quotas={"producerByteRate": 8000})
+    group = world.put("ConsumerGroup", "g", {"topics": ["bills"], "backpressure": wanted})
+    limit = {"name": "billing", "namespace": "ns", "bytesPerSecond": 4000, "measuredBytesPerSecond": 8000}
+    state = {"users": [limit], "cause": "Lag", "until": stamp(world.context.clock() + timedelta(minutes=10))}
+    world.context.index.put(world.kube.put(world.kube.objects[group] | {"status": {"backpressure": state}}))
+    await world.look()
+    second = await world.asks()
+
+    def rates() -> list[float]:
+        return [world.kafka.quotas[one["username"]]["producer_byte_rate"] for one in (first, second)]
+
+    assert first["username"] != second["username"]
+    assert rates() == [4000, 4000]
+    if paused:
+        body = world.kube.objects[world.key]
+        body["metadata"]["annotations"]["sluice.dev/paused"] = "true"
+        world.context.index.put(world.kube.put(body))
+    else:
+        world.delete(group)
+    await world.settle(world.key)
+    assert rates() == [8000, 8000]

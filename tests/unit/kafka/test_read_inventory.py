@@ -1,0 +1,31 @@
+"""What an import reads of a topic."""
+
+from unittest.mock import AsyncMock
+
+from sluice.kafka.errors import from_code
+from sluice.kafka.read_inventory import take_inventory, topic_facts
+from sluice.kafka.settings import ConnectionSettings
+from sluice.plan.importing.from_kafka import Importer
+from sluice.plan.kafka_types import PartitionDescription, Reassignment, TopicDescription, TopicPartition
+
+
+def test_replicas_that_a_reassignment_removes_arent_counted() -> None:
+    partition = PartitionDescription(id=0, leader=1, leader_epoch=0, replicas=(1, 2, 4, 3), isr=(1, 2, 3), offline=())
+    moving = {TopicPartition("orders", 0): Reassignment((1, 2, 4, 3), adding=(4,), removing=(3,))}
+    assert topic_facts(TopicDescription("orders", "id", (partition,)), {}, moving).replicas == (3,)
+
+
+async def test_an_import_says_that_it_may_not_list_reassignments() -> None:
+    partition = PartitionDescription(id=0, leader=1, leader_epoch=0, replicas=(1, 2), isr=(1,), offline=())
+    admin = AsyncMock(settings=ConnectionSettings(("k:9092",)))
+    admin.describe_cluster.return_value.cluster_id = "id"
+    admin.describe_topics.return_value = {"orders": TopicDescription("orders", "id", (partition,))}
+    admin.describe_topic_configs.return_value = {"orders": {}}
+    admin.describe_acls.return_value = set()
+    admin.all_passwords.return_value = admin.list_groups.return_value = {}
+    admin.read.return_value.configure_mock(error_code=0, entries=[])
+    admin.list_reassignments.side_effect = refusal = from_code(31, "running reassignments", None)
+    made = Importer(await take_inventory(admin), "shared", "data", []).run()
+    assert [one["metadata"]["name"] for one in made.manifests] == ["orders"]
+    assert made.left_out == [f"reassignments: not read: {refusal.message}"]
+    assert "both old and new replicas" in made.notes[0]

@@ -1,0 +1,157 @@
+"""Dead letters of a group: which are waiting, their reasons, and who may see these."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from sluice.api.choices import DeadLetterFormat as Format
+from sluice.api.group_dead_letters import DeadLetters
+from sluice.api.objects import parse
+from sluice.api.reasons import Reason
+from sluice.plan.doctor.redaction import _OF_RECORDS
+from sluice.plan.group import dead_letters
+from sluice.plan.group.dead_letter_reasons import LONGEST_REASON, NO_REASON, frequent, reason_of, withheld
+from sluice.plan.group.dead_letters import Mark, Span, Waiting
+from sluice.plan.group.lag import BatchTime, Ends
+from sluice.plan.problem import Problem
+from sluice.plan.record_text import quoted
+from sluice.plan.replay.ledger_key import ledger_key
+from sluice.plan.replay.planning.group_source import source_topic
+from sluice.plan.tenant.limits import Tenancy
+
+REDRIVE = {
+    "mode": "Redrive",
+    "provenance": "Headers",
+    "redrive": {"format": "Spring", "topics": [{"origin": "shop.a"}]},
+}
+POOL = {"name": "kafka", "roles": ["controller", "broker"], "replicas": 1, "storage": {"size": "1Gi"}}
+TENANTS = [{"namespace": "shop", "prefixes": ["shop."]}]
+
+
+def body(kind: str, spec: dict[str, Any], **status: Any) -> dict[str, Any]:
+    own = kind == "MessagingCluster"
+    metadata = {"namespace": "kafka" if own else "shop", "name": "demo", "uid": "1", "creationTimestamp": "2026-01-01"}
+    reference = {} if own else {"clusterRef": {"name": "demo", "namespace": "kafka"}}
+    return {"kind": kind, "metadata": metadata, "spec": reference | spec, "status": status}
+
+
+@pytest.mark.parametrize(
+    ("format_", "headers", "reason"),
+    [
+        (Format.CONNECT, [("__connect.errors.exception.class.name", "a.B")], "a.B"),
+        (Format.CONNECT, [("__connect.errors.exception.message", "card 4111")], NO_REASON),
+        (Format.SPRING, [("kafka_dlt-exception-cause-fqcn", "Cause"), ("kafka_dlt-exception-fqcn", "Wrap")], "Cause"),
+        (Format.SPRING, [("kafka_exception-fqcn", "Old"), ("kafka_exception-fqcn", "New")], "New"),
+        (Format.SMALL_RYE, [("dead-letter-exception-class-name", name) for name in ("New", "Old")], "New"),
+        (Format.SLUICE, [("sluice-dead-letter-reason", f"no number: {quoted('Ada')}")], "no number: (redacted)"),
+        (Format.SLUICE, [("sluice-dead-letter-reason", f"bad: {quoted('Ada' * 900)}")], "bad: (redacted)"),
+        (Format.SHARE_GROUP, [("__dlq.errors.message", "a\x1b[2J\nb")], "a [2J b"),
+        (Format.SHARE_GROUP, [("__dlq.errors.message", "ä" * 9000)], "ä" * (LONGEST_REASON - 1) + "…"),
+    ],
+)
+def test_a_reason_is_one_short_line_without_the_record(
+    format_: Format, headers: list[tuple[str, str]], reason: str
+) -> None:
+    assert reason_of(format_, [(name.encode(), value.encode()) for name, value in headers]) == reason
+
+
+def test_five_reasons_are_told_and_a_near_tie_keeps_their_order() -> None:
+    assert frequent("aabbbcdefg", []) == ["b", "a", "c", "d", "e"]
+    assert frequent("a" * 10 + "b" * 11, ["a", "b"]) == ["a", "b"]
+    assert frequent("a" * 10 + "b" * 20, ["a", "b", "gone"]) == ["b", "a"]
+
+
+def test_a_support_archive_has_no_reasons() -> None:
+    assert _OF_RECORDS["deadLetters"] == {"reasons"}
+
+
+@pytest.mark.parametrize(
+    ("external", "namespace", "topic", "owner", "shown"),
+    [
+        (True, "kafka", "dlq", "other", True),
+        (True, "kafka", "sluice-audit", None, False),
+        (True, "shop", "shop.dlq", None, True),
+        (True, "shop", "dlq", "shop", False),
+        (True, "other", "dlq", "other", False),
+        (False, "other", "dlq", "other", True),
+        (False, "other", "dlq", "kafka", False),
+        (False, "other", "dlq", None, False),
+    ],
+)
+def test_reasons_are_shown_only_where_the_topic_is_the_namespaces(
+    external: bool, namespace: str, topic: str, owner: str | None, shown: bool
+) -> None:
+    where = {"external": {"bootstrapServers": ["a:1"]}} if external else {"nodePools": [POOL]}
+    cluster = parse(body("MessagingCluster", {**where, "allowedNamespaces": ["*"], "tenants": TENANTS}))
+    assert (withheld(cluster, namespace, topic, owner) is None) == shown
+
+
+def test_only_completed_redrives_of_all_records_end_the_waiting() -> None:
+    plan = {"sourceTopicId": "id", "partitions": [{"partition": 0, "start": 0, "end": 9}]}
+    jobs = [
+        body("ReplayJob", REDRIVE, phase="Completed", plan=plan),
+        body("ReplayJob", REDRIVE, phase="Failed", plan=plan),
+        body("ReplayJob", REDRIVE, phase="Completed", plan=plan, progress={"unroutable": 1}),
+        body("ReplayJob", {"mode": "Copy"}, phase="Completed", plan=plan),
+        body("ReplayJob", {**REDRIVE, "select": {"key": {"exact": ["a"]}}}, phase="Completed", plan=plan),
+        body("ReplayJob", REDRIVE, phase="Completed", plan={**plan, "toTime": "2026-01-01T00:00:00Z"}),
+    ]
+    assert dead_letters.redriven_spans(jobs) == {"id": [Span(0, 0, 9)]}
+
+
+def test_a_redrive_that_left_a_gap_counts_once_the_gap_is_gone() -> None:
+    spans = [Span(0, 7, 9), Span(0, 0, 5)]
+    assert dead_letters.redriven({}, spans, {0: 0}) == {0: 5}
+    assert dead_letters.redriven({}, spans, {0: 7}) == {0: 9}
+    assert dead_letters.redriven({0: 9}, [], {0: 9}) == {}
+
+
+def test_the_marker_of_a_transaction_is_no_dead_letter() -> None:
+    assert dead_letters.waiting_in(Ends(4, 5), BatchTime(4, 4, 0, control=True), 9)[:2] == (0, 0)
+    assert dead_letters.waiting_in(Ends(4, 9), BatchTime(5, 8, 2000, control=False), 9)[:2] == (4, 7)
+    assert dead_letters.waiting_in(Ends(4, 9), None, 9)[:2] == (5, None)
+
+
+def test_marks_reach_back_an_hour_and_stay_few() -> None:
+    marks: list[Mark] = []
+    for second in range(0, 10_000, 15):
+        marks = dead_letters.marked(marks, Mark(second, {0: second}))
+    assert len(marks) <= 62
+    assert 3600 <= 9990 - marks[0].time <= 3660
+
+
+def test_a_limit_may_be_reached_and_its_message_has_no_changing_number() -> None:
+    limits = DeadLetters(topic="d", max_records=5, max_seconds=60, max_per_hour=2)
+    assert dead_letters.beyond(limits, Waiting(5, 60, 2)) == {}
+    assert len(dead_letters.beyond(limits, Waiting(6, 61, 3))) == 3
+    assert dead_letters.beyond(limits, Waiting(6, 61, 3)) == dead_letters.beyond(limits, Waiting(60, 610, 30))
+
+
+def test_a_redrive_by_a_groups_name_is_the_redrive_of_its_topic() -> None:
+    by_group = {**REDRIVE, "source": {"deadLettersOf": "g"}}
+    assert parse(body("ReplayJob", by_group)).spec.sources == []
+    frozen = body("ReplayJob", by_group, sourceTopic="dlq")
+    by_topic = body("ReplayJob", {**REDRIVE, "source": {"topic": "dlq"}})
+    assert ledger_key("shop", "a", parse(frozen).spec) == ledger_key("shop", "a", parse(by_topic).spec)
+    tenancy = Tenancy(parse(body("MessagingCluster", {"nodePools": [POOL], "tenants": TENANTS})))
+    assert "topic dlq" in (tenancy.refusal(frozen) or "")
+
+
+@pytest.mark.parametrize(
+    ("group", "reason", "words"),
+    [
+        ({}, Reason.PROGRESSING, "set its spec.deadLetters.topic"),
+        ({"clusterRef": {"name": "other"}}, Reason.REFUSED, "belongs to MessagingCluster shop/other"),
+        ({"deadLetters": {"topic": "shop.a"}}, Reason.REFUSED, "can't go to the topic that they are in"),
+        ({"deadLetters": {"topic": "bad"}}, Reason.REFUSED, "can be neither a source"),
+    ],
+)
+def test_a_group_that_gives_no_source_says_why(group: dict[str, Any], reason: Reason, words: str) -> None:
+    validation = {"onInvalid": "DeadLetter", "deadLetterTopic": "bad"}
+    job = parse(body("ReplayJob", {**REDRIVE, "source": {"deadLettersOf": "g"}, "validation": validation}))
+    found = source_topic(job, parse(body("ConsumerGroup", {"topics": ["shop.a"], **group})))
+    assert isinstance(found, Problem)
+    assert found.reason is reason
+    assert words in found.message

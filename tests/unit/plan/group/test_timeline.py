@@ -1,0 +1,122 @@
+"""A partition's timeline: exact where records were read, within 15 seconds in between, and otherwise unknown."""
+
+from __future__ import annotations
+
+import random
+
+import pytest
+
+from sluice.plan.group.lag import Ends, Lag
+from sluice.plan.group.timeline import MOST_RUNS, RECHECK_MS, Run, Timeline
+
+NOW = 1_000_000_000
+
+
+def timeline(*runs: Run, start: int = 0, end: int = 10) -> Timeline:
+    made = Timeline(Ends(start, end), NOW)
+    for run in runs:
+        made.learn([run])
+    return made
+
+
+def record(offset: int, time_ms: int) -> Run:
+    return Run(offset, offset, offset + 1, time_ms, time_ms)
+
+
+@pytest.mark.parametrize(
+    ("position", "runs", "lag"),
+    [
+        (10, [], Lag(0, 0.0)),
+        (4, [], Lag(6, None)),
+        (4, [record(4, NOW - 1000)], Lag(6, 1.0)),
+        (4, [record(4, NOW + 9000)], Lag(6, 0.0)),
+        (4, [record(4, -1)], Lag(6, None)),
+        (4, [Run(4, 10, 10)], Lag(0, 0.0)),
+        (4, [Run(4, 6, 6), Run(6, 10, 10)], Lag(0, 0.0)),
+        (4, [Run(4, 6, 6)], Lag(4, None)),
+        (4, [Run(4, 7, 9, NOW - 1000, NOW - 1000)], Lag(3, 1.0)),
+        (None, [record(2, NOW - 1000)], Lag(8, 1.0)),
+        (1, [record(2, NOW - 1000)], Lag(8, 1.0, in_range=False)),
+        (11, [], Lag(None, None, in_range=False)),
+    ],
+)
+def test_lag(position: int | None, runs: list[Run], lag: Lag) -> None:
+    assert timeline(*runs, start=2).lag(position, NOW) == lag
+
+
+def test_an_age_between_records_that_are_far_apart_is_unknown_until_it_is_read() -> None:
+    known = timeline(record(0, NOW - 100_000), record(9, NOW))
+    assert known.lag(5, NOW).seconds is None
+    assert known.need([0, 5, 9], NOW, all_stand=False) == 5
+    known.learn([record(5, NOW - 7000)])
+    assert known.lag(5, NOW).seconds == 7
+    assert known.need([0, 5, 7, 9], NOW, all_stand=False) is None
+
+
+def test_a_group_that_stands_before_unknown_offsets_is_read_although_its_age_is_known_well() -> None:
+    known = timeline(record(8, NOW - 1000))
+    assert known.need([9], NOW, all_stand=False) is None
+    known.settle({9}, NOW)
+    assert known.choice({9, 10}, NOW) == known.need([9], NOW, all_stand=False) == 9
+
+
+def test_records_of_an_open_transaction_are_read_again_when_it_has_ended() -> None:
+    known = timeline()
+    known.see(Ends(0, 10), 4, NOW)
+    known.learn([Run(4, 4, 10, NOW - 5000, NOW - 5000)])
+    assert known.lag(4, NOW) == Lag(6, 5.0)
+    known.see(Ends(0, 11), 11, NOW)
+    assert known.need([4], NOW, all_stand=True) == 4
+
+
+def test_a_position_that_stands_still_is_read_again_for_compaction_after_ten_minutes() -> None:
+    known = timeline(record(4, NOW))
+    known.settle({4}, NOW)
+    assert known.choice({4}, NOW) == 10
+    known.settle({4}, NOW + RECHECK_MS)
+    assert known.choice({4}, NOW) == 4
+    known.learn([Run(4, 10, 10)])
+    assert known.lag(4, NOW) == Lag(0, 0.0)
+
+
+def test_a_partition_that_lost_records_forgets_their_times() -> None:
+    known = timeline(record(4, NOW))
+    known.see(Ends(0, 6), 6, NOW)
+    assert known.lag(4, NOW).seconds is None
+
+
+def test_memory_is_bounded_and_keeps_the_records_at_which_groups_stand() -> None:
+    known = timeline(*(record(2 * at, NOW - 1000 * (500 - at)) for at in range(500)), end=1000)
+    known.settle({0, 402}, NOW)
+    assert len(known._runs) <= MOST_RUNS
+    assert known.lag(402, NOW) == Lag(598, 299.0)
+
+
+@pytest.mark.parametrize("shift_ms", [0, 86_400_000], ids=["punctual", "backfill"])
+@pytest.mark.parametrize("seed", range(3))
+def test_ages_of_many_groups_behind_a_bursting_producer_are_within_15_seconds(seed: int, shift_ms: int) -> None:
+    chance, times = random.Random(seed), [NOW - shift_ms]  # noqa: S311 - test data
+    delays = [chance.randrange(300) for _ in range(30)]
+    known, ends, more = timeline(end=1), [1], 0
+    for second in range(1, 900):
+        now = NOW + 1000 * second
+        times += [now - shift_ms] * chance.choice((0,) * 12 + (1, 1, 200))
+        ends.append(len(times))
+        if second % 15:
+            continue
+        positions = {max(0, ends[max(0, second - delay)] - chance.randrange(3)) for delay in delays}
+        offset: int | None = known.choice(positions, now)
+        known.see(Ends(0, len(times)), len(times), now)
+        while offset is not None:
+            if offset < len(times):
+                known.learn([record(offset, times[offset])])
+            offset = known.need(positions, now, all_stand=False)
+            more += offset is not None and second > 400
+        for position in positions - {len(times)}:
+            lag = known.lag(position, now)
+            truth = (now - times[position]) / 1000
+            assert lag.seconds == pytest.approx(truth, abs=15)
+            assert lag.seconds is not None
+            assert lag.seconds - lag.doubt <= truth + 0.001
+        known.settle(positions, now)
+    assert shift_ms or more == 0
