@@ -25,7 +25,7 @@ demo-down: venv ## Remove everything that the demo made
 	@$(PYTHON) -m demo down
 
 test: ## Everything: check, integration and e2e, and where the time went (KEEP=1: the local Kubernetes stays)
-	@hack/setup.sh python
+	@hack/setup.sh
 	@$(PYTHON) -m hack.phases
 
 check: venv ## Static checks and unit tests (the inner loop, under 2 minutes)
@@ -43,7 +43,7 @@ integration: binaries ## Tests with a real API server and real Kafka processes
 	$(VENV)/bin/pytest -n 3 --dist loadfile --no-loadscope-reorder --durations=15 tests/integration
 
 e2e: binaries images cluster-up ## Scenarios on the local Kubernetes; some of them: make e2e E2E=replay
-	$(VENV)/bin/pytest --durations=15 $(if $(E2E),e2e/test_$(subst -,_,$(E2E))*.py,-n 2 --dist loadscope --no-loadscope-reorder e2e)
+	$(VENV)/bin/pytest --durations=15 $(if $(E2E),e2e/test_$(subst -,_,$(E2E))*.py,-n 3 --dist loadscope --no-loadscope-reorder e2e)
 
 binaries: setup ## Programs of the tests and of the local Kubernetes, built into the cache
 	@$(PYTHON) -m e2e.cluster binaries

@@ -3,7 +3,7 @@
 ``make e2e`` runs all of them, ``make e2e E2E=replay`` those of ``e2e/test_replay*.py``. What a failed scenario leaves
 to read is in ``artifacts/<test>/``.
 
-They mostly wait, so that groups run side by side, two at a time, on the one Kubernetes: modules of the three-node
+They mostly wait, so that groups run side by side, three at a time, on the one Kubernetes: modules of the three-node
 cluster, of the one-node cluster, and each that needs neither. What changes the operator's installation is alone.
 """
 
@@ -32,6 +32,7 @@ GROUPS = {
     "trio": ("chaos", "idempotence", "lost_disk", "lost_machine", "node_died", "quickstart", "rolling", "runbooks"),
     "solo": (),
     "identity": ("identity", "lost_namespace"),
+    "controllers": ("controllers",),
     "cluster": ("cluster",),
     "keys": ("keys",),  # runs alone, too
     "releases": ("releases",),  # runs alone, so it comes last

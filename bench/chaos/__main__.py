@@ -40,7 +40,8 @@ def cluster(environment: Environment) -> KafkaCluster:
     if choose().name == "embedded":
         pool["storage"] = {"size": "2Gi", "storageClassName": LIMITED}
         Disasters().prepare_clocks(node["metadata"]["name"] for node in environment.kubectl.list("nodes"))
-    space.apply(objects.cluster("chaos", host=environment.node_address, nodePools=[pool], version=KAFKA_VERSIONS[0]))
+    host = environment.node_address
+    space.apply(objects.cluster("chaos", host=host, config={}, nodePools=[pool], version=KAFKA_VERSIONS[0]))
     space.apply(objects.user("tester", {"name": "chaos"}))
     space.wait_ready("messagingcluster", "chaos", timeout=300)
     space.wait_ready("user.sluice.dev", "tester", timeout=60)

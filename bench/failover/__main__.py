@@ -174,7 +174,7 @@ async def measure(folder: Path, results: Results, kills: int, seconds: float, co
     """Kill in turns until there are enough (`Results.next_kind`), or the time is over."""
     if others := results.go_on_with(_fingerprint()):
         console.print(f"{others} kills are left out: clients were configured otherwise")
-    cluster = lay_out(folder, DEFAULT_KAFKA_VERSION)
+    cluster = lay_out(folder, DEFAULT_KAFKA_VERSION, calm=False)
     begun = time.monotonic()
     timelines: dict[str, Timeline] = {}
     with running_cluster(cluster):

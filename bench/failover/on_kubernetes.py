@@ -43,7 +43,8 @@ def small_cluster(environment: Environment) -> Iterator[KafkaCluster]:
     space = environment.kubectl.within(NAMESPACE)
     reference, config = {"name": "failover"}, {"min.insync.replicas": "2"}
     host, version = environment.node_address, min(KAFKA_VERSIONS)
-    space.apply(objects.cluster("failover", host=host, nodes=3, version=version, probe={"intervalSeconds": 1}))
+    probe = {"intervalSeconds": 1}
+    space.apply(objects.cluster("failover", host=host, nodes=3, config={}, version=version, probe=probe))
     space.apply(objects.user("tester", reference))
     topics = [EVENTS, ORDERS]
     space.apply([objects.topic(one, reference, partitions=PARTITIONS, replicas=3, config=config) for one in topics])
@@ -64,7 +65,7 @@ class Clients:
     def __init__(self, cluster: KafkaCluster) -> None:
         config = {name: value for name, value in cluster.client().items() if name.startswith(_ACCESS)}
         self.writer = Writer(EVENTS, PARTITIONS, {**config, "acks": "all", "enable.idempotence": True})
-        self._others = Unaware(config, ORDERS, EVENTS)
+        self._others = Unaware(config, ORDERS, EVENTS, rate=20)
 
     def close(self) -> list[str]:
         """Stop; what any of them was told in place of an answer. Raises RuntimeError if one of them did nothing."""

@@ -68,6 +68,7 @@ def set_up(environment: Environment, image: str, say: Callable[[str], None]) -> 
         NAME,
         host=environment.node_address,
         nodes=BROKERS,
+        config={},
         keys={"caOverlap": CA_OVERLAP},
         allowedNamespaces=[*tenants],
         tenants=[{"namespace": namespace, "prefixes": [f"{name}."]} for namespace, name in tenants.items()],

@@ -11,10 +11,13 @@ from e2e.support.kafka import Config
 
 
 class Unaware:
-    """Both of them, with nothing set but what ``config`` says: ``topic`` is written to, ``read`` is read."""
+    """Both of them, with nothing set but what ``config`` says: ``topic`` is written to, ``read`` is read.
 
-    def __init__(self, config: Config, topic: str, read: str) -> None:
-        self._orders = Orders(config, topic, topic, keys=6, rate=20)
+    ``rate`` is in transactions a second.
+    """
+
+    def __init__(self, config: Config, topic: str, read: str, *, rate: int = 2) -> None:
+        self._orders = Orders(config, topic, topic, keys=6, rate=rate)
         self._reader = Reader(read, config)
 
     def close(self) -> list[str]:

@@ -128,7 +128,7 @@ class Orders:
             except KafkaException as error:
                 self.errors.append(str(error))
                 producer = None
-            self._stop.wait(self._pause)
+                self._stop.wait(self._pause)
 
     def _transact(self, producer: Producer) -> None:
         """One transaction. Raises KafkaException if the producer is of no use any more; its end is unknown then."""
@@ -140,6 +140,7 @@ class Orders:
             producer.begin_transaction()
             for key in journal.keys:
                 producer.produce(self._topic, b"%d" % number, key)
+            self._stop.wait(self._pause)  # here, so that a fault nearly always meets an open transaction
             if number % ABORTED_EVERY == ABORTED_EVERY - 1:
                 producer.flush(10)  # so that there is something in the log that must not be read
                 _persist(producer.abort_transaction)

@@ -165,19 +165,19 @@ class Kubectl:
         *,
         timeout: float = PATIENCE,
         seen: Callable[[Body | None], None] | None = None,
+        pause: float = 10.0,
     ) -> Body | None:
         """Wait until ``wanted`` holds for the object (None: it doesn't exist) and return it.
 
-        ``seen`` is told of every state on the way.
+        ``seen`` is told of every state on the way. After ``pause`` seconds the object is read again.
 
         Raises:
             WaitTimeoutError: it didn't hold within ``timeout`` seconds; the text has the object's last conditions.
         """
         deadline = time.monotonic() + timeout
         current: Body | None = None
-        pause = 1.0
         while (left := deadline - time.monotonic()) > 0:
-            # A watch says nothing of what was deleted just before it began, hence a look soon, and now and then.
+            # A watch says nothing of what was deleted just before it began, hence a look now and then.
             current = self.get(kind, name)
             if seen:
                 seen(current)
@@ -215,7 +215,7 @@ class Kubectl:
 
     def wait_gone(self, kind: str, name: str, *, timeout: float = PATIENCE) -> None:
         """Wait until the object doesn't exist any more."""
-        self.wait(kind, name, lambda body: body is None, timeout=timeout)
+        self.wait(kind, name, lambda body: body is None, timeout=timeout, pause=1.0)
 
 
 def documents(what: Body | Iterable[Body]) -> str:

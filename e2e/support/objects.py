@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
@@ -15,6 +15,17 @@ _QUICK_START: Final = "-XX:TieredStopAtLevel=1"
 """A JVM that won't run for long had better not optimise what it runs: that takes a third of its time."""
 _FEW_PARTITIONS: Final = {"offsets.topic.num.partitions": "4", "transaction.state.log.num.partitions": "4"}
 """Of Kafka's own topics, which have fifty each else: small nodes are up sooner, and back."""
+CALM: Final = {
+    "replica.fetch.wait.max.ms": "1000",
+    "metadata.max.idle.interval.ms": "5000",
+    "group.coordinator.threads": "1",
+    "log.cleaner.dedupe.buffer.size": str(8 * 2**20),
+}
+"""Settings with which a node that has nothing to do uses little CPU: seven of them would use a whole core.
+
+Followers ask less often for records that aren't there; leaders still answer at once when there are some. The cleaner's
+usual buffer would fill half of a small heap, and garbage would be collected all the time.
+"""
 QUICKSTART: Final = Path(__file__).parents[2] / "examples" / "quickstart"
 
 
@@ -46,7 +57,7 @@ def pool(name: str, *roles: str, replicas: int = 1) -> Body:
     }
 
 
-def cluster(name: str, *, host: str, nodes: int = 1, config: dict[str, str] | None = None, **spec: Any) -> Body:
+def cluster(name: str, *, host: str, nodes: int = 1, config: Mapping[str, str] = CALM, **spec: Any) -> Body:
     """A small cluster of combined nodes; ``host`` is where a NodePort is reached. ``spec`` goes over all of it."""
     return _object(
         "MessagingCluster",
@@ -64,7 +75,7 @@ def cluster(name: str, *, host: str, nodes: int = 1, config: dict[str, str] | No
                     "advertisedHost": host,
                 },
             ],
-            "config": {**_FEW_PARTITIONS, **(config or {})},
+            "config": {**_FEW_PARTITIONS, **config},
             **spec,
         },
     )
@@ -125,6 +136,8 @@ def quickstart(namespace_name: str, host: str) -> list[Body]:
     """The manifests of ``examples/quickstart`` without their namespace, for another one and for this machine."""
     found = _moved(QUICKSTART, namespace_name)
     for body in found:
+        if body["kind"] == "MessagingCluster":
+            body["spec"]["config"] |= _FEW_PARTITIONS | CALM
         for nodes in body["spec"].get("nodePools", []):
             nodes["jvm"]["options"] = [_QUICK_START]
         for listener in body["spec"].get("listeners", []):

@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import io
 import platform
 import shutil
 import subprocess
 import sys
-import tarfile
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -70,8 +68,8 @@ def release(commit: str) -> Release:
 
 def _export(commit: str, folder: Path) -> None:
     done = subprocess.run(["git", "archive", commit], cwd=ROOT, capture_output=True, check=True)
-    with tarfile.open(fileobj=io.BytesIO(done.stdout)) as archive:
-        archive.extractall(folder, filter="data")
+    folder.mkdir(parents=True)
+    subprocess.run(["tar", "--extract", "--no-same-owner"], cwd=folder, input=done.stdout, check=True)
 
 
 def _compile(folder: Path) -> None:

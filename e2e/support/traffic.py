@@ -6,6 +6,7 @@ import threading
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass, field
+from typing import Final
 
 from confluent_kafka import (
     KafkaError,
@@ -13,7 +14,10 @@ from confluent_kafka import (
     Producer,
 )
 
-from e2e.support.kafka import Config, Read, producer_config
+from e2e.support.kafka import Config, Read, producer_config, serve
+
+_TICK: Final = 0.25
+"""Seconds between two writes to a partition. Brokers spend their time on requests, however few records one has."""
 
 
 @dataclass
@@ -65,14 +69,13 @@ class Traffic:
         producer = Producer(producer_config(self.config) | {"linger.ms": 5, "delivery.timeout.ms": 120_000})
         number = 0
         while not self._stop.is_set():
-            for _ in range(max(1, self.rate // 20)):
+            for _ in range(max(1, int(self.rate * _TICK))):
                 value = b"%d" % number
                 producer.produce(
                     self.topic, key=b"key-%d" % (number % self.keys), value=value, on_delivery=self._delivered
                 )
                 number += 1
-            producer.poll(0)
-            self._stop.wait(0.05)
+            serve(producer, time.monotonic() + _TICK)
         producer.flush(120)
 
 

@@ -13,6 +13,7 @@ from typing import Final
 
 from e2e.cluster.embedded import binaries, pki
 from e2e.cluster.embedded.api import Api
+from e2e.cluster.embedded.processes import SELDOM_COLLECTED
 
 SERVICES: Final = "10.96.0.0/16"
 LOOPBACK_SERVICES: Final = "127.96.0.0/16"
@@ -148,8 +149,8 @@ def start(folder: Path, program: Path | None = None) -> ControlPlane:
     processes = []
     for name, command in (("etcd", etcd_command(plan)), ("apiserver", apiserver)):
         with (folder / f"{name}.log").open("ab") as log:
-            # Garbage is collected when there is three times as much as is in use, which is little here.
-            guarded = ["setpriv", "--pdeathsig", "KILL", "env", "GOGC=300", *command]
+            variables = (f"{variable}={value}" for variable, value in SELDOM_COLLECTED.items())
+            guarded = ["setpriv", "--pdeathsig", "KILL", "env", *variables, *command]
             processes.append(
                 subprocess.Popen(guarded, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
             )

@@ -16,6 +16,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
+SELDOM_COLLECTED: Final = {"GOGC": "300"}
+"""Programs of Go collect garbage when there is three times as much as is in use, which is little here."""
 _MARK: Final = "SLUICE_EMBEDDED_CLUSTER"
 _LONGEST_EXEC: Final = 10.0
 """Seconds."""
@@ -47,7 +49,7 @@ class Processes:
                 stderr=log,
                 start_new_session=True,
                 cwd="/",
-                env={**os.environ, **self._environment, **(environment or {})},
+                env={**os.environ, **SELDOM_COLLECTED, **self._environment, **(environment or {})},
             )
 
     def restart(self, name: str) -> None:
