@@ -1,5 +1,6 @@
 """Plugins of the tests (pytest allows ``pytest_plugins`` only here, at the root), and how hypothesis runs."""
 
+import gc
 import os
 import subprocess
 import sys
@@ -7,7 +8,7 @@ from pathlib import Path
 
 from hypothesis import HealthCheck, settings
 
-pytest_plugins = ["tests.support.fixtures", "tests.support.checks"]
+pytest_plugins = ["tests.support.shared_brokers", "tests.support.fixtures", "tests.support.checks"]
 
 # Tests use the dependencies and the compiled code that this tree asks for. If nothing changed, this takes milliseconds.
 if (Path(sys.prefix) / ".stamp").exists() and "PYTEST_XDIST_WORKER" not in os.environ:
@@ -18,3 +19,8 @@ if (Path(sys.prefix) / ".stamp").exists() and "PYTEST_XDIST_WORKER" not in os.en
 # others, so that a few each time come to many; what is rare has a number of its own at the test.
 settings.register_profile("sluice", max_examples=50, deadline=None, suppress_health_check=[HealthCheck.too_slow])
 settings.load_profile("sluice")
+
+# With Python's own thresholds, everything that pytest has imported and collected is looked through again and again.
+gc.set_threshold(20_000, 20, 100)
+# The same for kubectl, Helm and promtool.
+os.environ.setdefault("GOGC", "400")

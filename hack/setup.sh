@@ -29,6 +29,9 @@ packages() {
     [ -n "$(apt-cache show $java 2>/dev/null)" ] || java=default-jre-headless
     wants java $java
     wants mvn maven
+    if [ ! -e "$venv" ] && [ -e /etc/debian_version ] && [ "$(id -u)" = 0 ]; then
+        /usr/bin/python3 -c 'import ensurepip' 2>/dev/null || missing="$missing python3-venv"
+    fi
     if [ $docker = no ]; then
         # Images without Docker.
         wants buildah buildah
@@ -75,8 +78,9 @@ install_missing() {
     apt_install "$sudo" $missing
 }
 
+# The distribution's comes first: it is optimised by profile. One built by pyenv takes a third longer for the tests.
 find_python() {
-    for program in python3.11 python3.12 python3.13 python3; do
+    for program in /usr/bin/python3 python3.11 python3.12 python3.13 python3; do
         if command -v $program >/dev/null && $program -c 'import sys, venv, ensurepip; sys.exit(sys.version_info < (3, 11))' 2>/dev/null; then
             command -v $program
             return

@@ -8,6 +8,8 @@ from typing import Final
 
 import pytest
 from kafka import KafkaAdminClient
+from xdist.remote import Producer
+from xdist.scheduler import LoadScopeScheduling
 
 from e2e.cluster.embedded import control_plane
 from tests.integration.support.patience import patient as patient
@@ -16,41 +18,77 @@ from tests.integration.support.world import World, world
 from tests.support.costs import pytest_runtest_makereport as pytest_runtest_makereport
 from tests.support.costs import pytest_terminal_summary as pytest_terminal_summary
 from tests.support.kafka import KafkaCluster, start_cluster
+from tests.support.shared_brokers import PAUSABLE, shared
 
+TOGETHER: Final = {
+    "replay workers": (
+        "worker/test_worker.py",
+        "worker/test_surprises.py",
+        "worker/test_large_batches.py",
+        "worker/test_hanging_transactions.py",
+        "replay/test_exact.py",
+        "replay/test_validation.py",
+        "cli/test_installed.py",
+    ),
+    "clients with TLS": (
+        "kafka_client/",
+        "user/test_clients.py",
+        "external/test_connection.py",
+        "support/test_kafka_harness.py",
+    ),
+    "oldest API server": ("crds/",),
+}
+"""Files with servers that no others need. One of pytest's workers runs each group, so that these start once."""
 LONGEST: Final = (
+    "replay workers",
     "cluster/test_broker_fencing.py",
-    "worker/test_worker.py",
+    "user/test_logins.py",
+    "worker/test_faults.py",
     "topic/test_topics.py",
-    "kafka_client/test_admin.py",
+    "clients with TLS",
+    "user/test_tokens.py",
+    "cluster/test_config.py",
     "runtime/test_watched_namespaces.py",
     "cluster/test_leaders.py",
     "replay/test_control.py",
     "runtime/test_engine.py",
-    "worker/test_faults.py",
     "probe/test_prober.py",
-    "cluster/test_config.py",
     "support/test_broker_entrypoint.py",
-    "replay/test_validation.py",
-    "worker/test_surprises.py",
     "cluster/test_reassignment.py",
     "worker/test_several_topics.py",
-    "replay/test_exact.py",
+    "worker/test_deduplication.py",
     "cluster/test_upgrade.py",
-    "user/test_users.py",
+    "retention/test_erasure.py",
     "chart/test_alerts.py",
     "cluster/test_controllers.py",
     "replay/test_outages.py",
     "worker/test_lost_records.py",
     "worker/test_across_clusters.py",
-    "replay/test_create.py",
+    "oldest API server",
 )
-"""Files that take a minute or more, the longest first; each run ends with a table of what files took."""
+"""Groups and files that take a minute or more, the longest first; each run ends with a table of what files took."""
+
+
+def _group_of(nodeid: str) -> str:
+    """The group of a test, or else its file."""
+    file = nodeid.partition("::")[0].removeprefix("tests/integration/")
+    return next((group for group, files in TOGETHER.items() if file.startswith(files)), file)
+
+
+class _Groups(LoadScopeScheduling):
+    def _split_scope(self, nodeid: str) -> str:
+        return _group_of(nodeid)
+
+
+def pytest_xdist_make_scheduler(config: pytest.Config, log: Producer) -> _Groups | None:
+    """Give each worker a whole group or file at a time."""
+    return _Groups(config, log) if config.getoption("dist") == "loadfile" else None
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Begin with the longest files: at the end no worker is left alone with one of them."""
-    rank = {Path(__file__).parent / name: place for place, name in enumerate(LONGEST)}
-    items.sort(key=lambda item: rank.get(item.path, len(rank)))
+    """Begin with the longest: at the end no worker is left alone with one of them."""
+    rank = {name: place for place, name in enumerate(LONGEST)}
+    items.sort(key=lambda item: rank.get(_group_of(item.nodeid), len(rank)))
 
 
 @pytest.fixture(scope="session")
@@ -61,9 +99,9 @@ def kubeconfig(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
 
 
 @pytest.fixture(scope="session")
-def guarded(tmp_path_factory: pytest.TempPathFactory) -> Iterator[KafkaCluster]:
+def guarded(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[KafkaCluster]:
     """A broker that allows only what ACLs say."""
-    with guarded_broker(tmp_path_factory.mktemp("guarded") / "cluster") as cluster:
+    with shared(request, guarded_broker(tmp_path_factory.mktemp("guarded") / "cluster")) as cluster:
         yield cluster
 
 
@@ -83,22 +121,24 @@ async def outside(kubeconfig: Path, kafka: KafkaCluster) -> AsyncIterator[World]
 
 
 @pytest.fixture(scope="session")
-def broker(tmp_path_factory: pytest.TempPathFactory) -> Iterator[KafkaCluster]:
+def broker(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[KafkaCluster]:
     """A broker that compacts at once, and wants credentials again every two seconds."""
     config = {
         "log.cleaner.backoff.ms": "100",
         "log.initial.task.delay.ms": "100",
         "connections.max.reauth.ms": "4000",
+        **PAUSABLE,
     }
-    with start_cluster(tmp_path_factory.mktemp("replay") / "cluster", config=config, tls=True) as cluster:
+    folder = tmp_path_factory.mktemp("replay") / "cluster"
+    with shared(request, start_cluster(folder, config=config, tls=True)) as cluster:
         yield cluster
 
 
 @pytest.fixture(scope="session")
-def old(tmp_path_factory: pytest.TempPathFactory) -> Iterator[KafkaCluster]:
+def old(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[KafkaCluster]:
     """A broker without KIP-890 part 2."""
-    features = {"transaction.version": 1}
-    with start_cluster(tmp_path_factory.mktemp("old") / "cluster", features=features) as cluster:
+    folder, features = tmp_path_factory.mktemp("old") / "cluster", {"transaction.version": 1}
+    with shared(request, start_cluster(folder, config=PAUSABLE, features=features)) as cluster:
         client = KafkaAdminClient(bootstrap_servers=cluster.bootstrap)
         assert client.describe_features()["transaction.version"]["finalized"] == (1, 1)
         client.close()

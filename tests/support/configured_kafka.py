@@ -10,6 +10,7 @@ from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
 
+from e2e.support.objects import CALM
 from e2e.support.waiting import wait_until
 from sluice.api.cluster import NodePool, Role, Storage
 from sluice.api.user import AuthenticationType
@@ -135,6 +136,7 @@ def lay_out(
     combined: int = 3,
     later: int = 0,
     tokens: Mapping[str, str] | None = None,
+    calm: bool = True,
 ) -> RunningCluster:
     """Nodes that aren't started yet.
 
@@ -145,6 +147,7 @@ def lay_out(
         combined: how many nodes are brokers and the first controllers.
         later: how many controllers are there that have no vote at first.
         tokens: settings of further listeners, which take tokens.
+        calm: whether they have the settings with which idle nodes use little CPU.
     """
     now = datetime.now(UTC)
     cluster = RunningCluster(
@@ -188,6 +191,8 @@ def lay_out(
             ]
         layout = Layout(str(home / "tls"), str(home / "volume" / "data"), ports[node.id]["metrics"])
         properties = broker_config.server_properties(node, endpoints, shared, layout)
+        # In the file also those that the operator would set in the running cluster. The last value counts.
+        properties += "".join(f"{key}={value}\n" for key, value in CALM.items() if calm)
         (home / "server.properties").write_text(properties)
         cluster.nodes[node.id] = RunningNode(node, home, image_folder(version), ports[node.id])
     return cluster

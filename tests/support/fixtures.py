@@ -7,19 +7,19 @@ from collections.abc import Iterator
 import pytest
 
 from tests.support.kafka import KafkaCluster, start_cluster
+from tests.support.shared_brokers import PAUSABLE, shared
 
 
 @pytest.fixture(scope="session")
-def kafka(tmp_path_factory: pytest.TempPathFactory) -> Iterator[KafkaCluster]:
+def kafka(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[KafkaCluster]:
     """One Kafka node of the default version, without authorization, shared by the session: use names of your own."""
-    with start_cluster(tmp_path_factory.mktemp("kafka") / "cluster") as cluster:
+    with shared(request, start_cluster(tmp_path_factory.mktemp("kafka") / "cluster", config=PAUSABLE)) as cluster:
         yield cluster
 
 
 @pytest.fixture(scope="session")
-def kafka_tls(tmp_path_factory: pytest.TempPathFactory) -> Iterator[KafkaCluster]:
+def kafka_tls(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[KafkaCluster]:
     """As ``kafka``, with the listeners TLS and SCRAM and the SCRAM user ``admin`` (password ``secret``)."""
-    with start_cluster(
-        tmp_path_factory.mktemp("kafka-tls") / "cluster", tls=True, scram={"admin": "secret"}
-    ) as cluster:
+    folder = tmp_path_factory.mktemp("kafka-tls") / "cluster"
+    with shared(request, start_cluster(folder, config=PAUSABLE, tls=True, scram={"admin": "secret"})) as cluster:
         yield cluster

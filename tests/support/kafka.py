@@ -303,6 +303,7 @@ def _settings(node: KafkaServer, brokers: int, controllers: str, advertised: Map
         "group.initial.rebalance.delay.ms": "0",
         "num.network.threads": "2",
         "num.io.threads": "4",
+        "group.coordinator.threads": "1",
         "log.cleaner.dedupe.buffer.size": str(8 * 1024 * 1024),
         # No records that say nothing, twice a second: most brokers of a run wait for a test that needs them.
         "metadata.max.idle.interval.ms": "0",

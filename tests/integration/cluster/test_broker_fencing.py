@@ -33,7 +33,9 @@ from tests.support.processes import Process
 from tests.support.volumes import DISKS, ROOT, Disk, Volume, disk, mounted
 
 TOPIC = "orders"
-KILLS, PARTITIONS = 10, 6
+PARTITIONS = 6
+KILLS = int(os.environ.get("SLUICE_TEST_LEADER_KILLS", "4"))
+"""Four are one of each kind: the process or its container, of the active controller or of another node."""
 FENCED = r"its registration \(epoch \d+\) was fenced by controller"
 
 
@@ -113,7 +115,7 @@ def epochs(node: RunningNode) -> list[int]:
     return [int(epoch) for epoch in re.findall(r"Successfully registered broker \d+ with broker epoch (\d+)", text)]
 
 
-async def test_ten_leaders_are_killed_and_their_wills_move_leaderships_without_a_record_lost(
+async def test_leaders_are_killed_and_their_wills_move_leaderships_without_a_record_lost(
     cluster: RunningCluster, admin: KafkaAdmin
 ) -> None:
     """With the process alone its supervisor sends the will, with the whole container the operator does."""

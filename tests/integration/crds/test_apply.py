@@ -66,8 +66,17 @@ class Kubectl:
 
 
 @pytest.fixture(params=SPECS)
-def kubectl(request: pytest.FixtureRequest, api: Api, kubeconfig: Path, tmp_path: Path) -> Iterator[Kubectl]:
-    kind: str = request.param
+def kind(request: pytest.FixtureRequest) -> str:
+    return str(request.param)
+
+
+@pytest.fixture
+def crd(kind: str) -> dict[str, Any]:
+    return next(body for body in crds().values() if body["spec"]["names"]["kind"] == kind)
+
+
+@pytest.fixture
+def kubectl(kind: str, api: Api, kubeconfig: Path, tmp_path: Path) -> Iterator[Kubectl]:
     body = {"apiVersion": API_VERSION, "kind": kind, "metadata": {"name": "applied"}, "spec": SPECS[kind]}
     (tmp_path / "object.yaml").write_text(yaml.safe_dump(body))
     made = Kubectl(kubeconfig, tmp_path / "object.yaml", api.namespace, DEFAULTED[kind])
@@ -85,24 +94,20 @@ def test_what_the_client_applied_can_be_applied_on_the_server(kubectl: Kubectl) 
 
 
 @pytest.fixture
-def first_release(api_client: client.ApiClient) -> Iterator[None]:
-    """CRDs as the first release had them: the API server writes defaults into items of lists."""
-    for body in crds().values():
-        version = body["spec"]["versions"][0]
-        former = {**version, "schema": {"openAPIV3Schema": object_schema(KINDS[body["spec"]["names"]["kind"]])}}
-        install(api_client, {**body, "spec": {**body["spec"], "versions": [former]}})
+def first_release(api_client: client.ApiClient, kind: str, crd: dict[str, Any]) -> Iterator[None]:
+    """The CRD as the first release had it: the API server writes defaults into items of lists."""
+    former = {**crd["spec"]["versions"][0], "schema": {"openAPIV3Schema": object_schema(KINDS[kind])}}
+    install(api_client, {**crd, "spec": {**crd["spec"], "versions": [former]}})
     yield
-    for body in crds().values():
-        install(api_client, body)
+    install(api_client, crd)
 
 
 def test_objects_that_have_defaults_in_their_lists_lose_them_when_they_are_applied_again(
-    first_release: None, kubectl: Kubectl, api_client: client.ApiClient
+    first_release: None, kubectl: Kubectl, api_client: client.ApiClient, crd: dict[str, Any]
 ) -> None:
     kubectl.wait(defaults=True)
     kubectl("apply")
-    for body in crds().values():
-        install(api_client, body)
+    install(api_client, crd)
     kubectl.wait(defaults=False)
     kubectl("apply")
     kubectl("apply", "--server-side")

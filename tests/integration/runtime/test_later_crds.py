@@ -17,6 +17,7 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.admission import ClusterView, judge
 from tests.integration.support.replay_midway import annotate, begun, stopped
 from tests.integration.support.replica import running_replica
+from tests.integration.support.served_crds import serve_crds
 from tests.integration.support.world import CLUSTER, World, eventually
 from tests.support.kafka import KafkaCluster
 
@@ -48,8 +49,7 @@ async def serve_later_crds(world: World) -> None:
 
 async def put_back(world: World) -> None:
     """Serve the CRDs of this release again, for other tests."""
-    for crd in crds().values():
-        await world.kube.apply(crd)
+    await serve_crds(world.kube)
 
     async def served() -> bool:
         return NOVELTY not in (await world.body(Key("MessagingCluster", world.namespace, CLUSTER)))["spec"]
@@ -80,13 +80,11 @@ async def test_clusters_and_topics_are_looked_after(upgraded: World) -> None:
     assert "spec.novelty has no effect" in ready["message"]
 
 
-@pytest.mark.parametrize(
-    ("kind", "spec"), [("Topic", {}), ("User", {}), ("ConsumerGroup", POSITION), ("ReplayJob", COPY)]
-)
-async def test_the_webhook_refuses_no_object(upgraded: World, kind: str, spec: dict[str, Any]) -> None:
-    body = await upgraded.body(await upgraded.apply(kind, "a", spec))
-    assert body["spec"][NOVELTY] == "On"
-    assert judge(body, None, ClusterView()) == []
+async def test_the_webhook_refuses_no_object(upgraded: World) -> None:
+    for kind, spec in (("Topic", {}), ("User", {}), ("ConsumerGroup", POSITION), ("ReplayJob", COPY)):
+        body = await upgraded.body(await upgraded.apply(kind, "a", spec))
+        assert body["spec"][NOVELTY] == "On", kind
+        assert judge(body, None, ClusterView()) == [], kind
 
 
 async def test_a_deleted_user_leaves_nothing_in_kafka(here: World) -> None:

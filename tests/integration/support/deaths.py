@@ -132,7 +132,7 @@ class Writer:
                 await asyncio.sleep(0.02)
 
     def _run(self) -> None:
-        while not self._stopped.wait(0.03):
+        while not self._stopped.wait(0.1):
             for partition in range(self._partitions):
                 number, key = time.time_ns(), f"key-{partition}"
                 self._producer.produce(

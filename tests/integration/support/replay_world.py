@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
-from contextlib import asynccontextmanager, contextmanager
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Any
 
@@ -30,20 +30,19 @@ from tests.integration.support.world import World, world
 from tests.support.certificates import _pem as key_pem
 from tests.support.kafka import KafkaCluster, start_cluster
 from tests.support.lifetime import KilledError, Lifetime
+from tests.support.shared_brokers import PAUSABLE
 
 POOL = {"name": "kafka", "roles": ["controller", "broker"], "replicas": 1, "storage": {"size": "1Gi"}}
 
 
-@contextmanager
-def guarded_broker(folder: Path) -> Iterator[KafkaCluster]:
+def guarded_broker(folder: Path) -> KafkaCluster:
     """A broker that allows only what ACLs say."""
     config = {
         "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
         "super.users": "User:ANONYMOUS",
         "ssl.principal.mapping.rules": "RULE:^CN=([^,]+).*$/$1/",
     }
-    with start_cluster(folder, config=config, tls=True) as cluster:
-        yield cluster
+    return start_cluster(folder, config={**config, **PAUSABLE}, tls=True)
 
 
 @asynccontextmanager

@@ -67,7 +67,7 @@ def test_a_session_that_fails_with_an_open_transaction_goes_on_in_the_same_proce
 def test_credentials_are_shown_again_while_copying(broker: KafkaCluster, tmp_path: Path) -> None:
     count = 200_000
     source, target = make_topic(broker), make_topic(broker)
-    client = producer(broker, **{"batch.num.messages": 4, "linger.ms": 1000, "queue.buffering.max.messages": 10**6})
+    client = producer(broker, **{"batch.num.messages": 100, "linger.ms": 1000, "queue.buffering.max.messages": 10**6})
     for number in range(count):
         client.produce(source, value=str(number).encode(), partition=0, timestamp=JANUARY_2013)
     client.flush(60)
@@ -78,7 +78,7 @@ def test_credentials_are_shown_again_while_copying(broker: KafkaCluster, tmp_pat
     (tmp_path / "password").write_text("secret")
     access = Access(tuple(broker.bootstrap_of("SCRAM").split(",")), tls=True, sasl_mechanism="SCRAM-SHA-512")
     # A small batch a request, so that requests are under way all the time, for longer than a session of SASL lives.
-    limits = Limits(transaction_bytes=50_000, request_bytes=1)
+    limits = Limits(transaction_bytes=10_000, request_bytes=1, fetch_bytes=5_000, buffer_bytes=20_000)
     replay = make_replay(broker, tmp_path, source, target, access=access, limits=limits, max_batch_bytes=130)
     worker = replay.start()
     until_moved(replay, 0)
