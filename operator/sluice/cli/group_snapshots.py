@@ -97,7 +97,7 @@ async def listing(kube: Kube, group: ConsumerGroup, now: datetime) -> int:
     elif group.spec.is_share:
         typer.echo(f"{group.name}: {NONE_OF_SHARE_GROUPS}", err=True)
     else:
-        remedy = f"set spec.snapshots, or run kubectl sluice group snapshot {group.name}"
+        remedy = f"set spec.snapshots, or run kubectl sluice group snapshot {group.name} -n {group.namespace}"
         typer.echo(f"{group.name} lists no snapshots" + ("" if group.spec.snapshots else f": {remedy}"), err=True)
     if (trouble := _trouble(group)) is not None:
         typer.echo(f"warning: {trouble.message}", err=True)

@@ -92,7 +92,8 @@ async def _ask(act: Act, text: str, name: str, namespace: str, context: str | No
 def useless(act: Act, job: ReplayJob) -> str | None:
     """The reason that an act would have no effect, or None."""
     if act is Act.REVOKE and job.spec.mode is Mode.REWIND:
-        return f"{job.name} is a Rewind, which has no credentials of its own: kubectl sluice replay cancel {job.name}"
+        cancel = f"kubectl sluice replay cancel {job.name} -n {job.namespace}"
+        return f"{job.name} is a Rewind, which has no credentials of its own: {cancel}"
     if act is Act.RESUME and job.paused and _over(job, act.value) is None:
         return (
             f"{job.name} is paused by an annotation. To continue, remove it: kubectl annotate replayjob "
@@ -126,7 +127,8 @@ def unapprovable(job: ReplayJob, plan: str | None) -> str | None:
     if (refusal := _over(job, "approve")) is not None:
         return refusal
     if status.plan_hash is None:
-        return f"{job.name} has no plan yet, so there is nothing to approve: kubectl sluice replay plan {job.name}"
+        plan = f"kubectl sluice replay plan {job.name} -n {job.namespace}"
+        return f"{job.name} has no plan yet, so there is nothing to approve: {plan}"
     if plan is not None and plan != status.plan_hash:
         return (
             f"you named plan {plan}, but the plan of {job.name} is {status.plan_hash}. To read it: kubectl sluice"

@@ -319,7 +319,7 @@ def _how_far(plan: ReplayPlan, measured: ReplayProgress | None) -> str:
 
 def rests(job: ReplayJob) -> tuple[Reason, str]:
     """The reason that a replay is suspended, and the action that it waits for."""
-    resume = f"for sluice.dev/resume (kubectl sluice replay resume {job.name})"
+    resume = f"for sluice.dev/resume (kubectl sluice replay resume {job.name} -n {job.namespace})"
     if not job.paused:
         return Reason.SUSPENDED, resume
     unpause = f"until the annotation {PAUSED_ANNOTATION} is removed"

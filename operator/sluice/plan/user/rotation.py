@@ -209,7 +209,7 @@ def nothing_to_rotate(user: User) -> str | None:
         return None
     return (
         "there is nothing to rotate, because this User logs in with tokens that their issuer renews. To end its present"
-        f" tokens, run kubectl sluice revoke user {user.name}"
+        f" tokens, run kubectl sluice revoke user {user.name} -n {user.namespace}"
     )
 
 

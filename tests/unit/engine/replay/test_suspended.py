@@ -61,7 +61,7 @@ async def test_a_suspended_replay_has_its_workers_stopped_and_says_how_far_it_is
     }
     assert message(here) == (
         "it has processed 180 of 300 offsets, and written 180 records, and waits for sluice.dev/resume"
-        " (kubectl sluice replay resume job)"
+        " (kubectl sluice replay resume job -n ns)"
     )
     assert here.secret() is not None
     assert here.finalizers == ["sluice.dev/replayjob"]

@@ -74,7 +74,8 @@ class RewindReport(ReplayReport):
     async def rewound(self, job: ReplayJob, entry: RewindEntry, plan: RewindPlan) -> None:
         """The positions are where they should be."""
         done = account(plan, done=True)
-        message = f"{done}; kubectl sluice replay undo {job.name} puts them back" if plan.moved else done
+        undo = f"kubectl sluice replay undo {job.name} -n {job.namespace}"
+        message = f"{done}; {undo} puts them back" if plan.moved else done
         reason, phase = Reason.COMPLETED, ReplayPhase.COMPLETED
         if entry.uid != job.uid:
             reason, phase = Reason.ALREADY_COMPLETED, ReplayPhase.ALREADY_COMPLETED
@@ -101,7 +102,7 @@ class RewindReport(ReplayReport):
         """It stays as it is, until it is asked for with another token."""
         message = (
             f"it is completed, and wasn't undone: {why}. When that is corrected, run kubectl sluice replay undo"
-            f" {job.name} again"
+            f" {job.name} -n {job.namespace} again"
         )
         self.tell(job, Reason.REFUSED, message, "Warning")
         own = [holds(ConditionType.COMPLETE, Reason.COMPLETED, message)]

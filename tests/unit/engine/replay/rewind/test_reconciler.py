@@ -62,7 +62,7 @@ async def test_planned_then_kept_then_moved_then_entered(here: RewindStage) -> N
     assert status["positions"][0] == {"topic": "orders", "partition": 0, "from": 100, "to": 40}
     snapshot = json.loads(here.kafka.values[f"snapshot:ns/{status['snapshot']}"])
     assert snapshot["positions"] == {"orders": {"0": 100, "1": 100, "2": 100}}
-    assert "kubectl sluice replay undo job puts them back" in here.message("Complete")
+    assert "kubectl sluice replay undo job -n ns puts them back" in here.message("Complete")
     assert here.stage.finalizers == []
 
 
@@ -107,7 +107,7 @@ async def test_what_is_skipped_unread_is_said_before_and_after(here: RewindStage
     await here.until("Completed")
     assert here.at() == [40, 40, 40]
     assert skipped in here.message("Complete")
-    assert here.message("Complete").endswith("kubectl sluice replay undo job puts them back")
+    assert here.message("Complete").endswith("kubectl sluice replay undo job -n ns puts them back")
     assert here.stage.status["rewind"]["skipped"] == 20
 
 
