@@ -6,13 +6,17 @@ import asyncio
 import json
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
+from itertools import count
 from pathlib import Path
 from typing import Any
 
+import pytest
 from confluent_kafka import Consumer, KafkaException, Producer
 
 from e2e.support.waiting import PATIENCE
+from sluice.api.objects import Key
+from sluice.engine.runtime.errors import NotLeaderError
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError
 from sluice.kafka.settings import ConnectionSettings
@@ -116,3 +120,22 @@ async def logs_in(secret: dict[str, str]) -> bool:
         return False
     finally:
         await admin.close()
+
+
+async def dies_at(here: World, key: Key, write: int) -> bool:
+    """Reconcile with an operator that dies before this write, and start another; whether it died."""
+    begun = count(1)
+    reached = 0
+
+    def fence() -> None:
+        nonlocal reached
+        if (reached := next(begun)) >= write:
+            raise NotLeaderError
+
+    await here.watch()
+    with pytest.MonkeyPatch.context() as patch, suppress(NotLeaderError):
+        patch.setattr(here.kube, "_fence", fence)
+        patch.setattr(here.admin, "_fence", fence)
+        await here.reconcile(key)
+    here.restart()
+    return reached >= write

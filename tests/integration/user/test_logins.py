@@ -7,7 +7,7 @@ import logging
 import threading
 import time
 from collections.abc import AsyncIterator, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from functools import partial
@@ -23,7 +23,6 @@ from e2e.support.waiting import PATIENCE
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Key, parse
 from sluice.cli.keys_request import request
-from sluice.engine.runtime.errors import NotLeaderError
 from sluice.journal.audit import Audit
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError, InvalidError
@@ -34,7 +33,7 @@ from tests.integration.support.admission import admission, people
 from tests.integration.support.leaks import Leaks, metrics_of
 from tests.integration.support.mounted_clients import Mount, java_producers
 from tests.integration.support.replica import running_replica
-from tests.integration.support.users import POOL, admin_as, config_in, own_cluster, produce
+from tests.integration.support.users import POOL, admin_as, config_in, dies_at, own_cluster, produce
 from tests.integration.support.world import World, eventually
 from tests.support.helm import Helm
 from tests.support.kafka import KafkaCluster, has_java_compiler, start_cluster
@@ -245,25 +244,6 @@ async def test_a_revocation_stops_open_connections_on_every_broker_and_the_new_l
     revoked = (await facts(here, key))[-1]
     assert revoked["fact"] == "LoginsRevoked"
     assert revoked["message"].endswith(": found in a log")
-
-
-async def dies_at(here: World, key: Key, write: int) -> bool:
-    """Reconcile with an operator that dies before this write, and start another; whether it died."""
-    begun = count(1)
-    reached = 0
-
-    def fence() -> None:
-        nonlocal reached
-        if (reached := next(begun)) >= write:
-            raise NotLeaderError
-
-    await here.watch()
-    with pytest.MonkeyPatch.context() as patch, suppress(NotLeaderError):
-        patch.setattr(here.kube, "_fence", fence)
-        patch.setattr(here.admin, "_fence", fence)
-        await here.reconcile(key)
-    here.restart()
-    return reached >= write
 
 
 async def has_ended(here: World, secret: Secret) -> bool:

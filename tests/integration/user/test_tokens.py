@@ -26,7 +26,6 @@ from sluice.api.objects import Cluster, Key, key_of, parse
 from sluice.cli.keys_request import request
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.cluster.token_keys import TokenKeys
-from sluice.engine.runtime.errors import NotLeaderError
 from sluice.journal.audit import Audit
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.kube.client import Kube
@@ -43,7 +42,7 @@ from tests.integration.support.cluster_world import world
 from tests.integration.support.guides import text_of
 from tests.integration.support.served_crds import serve_crds
 from tests.integration.support.tokens import Client, Issuer, running_issuer, token_of
-from tests.integration.support.users import POOL, config_in
+from tests.integration.support.users import POOL, config_in, dies_at
 from tests.integration.support.world import ReadyClusters, World, eventually
 from tests.support.configured_kafka import RunningCluster, lay_out, running_cluster
 from tests.support.docs import blocks
@@ -457,31 +456,19 @@ async def test_an_operator_that_dies_at_any_write_of_a_move_with_a_revocation_co
     site: Site, here: World
 ) -> None:
     key, config = await user(here, "mortal", subject="mortal-0")
-    left, realm = [0], realm_of((await cluster_of(here)).spec.listeners[-1])
-
-    def fence() -> None:
-        left[0] -= 1
-        if left[0] < 0:
-            raise NotLeaderError
-
+    realm = realm_of((await cluster_of(here)).spec.listeners[-1])
     for writes in itertools.count(1):
         here.now = datetime.now(UTC).replace(microsecond=999_000)
         spec = {"authentication": "OIDC", "subject": f"mortal-{writes}", "acls": WRITE}
         await here.apply("User", "mortal", spec, annotations={"sluice.dev/revoke": str(writes)})
-        await here.watch()
-        left[0] = writes - 1
-        with pytest.MonkeyPatch.context() as patch, suppress(NotLeaderError):
-            patch.setattr(here.kube, "_fence", fence)
-            patch.setattr(here.admin, "_fence", fence)
-            await here.reconcile(key)
-        here.restart()
+        died = await dies_at(here, key, writes)
         assert not await look(here, key)
         status, issued = await here.status(key), int(here.now.timestamp())
         assert (status["revoke"], status["tokens"]["subject"]) == (str(writes), f"mortal-{writes}")
         former, present = (f"{realm}/mortal-{number}" for number in (writes - 1, writes))
         acls = await here.admin.describe_acls()
         assert (state_in(former, acls).holders, state_in(present, acls)) == ([], SubjectState(["mortal"], [issued + 1]))
-        if left[0] >= 0:
+        if not died:
             break
     assert REVOKED in await attempt(config, site.issuer.token(f"mortal-{writes}", iat=issued))
     assert await attempt(config, site.issuer.token(f"mortal-{writes}", iat=issued + 1)) == "ok"
