@@ -17,7 +17,6 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.admission import ClusterView, judge
 from tests.integration.support.replay_midway import annotate, begun, stopped
 from tests.integration.support.replica import running_replica
-from tests.integration.support.served_crds import serve_crds
 from tests.integration.support.world import CLUSTER, World, eventually
 from tests.support.kafka import KafkaCluster
 
@@ -49,7 +48,8 @@ async def serve_later_crds(world: World) -> None:
 
 async def put_back(world: World) -> None:
     """Serve the CRDs of this release again, for other tests."""
-    await serve_crds(world.kube)
+    for crd in crds().values():
+        await world.kube.apply(crd)
 
     async def served() -> bool:
         return NOVELTY not in (await world.body(Key("MessagingCluster", world.namespace, CLUSTER)))["spec"]
