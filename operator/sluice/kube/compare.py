@@ -10,6 +10,15 @@ from sluice.plan.cluster.volumes import amount
 
 _QUANTITIES: Final = frozenset({"requests", "limits"})
 """Fields whose values are quantities."""
+_ATOMIC: Final[Mapping[str, Mapping[str, Mapping[str, str]]]] = {
+    "NetworkPolicy": {"ingress": {}},
+    "PodDisruptionBudget": {"selector": {}},
+    "TLSRoute": {"parentRefs": {"group": "gateway.networking.k8s.io", "kind": "Gateway"}},
+}
+"""Parts of a spec that can lose a field, and the defaults that the API server adds in each, by kind.
+
+An apply replaces such a part as a whole, so ``managedFields`` doesn't list the fields inside it.
+"""
 
 
 def differs(desired: Mapping[str, Any], actual: Mapping[str, Any], manager: str) -> bool:
@@ -20,6 +29,9 @@ def differs(desired: Mapping[str, Any], actual: Mapping[str, Any], manager: str)
     """
     if not contained(desired, actual):
         return True
+    for part, defaults in _ATOMIC.get(desired.get("kind", ""), {}).items():
+        if _bare(desired["spec"].get(part), defaults) != _bare(actual["spec"].get(part), defaults):
+            return True
     for entry in actual.get("metadata", {}).get("managedFields") or ():
         if entry.get("manager") == manager and entry.get("operation") == "Apply" and not entry.get("subresource"):
             return _relinquished(entry.get("fieldsV1") or {}, desired)
@@ -40,6 +52,21 @@ def contained(desired: Any, actual: Any) -> bool:
             return not desired and actual is None
         return len(desired) == len(actual) and all(map(contained, desired, actual))
     return bool(desired == actual)
+
+
+def _bare(value: Any, defaults: Mapping[str, str]) -> Any:
+    """A value without fields that have their default, and without the empty ones that the API server drops."""
+    if isinstance(value, Mapping):
+        return {key: _bare(inner, defaults) for key, inner in value.items() if _matters(key, inner, defaults)}
+    if isinstance(value, Sequence) and not isinstance(value, str):
+        return [_bare(item, defaults) for item in value]
+    return value
+
+
+def _matters(key: str, value: Any, defaults: Mapping[str, str]) -> bool:
+    if value == {}:
+        return key.endswith("Selector")  # an empty one selects everything, unlike one that is absent
+    return value not in (None, [], defaults.get(key))
 
 
 def _same_amounts(desired: Any, actual: Any) -> bool:

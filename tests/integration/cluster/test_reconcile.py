@@ -7,8 +7,9 @@ import os
 import pytest
 
 from sluice.api.base import API_VERSION
+from sluice.api.objects import parse
 from sluice.engine.runtime.errors import UserError, WaitingError
-from sluice.manifests import labels
+from sluice.manifests import labels, protection
 from sluice.manifests.metadata import Body, decode
 from tests.integration.support.cluster_world import Killed, World, world
 
@@ -113,6 +114,37 @@ async def test_all_that_users_say_of_pods_ports_and_peers_is_taken_and_written_o
     await world.look()
     assert await world.versions() == before
     assert world.writes == writes, "what Kubernetes writes in other words is no difference"
+
+
+async def test_the_network_policy_follows_peers_that_lose_a_field_or_go(world: World) -> None:
+    async def peers(*wanted: Body) -> list[Body]:
+        await world.apply(networkPolicy={"clientPeers": list(wanted)})
+        await world.settle()
+        writes = world.writes
+        await world.look()
+        assert world.writes == writes
+        [policy] = await world.list("NetworkPolicy", "networking.k8s.io/v1")
+        return list(policy["spec"]["ingress"][1].get("from", ()))
+
+    shop = {"podSelector": {"matchLabels": {"app": "shop"}}}
+    for peer in (
+        {"podSelector": {"matchLabels": {"app": "shop", "tier": "web"}}},
+        shop,
+        {**shop, "namespaceSelector": {}},
+        shop,
+    ):
+        assert (await peers(peer))[0] == peer
+    assert await peers() == []
+
+
+async def test_a_node_that_the_budget_left_out_is_protected_again(world: World) -> None:
+    await world.apply()
+    owner = parse(await world.settle()).owner_reference()
+    for spare, written in ((1, True), (None, True), (None, False)):
+        budget = protection.disruption_budget("demo", world.namespace, owner, evictable=False, spare=spare)
+        assert await world.kube.ensure(budget) is written
+        [present] = await world.list("PodDisruptionBudget", "policy/v1")
+        assert protection.spared(present) == spare
 
 
 async def test_static_configuration_rolls_one_node_at_a_time_whenever_the_operator_dies(world: World) -> None:

@@ -73,3 +73,13 @@ def test_an_item_of_ours_that_is_no_longer_desired_is_a_difference() -> None:
 )
 def test_containment(desired: Any, there: Any, expected: bool) -> None:
     assert contained(desired, there) is expected
+
+
+def test_a_route_differs_when_its_parent_loses_a_field_and_not_for_defaults() -> None:
+    def route(**parent: str) -> dict[str, Any]:
+        owned = {"manager": "sluice", "operation": "Apply", "fieldsV1": {"f:spec": {"f:parentRefs": {}}}}
+        return {"kind": "TLSRoute", "metadata": {"managedFields": [owned]}, "spec": {"parentRefs": [parent]}}
+
+    stored = route(name="edge", sectionName="kafka", group="gateway.networking.k8s.io", kind="Gateway")
+    assert not differs(route(name="edge", sectionName="kafka"), stored, "sluice")
+    assert differs(route(name="edge"), stored, "sluice")
