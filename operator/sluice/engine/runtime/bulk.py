@@ -22,6 +22,8 @@ LIST_FROM: Final = 20
 """From this many objects of a namespace on, one LIST may be cheaper than a GET for each."""
 LISTED_PER_GET: Final = 4
 """So many objects are listed with the CPU time of one GET, the API server's and ours."""
+PLANNED_AT_ONCE: Final = 25
+"""For `paced`, where an item takes a plan's time: a whole batch of 200 would hold up the event loop for 100 ms."""
 _PIECE: Final = 1_000
 """Items that `in_pieces` handles in one step of the event loop."""
 
@@ -36,6 +38,7 @@ async def each(items: Iterable[T], call: Callable[[T], Awaitable[R]], limit: int
 
     async def one(item: T) -> R | Exception:
         async with gate:
+            await asyncio.sleep(0)  # or all calls that wait for nothing would run in one step of the event loop
             try:
                 return await call(item)
             except NotLeaderError:

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field, replace
 from sluice.api.objects import Cluster, Key, Topic
 from sluice.api.reasons import Reason
 from sluice.api.topic import RETENTION_KEYS, DeletionPolicy
-from sluice.engine.runtime.bulk import confirm, each
+from sluice.engine.runtime.bulk import PLANNED_AT_ONCE, confirm, each, paced
 from sluice.engine.runtime.conditions import write_fields
 from sluice.engine.runtime.deletion import Errors
 from sluice.engine.runtime.errors import ChangedError
@@ -78,7 +78,7 @@ async def observe(admin: KafkaAdmin, topics: Sequence[Topic]) -> Observation:
     moving = await _moving(admin) if suspects else {}
     written = await _written(admin, existing, descriptions, configs.found)
     observation = Observation(cluster, [move for partitions in moving.values() for move in partitions.values()])
-    for topic in topics:
+    async for topic in paced(topics, PLANNED_AT_ONCE):
         name = kafka_name(topic)
         if (error := described.errors.get(name) or configs.errors.get(name)) is not None:
             observation.errors[topic.key] = error

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 
 from sluice.api.objects import Cluster, Key, Topic, cluster_key
-from sluice.engine.runtime.bulk import each, readable
+from sluice.engine.runtime.bulk import PLANNED_AT_ONCE, each, paced, readable
 from sluice.engine.runtime.claims import Claims, check_owner
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.finalizers import finalizer_of
@@ -170,7 +170,7 @@ class TopicReconciler:
         owned, windowed = await with_windows(self._context, admin, cluster, owned, seen)
         results.update(windowed)
         lowered = lowered_topics(self._context.index.list("Erasure"))
-        plans = _plans(cluster, owned, seen, all_held(self._context.index), lowered)
+        plans = await _plans(cluster, owned, seen, all_held(self._context.index), lowered)
         plans = await with_effects(self._context, admin, plans, seen)
         todo = [(topic, plans[topic.key]) for topic in owned if plans[topic.key].due]
         errors = await apply(self._context, admin, cluster, todo)
@@ -228,13 +228,13 @@ class TopicReconciler:
         return [topic for topic in topics if topic.key not in conflicts], conflicts
 
 
-def _plans(
+async def _plans(
     cluster: Cluster, topics: Iterable[Topic], seen: Observation, holds: HeldTopics, erased: Mapping[str, Lowered]
 ) -> dict[Key, TopicPlan]:
     """Plans by the keys of their Topics."""
     brokers, resizes = takers(cluster, seen.cluster), slots(cluster, seen.moving) > 0
     plans = {}
-    for topic in topics:
+    async for topic in paced(topics, PLANNED_AT_ONCE):
         observed, managed, name = seen.topics[topic.key], topic.status.config_keys, kafka_name(topic)
         held = holds.find(cluster.key, name, observed.topic.id) if observed.topic is not None else None
         kept = frozenset[str]()
