@@ -15,17 +15,17 @@ _QUICK_START: Final = "-XX:TieredStopAtLevel=1"
 """A JVM that won't run for long had better not optimise what it runs: that takes a third of its time."""
 _FEW_PARTITIONS: Final = {"offsets.topic.num.partitions": "4", "transaction.state.log.num.partitions": "4"}
 """Of Kafka's own topics, which have fifty each else: small nodes are up sooner, and back."""
-CALM: Final = {
-    "replica.fetch.wait.max.ms": "1000",
+_CALM_NODES: Final = {
     "metadata.max.idle.interval.ms": "5000",
     "group.coordinator.threads": "1",
     "log.cleaner.dedupe.buffer.size": str(8 * 2**20),
 }
 """Settings with which a node that has nothing to do uses little CPU: seven of them would use a whole core.
 
-Followers ask less often for records that aren't there; leaders still answer at once when there are some. The cleaner's
-usual buffer would fill half of a small heap, and garbage would be collected all the time.
+The cleaner's usual buffer would fill half of a small heap, and garbage would be collected all the time.
 """
+CALM: Final = {**_CALM_NODES, "replica.fetch.wait.max.ms": "1000"}
+"""Followers ask less often for records that aren't there, too. Not in the quickstart, which shows failover."""
 QUICKSTART: Final = Path(__file__).parents[2] / "examples" / "quickstart"
 
 
@@ -137,7 +137,7 @@ def quickstart(namespace_name: str, host: str) -> list[Body]:
     found = _moved(QUICKSTART, namespace_name)
     for body in found:
         if body["kind"] == "MessagingCluster":
-            body["spec"]["config"] |= _FEW_PARTITIONS | CALM
+            body["spec"]["config"] |= _FEW_PARTITIONS | _CALM_NODES
         for nodes in body["spec"].get("nodePools", []):
             nodes["jvm"]["options"] = [_QUICK_START]
         for listener in body["spec"].get("listeners", []):

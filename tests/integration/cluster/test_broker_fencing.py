@@ -34,8 +34,8 @@ from tests.support.volumes import DISKS, ROOT, Disk, Volume, disk, mounted
 
 TOPIC = "orders"
 PARTITIONS = 6
-KILLS = int(os.environ.get("SLUICE_TEST_LEADER_KILLS", "4"))
-"""Four are one of each kind: the process or its container, of the active controller or of another node."""
+KILLS = int(os.environ.get("SLUICE_TEST_LEADER_KILLS", "10"))
+"""Four kinds take turns: the process or its container, of the active controller or of another node."""
 FENCED = r"its registration \(epoch \d+\) was fenced by controller"
 
 
