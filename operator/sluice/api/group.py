@@ -48,7 +48,8 @@ class StartPosition(Model):
         description="Where the group starts: `Earliest`, `Latest`, `Time` or `Client`. With `Client`, no offset is committed, and the members' `auto.offset.reset` decides.",
     )
     time: Timestamp | None = Field(
-        default=None, description="With `from: Time`: the group starts at the first record at or after this time."
+        default=None,
+        description="With `from: Time`: the group starts at the first record at or after this time. It needs its zone, as in `2026-11-01T00:00:00Z`.",
     )
 
 

@@ -7,12 +7,19 @@ from typing import Any
 import kopf
 
 from sluice.api.base import GROUP, VERSION
-from sluice.handlers.admission import approver, requester, steerer
+from sluice.handlers.admission import INVALID, approver, requester, steerer
+from sluice.plan.replay.times_without_zone import times_without_zone
 
 
 @kopf.on.mutate(GROUP, VERSION, "replayjobs", id="mutate-replayjobs", operations=["CREATE", "UPDATE"])
 async def mutate(body: kopf.Body, patch: kopf.Patch, **kwargs: Any) -> None:
-    """Record who requested the replay and who controls it, so that nobody can write another name."""
+    """Record who requested the replay and who controls it, so that nobody can write another name.
+
+    Raises:
+        kopf.AdmissionError: a time lacks its zone. Validating webhooks come too late to say so: the schema refuses it.
+    """
+    if refusals := list(times_without_zone(body.get("spec"))):
+        raise kopf.AdmissionError("; ".join(refusals), code=INVALID)
     requester(body, kwargs["old"], kwargs["operation"], kwargs["userinfo"], patch)
     steerer(body, kwargs["old"], kwargs["userinfo"], patch)
 

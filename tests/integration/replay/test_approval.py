@@ -191,6 +191,18 @@ async def test_it_waits_for_two_others_and_the_audit_tells_the_whole_story(
     assert f"Approved: {place.user('cem')} approved plan {plan}" in report.stdout
 
 
+async def test_a_time_without_its_zone_is_refused_with_the_value_to_set(place: Place) -> None:
+    source = {"topic": "orders", "range": {"from": {"time": "2013-02-01"}}}
+    body = {
+        "apiVersion": API_VERSION,
+        "kind": "ReplayJob",
+        "metadata": {"name": "february", "namespace": place.here.namespace},
+        "spec": {"clusterRef": {"name": "demo"}, "source": source, "target": {"topic": "again"}},
+    }
+    with pytest.raises(InvalidError, match=r"range.from.time 2013-02-01 .* set 2013-02-01T00:00:00Z for UTC"):
+        await place.here.kube.create(body)
+
+
 async def test_while_nobody_answers_nothing_that_is_guarded_can_be_written_and_all_else_can(
     place: Place, kafka: KafkaCluster
 ) -> None:

@@ -154,7 +154,8 @@ spec:
                   time:
                     format: date-time
                     type: string
-                    description: 'With `from: Time`: the group starts at the first record at or after this time.'
+                    description: 'With `from: Time`: the group starts at the first record at or after this time. It needs
+                      its zone, as in `2026-11-01T00:00:00Z`.'
                 type: object
                 x-kubernetes-validations:
                 - message: 'startPosition.time is needed with from: Time, and not allowed otherwise'

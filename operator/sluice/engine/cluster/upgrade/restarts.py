@@ -115,7 +115,7 @@ def why_stale(pod: Mapping[str, Any] | None, desired: Mapping[str, Any] | None) 
 def pod_health(pod: Mapping[str, Any] | None, now: datetime) -> tuple[Health, str]:
     """Health of a pod, and why it isn't ready."""
     if pod is None:
-        return Health.STARTING, "its pod is being created"
+        return Health.STARTING, "its pod doesn't exist yet (if this lasts, the Events of its StatefulSet say why)"
     if "deletionTimestamp" in pod["metadata"]:
         beside = len((pod.get("spec") or {}).get("containers") or ()) > 1
         late = (

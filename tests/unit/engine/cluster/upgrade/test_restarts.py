@@ -54,6 +54,10 @@ def test_a_pod_that_is_ready_or_on_its_way_is_let_alone() -> None:
     assert health_of(leaving)[0] is Health.STARTING
 
 
+def test_a_pod_that_a_quota_may_keep_from_being_created_points_to_its_stateful_set() -> None:
+    assert "the Events of its StatefulSet say why" in health_of(None)[1]
+
+
 @pytest.mark.parametrize("reason", ["CrashLoopBackOff", "ImagePullBackOff", "CreateContainerConfigError"])
 def test_a_container_that_cannot_run_is_stuck_and_the_message_says_why(reason: str) -> None:
     container = {"state": {"waiting": {"reason": reason, "message": "no such image"}}, "restartCount": 0}

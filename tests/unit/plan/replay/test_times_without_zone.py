@@ -1,0 +1,50 @@
+"""A time without its zone is refused with the value to set."""
+
+from __future__ import annotations
+
+import pytest
+
+from sluice.plan.replay.times_without_zone import times_without_zone
+
+
+@pytest.mark.parametrize(
+    ("typed", "whole"),
+    [
+        ("2013-02-01", "2013-02-01T00:00:00"),
+        ("2013-02-01 14:30", "2013-02-01T14:30:00"),
+        ("2013-02-01T14:30:05", "2013-02-01T14:30:05"),
+        ("2013-02-01T14:30:05.250", "2013-02-01T14:30:05.250"),
+    ],
+)
+def test_the_refusal_has_the_time_as_it_should_be_set(typed: str, whole: str) -> None:
+    (refusal,) = times_without_zone({"source": {"range": {"from": {"time": typed}}}})
+    assert refusal.startswith(f"spec.source.range.from.time {typed} doesn't say its time zone: set {whole}Z for UTC")
+
+
+def test_times_are_found_in_lists_snapshots_and_rewinds() -> None:
+    bound = {"time": "2013-02-01"}
+    spec = {
+        "source": {"topics": [{"name": "a"}, {"name": "b", "to": bound}], "range": {"from": {"snapshotAt": bound}}},
+        "rewind": {"to": bound},
+    }
+    assert [refusal.split()[0] for refusal in times_without_zone(spec)] == [
+        "spec.source.topics[1].to.time",
+        "spec.source.range.from.snapshotAt.time",
+        "spec.rewind.to.time",
+    ]
+
+
+@pytest.mark.parametrize(
+    "spec",
+    [
+        None,
+        {"rewind": {"to": {"time": "2013-02-01T14:30:00Z"}}},
+        {"rewind": {"to": {"time": "2013-02-01T14:30:00-05:00"}}},
+        {"rewind": {"to": {"time": "yesterday"}}},
+        {"rewind": {"to": {"time": 5}}},
+        {"rewind": {"to": "2013-02-01"}},
+        {"headers": {"set": {"time": "2013-02-01"}}},
+    ],
+)
+def test_everything_else_is_left_to_the_api_server(spec: object) -> None:
+    assert list(times_without_zone(spec)) == []
