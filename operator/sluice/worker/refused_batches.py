@@ -20,7 +20,8 @@ _REASONS: Final[dict[int, tuple[str, str]]] = {
     18: ("a batch is larger than a segment of the target", f"Raise segment.bytes of the target. {_AGAIN}"),
     32: (
         "a timestamp is outside what the target allows",
-        f"Raise message.timestamp.before.max.ms or message.timestamp.after.max.ms of the target. {_AGAIN}",
+        "Raise message.timestamp.before.max.ms or message.timestamp.after.max.ms of the target (before Kafka 3.6: "
+        f"message.timestamp.difference.max.ms). {_AGAIN}",
     ),
     87: (
         "a record is invalid there; if the target is compacted, each record needs a key",

@@ -35,7 +35,9 @@ NO_BROKER: Final = ""
 """Label of errors that are no single broker's."""
 LEADER: Final = "leader"
 """Operation of errors of brokers that don't lead their partition."""
-MAY_NOT_PLACE: Final = frozenset({"CLUSTER_AUTHORIZATION_FAILED", "TOPIC_AUTHORIZATION_FAILED", "UNSUPPORTED_VERSION"})
+MAY_NOT_PLACE: Final = frozenset(
+    {"CLUSTER_AUTHORIZATION_FAILED", "TOPIC_AUTHORIZATION_FAILED", "POLICY_VIOLATION", "UNSUPPORTED_VERSION"}
+)
 """Error codes with which a Kafka refuses to let its customers choose the leader of a partition."""
 INTERNAL: Final = "internal"
 """Operation of errors that nobody has foreseen: faults of the probe's own."""

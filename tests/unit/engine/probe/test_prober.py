@@ -36,6 +36,7 @@ class Client:
         self.closed = False
         self.trouble_writing: Exception | None = None
         self.refused = self.written = 0
+        self.refusal = "CLUSTER_AUTHORIZATION_FAILED"
         self.partition = PartitionDescription(0, 0, 0, (0,), (0,))
 
     async def describe(self) -> TopicDescription:
@@ -46,7 +47,7 @@ class Client:
 
     async def change(self, *_: Any) -> None:
         self.refused += 1
-        raise KafkaRefusedError(Reason.KAFKA_REFUSED, "no", code="CLUSTER_AUTHORIZATION_FAILED")
+        raise KafkaRefusedError(Reason.KAFKA_REFUSED, "no", code=self.refusal)
 
     async def produce(self, *_: Any) -> int:
         if self.trouble_writing is not None:
@@ -164,11 +165,13 @@ async def test_without_the_lead_no_cluster_is_probed_and_with_it_again_when_it_i
         await until(lambda: rig.rounds >= 1)
 
 
+@pytest.mark.parametrize("code", ["CLUSTER_AUTHORIZATION_FAILED", "POLICY_VIOLATION"])
 async def test_where_the_provider_places_partitions_no_broker_is_taken_for_down(
-    monkeypatch: pytest.MonkeyPatch,
+    monkeypatch: pytest.MonkeyPatch, code: str
 ) -> None:
     """Broker 0 leads the probe's partition, which should be that of broker 1, and broker 1 leads none."""
     async with running(monkeypatch) as rig:
+        rig.client.refusal = code
         rig.client.partition = PartitionDescription(0, 0, 0, (0, 1), (0, 1))
         rig.prober.update(CLUSTER, SETTINGS, 0.0, (0, 1))
         await until(lambda: rig.client.refused > 0)

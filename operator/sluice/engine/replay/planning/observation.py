@@ -31,6 +31,7 @@ from sluice.plan.replay.planning.observed import (
     OpenTransaction,
     SourcePartition,
     milliseconds,
+    timestamp_limit,
 )
 from sluice.plan.replay.planning.range import Asked, snapshots
 from sluice.plan.replay.planning.range import refusal as range_refusal
@@ -147,7 +148,7 @@ async def batch_limit(admin: KafkaAdmin, topic: str) -> int:
 
 def _latest_taken(config: Mapping[str, str], now: datetime) -> int | None:
     """The latest timestamp that the target takes now; None: any."""
-    ahead = int(config.get("message.timestamp.after.max.ms", NO_LIMIT))
+    _, ahead = timestamp_limit(config, "after")
     return None if ahead == NO_LIMIT else milliseconds(now) + ahead
 
 

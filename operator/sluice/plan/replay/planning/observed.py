@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
-from typing import Final
+from typing import Final, Literal
 
 from sluice.plan.group.snapshot_choice import Snapshots
 from sluice.plan.kafka_types import TopicDescription, TransactionDescription
@@ -17,6 +17,8 @@ from sluice.plan.schema.schema import NO_SCHEMAS, Schemas
 LIVE_WITHIN: Final = timedelta(minutes=5)
 """A producer that wrote this recently counts as a live writer."""
 DEFAULT_MAX_BATCH_BYTES: Final = 1_048_588
+_DIFFERENCE: Final = "message.timestamp.difference.max.ms"
+"""The limit in both directions before Kafka 3.6. Until 3.9 it counts where the newer settings have no limit."""
 TARGET_CONFIGS: Final = (
     "cleanup.policy",
     "compression.type",
@@ -24,9 +26,18 @@ TARGET_CONFIGS: Final = (
     "message.timestamp.type",
     "message.timestamp.before.max.ms",
     "message.timestamp.after.max.ms",
+    _DIFFERENCE,
     "retention.ms",
 )
 NO_LIMIT: Final = 9223372036854775807
+
+
+def timestamp_limit(config: Mapping[str, str], side: Literal["before", "after"]) -> tuple[str, int]:
+    """The setting that limits how far a timestamp may be before or after the broker's clock, and its milliseconds."""
+    key = f"message.timestamp.{side}.max.ms"
+    if int(config.get(key, NO_LIMIT)) == NO_LIMIT and _DIFFERENCE in config:
+        key = _DIFFERENCE
+    return key, int(config.get(key, NO_LIMIT))
 
 
 @dataclass(frozen=True)

@@ -8,7 +8,13 @@ from typing import Final
 
 from sluice.api.replay import ReplayJobSpec
 from sluice.api.replay_plan import ReplayPlan
-from sluice.plan.replay.planning.observed import NO_LIMIT, Observed, OpenTransaction, SourcePartition, milliseconds
+from sluice.plan.replay.planning.observed import (
+    Observed,
+    OpenTransaction,
+    SourcePartition,
+    milliseconds,
+    timestamp_limit,
+)
 from sluice.plan.replay.planning.range import Asked
 from sluice.plan.text import named
 from sluice.plan.times import day, in_words, utc
@@ -133,10 +139,10 @@ def age_warnings(observed: Observed, ranges: Ranges, now: datetime) -> list[str]
             f"{in_words(timedelta(milliseconds=observed.target_keep_ms))}: Sluice deletes them as soon as the groups "
             "in its untilConsumedBy have committed them; set a longer retention class"
         )
-    if age > int(config.get("message.timestamp.before.max.ms", NO_LIMIT)):
+    key, limit = timestamp_limit(config, "before")
+    if age > limit:
         messages.append(
-            f"records are as old as {when}, but topic {observed.target.name} refuses such timestamps: raise "
-            "its message.timestamp.before.max.ms"
+            f"records are as old as {when}, but topic {observed.target.name} refuses such timestamps: raise its {key}"
         )
     return messages
 
@@ -150,10 +156,11 @@ def future_warnings(observed: Observed, ranges: Ranges) -> list[str]:
     ]
     if not ahead:
         return []
+    key, _ = timestamp_limit(observed.target_config, "after")
     return [
         (
             f"{_numbers(ahead)} {'has' if len(ahead) == 1 else 'have'} records with timestamps further in the "
-            f"future than topic {observed.target.name} accepts: raise its message.timestamp.after.max.ms"
+            f"future than topic {observed.target.name} accepts: raise its {key}"
         )
     ]
 

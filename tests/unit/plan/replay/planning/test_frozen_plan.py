@@ -184,6 +184,7 @@ def test_old_values_never_come_after_newer_ones_unasked(why: str) -> None:
     [
         (observed(replace(KEPT, oldest_ms=OLD), retention_ms="86400000"), "deletes them at its next retention check"),
         (observed(replace(KEPT, oldest_ms=OLD), message_timestamp_before_max_ms="1000"), "before.max.ms"),
+        (observed(replace(KEPT, oldest_ms=OLD), message_timestamp_difference_max_ms="1000"), "difference.max.ms"),
         (replace(observed(replace(KEPT, oldest_ms=OLD)), target_keep_ms=1000), "keeps consumed records for 1 second"),
         (observed(KEPT, compression_type="zstd"), "compression.type zstd"),
         (observed(KEPT, message_timestamp_type="LogAppendTime"), "time of the replay"),
