@@ -45,6 +45,7 @@ spec:
     default.replication.factor: "3"
     auto.create.topics.enable: "false"
     log.retention.hours: "168"
+  keys: {}  # lets you rotate and revoke credentials; adding it later restarts each node twice
   listeners:
     - name: tls
       port: 9093
