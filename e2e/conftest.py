@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Generator, Iterator
+from contextlib import nullcontext
 from pathlib import Path
 
 import pytest
@@ -104,6 +105,15 @@ def environment() -> Environment:
 def operator_as_it_is(request: pytest.FixtureRequest) -> Iterator[None]:
     """Keep those that change the operator's installation and all others apart."""
     with locked("e2e-operator", shared=request.node.get_closest_marker(ALONE) is None):
+        yield
+
+
+@pytest.fixture(scope="module", autouse=True)
+def module_undisturbed(request: pytest.FixtureRequest) -> Iterator[None]:
+    """Keep what runs alone out of the gaps between a module's tests: a lost machine ends their fixtures' pods."""
+    own = [item for item in request.session.items if item.path == request.path]
+    runs_alone = any(item.get_closest_marker(ALONE) for item in own)
+    with nullcontext() if runs_alone else locked("e2e-operator", shared=True):
         yield
 
 
