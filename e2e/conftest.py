@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Generator, Iterator
-from contextlib import nullcontext
 from pathlib import Path
 
 import pytest
@@ -23,10 +22,10 @@ from e2e.support import artifacts, objects
 from e2e.support.cluster import KafkaCluster
 from e2e.support.environment import SYSTEM_NAMESPACE, Environment, connect, prepare
 from e2e.support.kubectl import Kubectl
+from e2e.support.turns import ALONE, runs_alone
+from e2e.support.turns import alone_if_marked as alone_if_marked
+from e2e.support.turns import pytest_runtest_protocol as pytest_runtest_protocol
 from hack.cache import locked
-
-ALONE = "changes_operator"
-"""Mark of scenarios that nothing may run beside, as they take the operator away or install another."""
 
 GROUPS = {
     "upgrade": ("upgrade",),  # takes longest of those by themselves, and what runs alone would wait for it
@@ -71,9 +70,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
         if not ({"trio", "solo"} & set(needs) <= {group}):
             raise pytest.UsageError(f"{item.nodeid} is in the group {group} and needs another's cluster: {needs}")
     turns = [*GROUPS]
-    items.sort(
-        key=lambda item: (item.get_closest_marker(ALONE) is not None, turns.index(group_of(_module(item.nodeid))))
-    )
+    items.sort(key=lambda item: (runs_alone(item), turns.index(group_of(_module(item.nodeid)))))
 
 
 def _module(nodeid: str) -> str:
@@ -99,22 +96,6 @@ def environment() -> Environment:
     """Kubernetes up, images in it, operator installed and ready. Replays get credentials that live for a minute."""
     with locked("e2e-prepare"):
         return prepare({"replays": {"credentialsSeconds": 60}})
-
-
-@pytest.fixture(autouse=True)
-def operator_as_it_is(request: pytest.FixtureRequest) -> Iterator[None]:
-    """Keep those that change the operator's installation and all others apart."""
-    with locked("e2e-operator", shared=request.node.get_closest_marker(ALONE) is None):
-        yield
-
-
-@pytest.fixture(scope="module", autouse=True)
-def module_undisturbed(request: pytest.FixtureRequest) -> Iterator[None]:
-    """Keep what runs alone out of the gaps between a module's tests: a lost machine ends their fixtures' pods."""
-    own = [item for item in request.session.items if item.path == request.path]
-    runs_alone = any(item.get_closest_marker(ALONE) for item in own)
-    with nullcontext() if runs_alone else locked("e2e-operator", shared=True):
-        yield
 
 
 @pytest.fixture(scope="session")
