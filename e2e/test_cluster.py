@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from e2e.cluster.provider import choose
-from e2e.support.environment import connect, image_names, images_command, load_command, run, up_command
+from e2e.support.environment import connect, image_names, prepare_kubernetes
 from e2e.support.kubectl import Body, Kubectl
 from e2e.support.objects import namespace
 from e2e.support.waiting import PATIENCE
@@ -23,9 +23,7 @@ SERVE = "import http.server as h; h.ThreadingHTTPServer(('', 8000), h.SimpleHTTP
 @pytest.fixture(scope="module")
 def kubernetes() -> Kubectl:
     """The local Kubernetes with our images, whether or not the operator is installed."""
-    for command in (up_command(), images_command()):
-        run(command, timeout=1800)
-    run(load_command())
+    prepare_kubernetes()
     return connect().kubectl
 
 

@@ -33,6 +33,7 @@ def test_the_second_replica_takes_over_when_the_first_is_killed_and_each_of_them
 ) -> None:
     operator.install({"replicas": 2})
     system = operator.kubectl.within(SYSTEM_NAMESPACE)
+    wait_until(lambda: any(pod in _leader(system) for pod in operator.operators()), "one of the replicas leads")
     leader = next(pod for pod in operator.operators() if pod in _leader(system))
     system.run("delete", "pod", leader, "--grace-period=0", "--force", "--wait=false")
     # It may go on for some seconds.

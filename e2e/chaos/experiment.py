@@ -168,8 +168,7 @@ class Experiment:
         while wrong := what_is_wrong():
             if time.monotonic() - healed > WHOLE_SECONDS:
                 raise StuckError(f"{WHOLE_SECONDS:.0f} s after the last fault was healed: {wrong}")
-            if choose().name == "embedded":
-                Disasters().start_what_has_ended()
+            _start_what_has_ended()
             time.sleep(1)
 
     def _without_writes(self) -> str:
@@ -220,12 +219,14 @@ class Experiment:
             if time.monotonic() - begun > WHOLE_SECONDS:
                 raise StuckError(f"a replay doesn't end: {self._copies}")
             self._copies.go_on(self._orders.journal.acknowledged)
+            _start_what_has_ended()
             time.sleep(0.3)
         events = Log.read(self._config, self._events_topic)
         self._group.wait_for({partition: offsets[-1] for partition, offsets in events.offsets.items()}, 120)
         self._group.stop()
         journals = [*self._events.journals, self._orders.journal]
         orders = Log.read(self._config, self._orders_topic)
+        _start_what_has_ended()
         violations = judge_log(self._events.journals, events.numbers)
         violations += judge_log([self._orders.journal], orders.numbers)
         violations += judge_group(self._group.events, events.offsets, self._group.stored())
@@ -253,3 +254,9 @@ def _name(round_: Round) -> str:
     if len(round_) == 1:
         return round_[0].kind
     return "faults during a roll" if round_[0].kind == ROLL else "several faults at once"
+
+
+def _start_what_has_ended() -> None:
+    """The scheduler may give up a while after an outage of the API server, when Kafka has long been whole."""
+    if choose().name == "embedded":
+        Disasters().start_what_has_ended()

@@ -7,6 +7,7 @@ operator is installed from ``helm/sluice``, as anybody would install it.
 from __future__ import annotations
 
 import json
+import os
 import subprocess
 import sys
 import time
@@ -92,6 +93,20 @@ def connect() -> Environment:
     )
 
 
+def prepare_kubernetes() -> None:
+    """The local Kubernetes with our images.
+
+    One of several workers of pytest never starts it: ``up`` would replace one that is slow to answer, under the others.
+
+    Raises:
+        SetupError: a part of it failed.
+    """
+    if "PYTEST_XDIST_WORKER" not in os.environ:
+        run(up_command(), timeout=1800)
+    run(images_command(), timeout=1800)
+    run(load_command())
+
+
 def prepare(values: Mapping[str, Any] | None = None) -> Environment:
     """Everything up to an operator that is ready; what is there already is left as it is.
 
@@ -100,9 +115,7 @@ def prepare(values: Mapping[str, Any] | None = None) -> Environment:
     Raises:
         SetupError: a part of it failed.
     """
-    for command in (up_command(), images_command()):
-        run(command, timeout=1800)
-    run(load_command())
+    prepare_kubernetes()
     found = replace(connect(), values=values or {})
     found.install()
     return found
