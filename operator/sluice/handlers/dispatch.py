@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from datetime import UTC, datetime
 from typing import Any, Final
 
-from sluice.api.base import ConditionType
 from sluice.api.objects import KINDS, Cluster, InvalidSpecError, Key, key_of, parse
 from sluice.engine.runtime.bulk import in_pieces
 from sluice.engine.runtime.index import Change, Index
 from sluice.engine.runtime.kafka_clients import Clusters
 from sluice.engine.runtime.loop import Workers
 from sluice.engine.runtime.resync import Resync
+from sluice.handlers import wakeups
 from sluice.plan.admission import ClusterView, judge
 from sluice.plan.ownership import name_in_kafka
 from sluice.plan.tenant.admission import accepted_names, effects
@@ -61,6 +61,9 @@ class Edge:
                 key = Key(kind, metadata["namespace"], name)
                 if kind == "MessagingCluster" and event["object"].get("kind") == "Secret":
                     self._clusters.changed(key)
+                    # (After a listing, all objects are looked at anyway.)
+                    if event["type"] is not None and wakeups.is_read_by_users(name, metadata["name"]):
+                        self._wake(self._index.of_cluster(key, "User"))
                 self._workers.enqueue(key, _SETTLE)
         await self._workers.room()
 
@@ -121,29 +124,22 @@ class Edge:
         self, key: Key, change: Change, before: Mapping[str, Any] | None, after: Mapping[str, Any] | None
     ) -> None:
         """The index has news, from an event or from an answer to a request of our own."""
-        if key.kind == "MessagingCluster" and _reachability(before) != _reachability(after):
-            self._clusters.changed(key)
-            self._wake_dependents(key)
+        if key.kind == "MessagingCluster":
+            self._cluster_changed(key, before, after)
         if change is Change.OBJECT:
             self._workers.enqueue(key)
 
-    def _wake_dependents(self, cluster: Key) -> None:
-        keys = [key_of(body) for kind in KINDS for body in self._index.of_cluster(cluster, kind)]
-        in_pieces(keys, lambda key: self._workers.enqueue(key, _SETTLE))
+    def _cluster_changed(self, key: Key, before: Mapping[str, Any] | None, after: Mapping[str, Any] | None) -> None:
+        dependents: list[Mapping[str, Any]] = []
+        reachability_changed = wakeups.reachability(before) != wakeups.reachability(after)
+        if reachability_changed:
+            self._clusters.changed(key)
+            dependents += [body for kind in KINDS if kind != "User" for body in self._index.of_cluster(key, kind)]
+        if wakeups.access(before) != wakeups.access(after):
+            dependents += self._index.of_cluster(key, "User")
+        elif reachability_changed:
+            dependents += [user for user in self._index.of_cluster(key, "User") if not wakeups.is_settled(user)]
+        self._wake(dependents)
 
-
-def _reachability(body: Mapping[str, Any] | None) -> object:
-    """The fields of a cluster that decide whether, and how, other objects can use it."""
-    if body is None:
-        return None
-    status = body.get("status") or {}
-    ready = [c.get("status") for c in status.get("conditions") or () if c.get("type") == ConditionType.READY.value]
-    nodes = [(n.get("name"), n.get("ready")) for n in status.get("nodes") or ()]
-    settings = [
-        (body.get("spec") or {}).get(name)
-        for name in ("external", "allowedNamespaces", "tenants", "replayPolicy", "retention")
-    ]
-    spec = body.get("spec") or {}
-    logins = spec.get("keys"), status.get("logins") and [spec.get("maintenanceWindows")]
-    issuers = [listener["oidc"] for listener in spec.get("listeners") or () if "oidc" in listener]
-    return ready, nodes, settings, logins, issuers, "deletionTimestamp" in body["metadata"]
+    def _wake(self, bodies: Iterable[Mapping[str, Any]]) -> None:
+        in_pieces([key_of(body) for body in bodies], lambda key: self._workers.enqueue(key, _SETTLE))
