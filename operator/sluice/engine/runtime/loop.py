@@ -19,6 +19,7 @@ from sluice.engine.runtime.errors import NotLeaderError, UserError, WaitingError
 from sluice.engine.runtime.finalizers import remove_finalizer
 from sluice.engine.runtime.queue import Batch, Lane, Schedule
 from sluice.engine.runtime.reconciler import Context, Outcome, Reconciler
+from sluice.engine.runtime.rewording import Rewordings, only_rewords
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from sluice.kube.errors import ForbiddenError, KubeError
 from sluice.observability.logs import reconcile_id
@@ -67,6 +68,7 @@ class Workers:
         self._wake = asyncio.Event()
         self._drained = asyncio.Event()
         self._ids = itertools.count(1)
+        self._rewordings = Rewordings()
 
     def equip(self, context: Context, reconcilers: Iterable[Reconciler]) -> None:
         """Give what was made later: the context (which knows ``enqueue``) and the reconcilers."""
@@ -312,6 +314,8 @@ class Workers:
             _LOG.warning("%s goes, and what it has in Kafka is left there: %s", key, message)
             await remove_finalizer(self.context, resource)
             return
+        if only_rewords(resource, reason, message) and not self._rewordings.take(asyncio.get_running_loop().time()):
+            return  # a later attempt tells it
         build = status.stalled if stalled else status.reconciling
         before = {(c.type, c.status, c.reason) for c in resource.status.conditions}
         own = status.not_measured(resource, message)
