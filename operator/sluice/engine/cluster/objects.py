@@ -27,7 +27,8 @@ KINDS: Final = {
     "ConfigMap": "v1",
     "Secret": "v1",
 }
-_NODE_FILES: Final = ("ConfigMap", "Secret")
+_NARROWED: Final = {"ConfigMap": {labels.PART: "*"}, "Secret": {labels.NAME: "kafka"}}
+"""Further labels to list by. Thousands of Users' Secrets have the cluster's label, too."""
 _FORBIDDEN: Final = 403
 
 
@@ -52,6 +53,22 @@ def _refusals(body: Mapping[str, Any]) -> Iterator[None]:
         ) from error
 
 
+def _secret_names(cluster: Cluster) -> list[str]:
+    """Names of the Secrets that a cluster needs, beside the files of its nodes."""
+    needed = [
+        names.identity_secret,
+        names.cluster_ca_secret,
+        names.clients_ca_secret,
+        names.clients_issuer_secret,
+        names.ca_cert_secret,
+        names.operator_secret,
+        names.node_tls_secret,
+    ]
+    if cluster.spec.keys is not None or cluster.status.logins:
+        needed += [names.cluster_issuer_secret, names.quorum_ca_secret]
+    return [name_of(cluster.name) for name_of in needed]
+
+
 class ClusterObjects:
     """The existing Kubernetes objects of a cluster, and the writes to them."""
 
@@ -65,38 +82,23 @@ class ClusterObjects:
         self._marks = {key: ours[key] for key in (labels.NAME, labels.MANAGED_BY, labels.CLUSTER)}
 
     async def load(self) -> None:
-        """List everything that belongs to the cluster."""
+        """List everything that belongs to the cluster, and read what else has the names of its Secrets."""
         name, namespace = self.cluster.name, self.cluster.namespace
         listed = await asyncio.gather(
             *(
-                self.kube.list(
-                    version,
-                    kind,
-                    namespace,
-                    # Users' Secrets carry the cluster's label too: of Secrets, only the nodes' files are listed.
-                    {labels.CLUSTER: name} | ({labels.PART: "*"} if kind in _NODE_FILES else {}),
-                )
+                self.kube.list(version, kind, namespace, {labels.CLUSTER: name} | _NARROWED.get(kind, {}))
                 for kind, version in KINDS.items()
             )
-        )
-        held = [
-            names.identity_secret(name),
-            names.cluster_ca_secret(name),
-            names.cluster_issuer_secret(name),
-            names.quorum_ca_secret(name),
-            names.clients_ca_secret(name),
-            names.clients_issuer_secret(name),
-            names.ca_cert_secret(name),
-            names.operator_secret(name),
-            names.node_tls_secret(name),
-        ]
-        named = await asyncio.gather(
-            self.kube.get("policy/v1", "PodDisruptionBudget", namespace, names.disruption_budget(name)),
-            *(self.kube.get("v1", "Secret", namespace, secret_name) for secret_name in held),
         )
         for bodies in listed:
             for body in filter(self.is_ours, bodies):
                 self._remember(body)
+        # Users may bring their own, which have no labels.
+        unlisted = [secret for secret in _secret_names(self.cluster) if self.get("Secret", secret) is None]
+        named = await asyncio.gather(
+            self.kube.get("policy/v1", "PodDisruptionBudget", namespace, names.disruption_budget(name)),
+            *(self.kube.get("v1", "Secret", namespace, secret_name) for secret_name in unlisted),
+        )
         for body in filter(None, named):
             self._remember(body)
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from typing import Any
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -13,7 +14,7 @@ from sluice.engine.cluster.identity import Keys, ensure_identity
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.kube.errors import ForbiddenError, InvalidError, KubeError
-from sluice.manifests import labels
+from sluice.manifests import labels, names
 from tests.unit.engine.engine_fakes import FakeKube, make_context
 
 OURS = labels.of_cluster("demo")
@@ -98,6 +99,20 @@ async def test_what_is_somebody_elses_is_not_written_over(kind: str, marks: dict
 async def test_what_merely_carries_the_clusters_label_is_not_taken_for_its_own() -> None:
     objects = await loaded(Api(made("Service", "theirs", {labels.CLUSTER: "demo"}), made("Service", "ours", OURS)))
     assert [body["metadata"]["name"] for body in objects.all("Service")] == ["ours"]
+
+
+async def test_secrets_are_read_one_by_one_only_if_the_list_lacks_them(monkeypatch: pytest.MonkeyPatch) -> None:
+    own = ["identity", "cluster-ca", "clients-issuer", "ca-cert", "operator", "node-certificates"]
+    api = Api(
+        *(made("Secret", f"demo-{name}", OURS) for name in own),
+        made("Secret", "demo-clients-ca"),
+        made("Secret", "alice-kafka", {labels.MANAGED_BY: "sluice", labels.CLUSTER: "demo"}),
+    )
+    get = AsyncMock(wraps=api.get)
+    monkeypatch.setattr(api, "get", get)
+    objects = await loaded(api)
+    assert [call.args[3] for call in get.call_args_list] == [names.disruption_budget("demo"), "demo-clients-ca"]
+    assert len(objects.all("Secret")) == len(own) + 1
 
 
 async def test_what_lost_its_labels_is_still_its_owners() -> None:
