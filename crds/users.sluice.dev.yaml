@@ -175,8 +175,16 @@ spec:
                 description: 'Consent to taking over a principal that has passwords (SCRAM), ACLs or quotas in Kafka that
                   Sluice didn''t create. Its password is replaced (not with `authentication: External`), so clients with the
                   former password can''t connect any more. Its ACLs and quotas are replaced with those of this object. Without
-                  this consent, such a User is refused (`Conflict`). Sluice''s own principal can''t be taken over.'
+                  this consent, such a User is refused (`Conflict`). If the User has been applied to one Kafka, a takeover
+                  in another also needs `adoptIn`. Sluice''s own principal can''t be taken over.'
                 type: boolean
+              adoptIn:
+                maxLength: 100
+                minLength: 1
+                type: string
+                description: 'Cluster id of the only Kafka in which `adoptExisting` counts (`status.clusterId` of the MessagingCluster).
+                  Default: the Kafka that the User was last applied to. Set it to take a principal over after the MessagingCluster
+                  was pointed to another Kafka.'
               quotas:
                 description: Limits for this user.
                 properties:
@@ -373,6 +381,8 @@ spec:
               rule: '!(has(self.restartOnRotation) || has(self.secretMountPath)) || self.authentication != ''External'''
             - message: 'restartWindows has no effect without restartOnRotation: list the workloads there, or leave it out'
               rule: '!has(self.restartWindows) || has(self.restartOnRotation)'
+            - message: 'adoptIn has no effect without adoptExisting: true: set both, or leave adoptIn out'
+              rule: '!has(self.adoptIn) || (has(self.adoptExisting) && self.adoptExisting)'
           status:
             description: Observed state of the user.
             properties:

@@ -166,6 +166,10 @@ class UserSpec(Model):
             "!has(self.restartWindows) || has(self.restartOnRotation)",
             "restartWindows has no effect without restartOnRotation: list the workloads there, or leave it out",
         ),
+        cel(
+            "!has(self.adoptIn) || (has(self.adoptExisting) && self.adoptExisting)",
+            "adoptIn has no effect without adoptExisting: true: set both, or leave adoptIn out",
+        ),
     )
 
     cluster_ref: ClusterReference = Field(description="The cluster that the user connects to.")
@@ -213,7 +217,13 @@ class UserSpec(Model):
     )
     adopt_existing: bool = Field(
         default=False,
-        description="Consent to taking over a principal that has passwords (SCRAM), ACLs or quotas in Kafka that Sluice didn't create. Its password is replaced (not with `authentication: External`), so clients with the former password can't connect any more. Its ACLs and quotas are replaced with those of this object. Without this consent, such a User is refused (`Conflict`). Sluice's own principal can't be taken over.",
+        description="Consent to taking over a principal that has passwords (SCRAM), ACLs or quotas in Kafka that Sluice didn't create. Its password is replaced (not with `authentication: External`), so clients with the former password can't connect any more. Its ACLs and quotas are replaced with those of this object. Without this consent, such a User is refused (`Conflict`). If the User has been applied to one Kafka, a takeover in another also needs `adoptIn`. Sluice's own principal can't be taken over.",
+    )
+    adopt_in: str | None = Field(
+        default=None,
+        min_length=1,
+        max_length=100,
+        description="Cluster id of the only Kafka in which `adoptExisting` counts (`status.clusterId` of the MessagingCluster). Default: the Kafka that the User was last applied to. Set it to take a principal over after the MessagingCluster was pointed to another Kafka.",
     )
     quotas: Quotas | None = Field(default=None, description="Limits for this user.")
     backpressure: BackpressureConsent | None = Field(

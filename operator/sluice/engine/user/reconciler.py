@@ -61,7 +61,7 @@ from sluice.plan.user.changes import (
     user_name,
 )
 from sluice.plan.user.open_access import Existing
-from sluice.plan.user.origin import recorded_origin
+from sluice.plan.user.origin import missing_consent, recorded_origin
 from sluice.plan.user.principals import left_unmanaged, rotates_by_principals
 from sluice.plan.user.rotation import not_done, without_logins
 
@@ -204,13 +204,12 @@ class UserReconciler:
         secret = Held("", None) if external else await held(self._context, user)
         proofs = [] if secret.origin.user_name in observed.lookalikes else [secret]
         ours = await created_by_sluice(self._context, cluster, user, proofs, cluster_id) if observed.traces else False
-        if observed.traces and not ours and not user.spec.adopt_existing:
+        if observed.traces and not ours and (consent := missing_consent(user, cluster_id)):
             raise UserError(
                 Reason.CONFLICT,
                 f"{principal(name)} has {' and '.join(observed.traces)} in Kafka that Sluice didn't make, so somebody"
-                " else may be using it: make a User with another userName, or set spec.adoptExisting: true to take it"
-                f" over (its password {'stays' if external else 'is replaced'}, its ACLs and quotas become what the"
-                " spec says)",
+                f" else may be using it: make a User with another userName, or set {consent} to take it over (its"
+                f" password {'stays' if external else 'is replaced'}, its ACLs and quotas become what the spec says)",
             )
         origin = recorded_origin(user, cluster, cluster_id, found=bool(observed.traces) and not ours)
         user = await self._slowing.limited(admin, user, cluster, cluster_id)

@@ -53,6 +53,17 @@ def recorded_origin(user: User, cluster: Cluster, cluster_id: str, *, found: boo
     return UserOrigin.ADOPTED if found else UserOrigin.CREATED
 
 
+def missing_consent(user: User, cluster_id: str) -> str | None:
+    """The fields to set before the User may take over a stranger's principal in the Kafka with this id; or None.
+
+    A consent that was given for one Kafka says nothing about who has that name in another.
+    """
+    spec = user.spec
+    counts_here = (spec.adopt_in or user.status.cluster_id) in (None, cluster_id)
+    missing = [] if spec.adopt_existing else ["spec.adoptExisting: true"]
+    return " and ".join(missing if counts_here else [*missing, f"spec.adoptIn: {cluster_id}"]) or None
+
+
 def origin_by_secret(user: User, cluster: Cluster, cluster_id: str, secret: SecretOrigin) -> Origin:
     """The creator of the User's principal in the Kafka with this id, according to the Secret.
 

@@ -131,11 +131,33 @@ async def test_users_that_moved_to_another_kafka_with_their_passwords_go_on(worl
     assert world.kafka.passwords["alice"] == password(world)
 
 
+@pytest.mark.parametrize("authentication", [SCRAM, "External"])
+async def test_a_consent_that_stayed_in_the_spec_takes_nothing_over_in_another_kafka(
+    world: UsersWorld, authentication: str
+) -> None:
+    somebody_elses(world)
+    spec = {**SPEC, "authentication": authentication, "adoptExisting": True}
+    key = world.put("User", "alice", spec, namespace="kafka")
+    await world.settle(key)
+    assert world.kafka.acls == {ALICE}
+    world.lead_elsewhere()
+    somebody_elses(world)
+    await untouched(world, key)
+    assert "or set spec.adoptIn: another to take it over" in str((await world.reconcile(key))[key])
+
+
+async def test_a_consent_that_names_another_kafka_takes_nothing_over(world: UsersWorld) -> None:
+    somebody_elses(world)
+    spec = {**SPEC, "adoptExisting": True, "adoptIn": "staging"}
+    await untouched(world, world.put("User", "alice", spec, namespace="kafka"))
+
+
 async def test_consent_replaces_the_password_in_another_kafka_also_after_an_interruption(world: UsersWorld) -> None:
     key = await made(world, "kafka")
     world.lead_elsewhere()
     somebody_elses(world)
-    world.put("User", "alice", {**SPEC, "adoptExisting": True}, namespace="kafka")
+    assert "set spec.adoptExisting: true and spec.adoptIn: another" in str((await world.reconcile(key))[key])
+    world.put("User", "alice", {**SPEC, "adoptExisting": True, "adoptIn": "another"}, namespace="kafka")
     world.kafka.hangs_up = True
     assert isinstance((await world.reconcile(key))[key], Exception)
     await world.settle(key)
