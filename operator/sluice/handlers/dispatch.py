@@ -61,8 +61,7 @@ class Edge:
                 key = Key(kind, metadata["namespace"], name)
                 if kind == "MessagingCluster" and event["object"].get("kind") == "Secret":
                     self._clusters.changed(key)
-                    # (After a listing, all objects are looked at anyway.)
-                    if event["type"] is not None and wakeups.is_read_by_users(name, metadata["name"]):
+                    if wakeups.is_read_by_users(name, metadata["name"]):
                         self._wake(self._index.of_cluster(key, "User"))
                 self._workers.enqueue(key, _SETTLE)
         await self._workers.room()

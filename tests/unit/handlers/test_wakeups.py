@@ -76,7 +76,7 @@ async def test_an_external_cluster_that_is_not_ready_wakes_all_users() -> None:
         ("MODIFIED", "demo-ca-cert", True),
         ("ADDED", "demo-clients-issuer", True),
         ("MODIFIED", "demo-operator", False),
-        (None, "demo-ca-cert", False),
+        (None, "demo-ca-cert", True),
     ],
 )
 async def test_another_ca_reaches_the_secrets_of_users(type_: str | None, secret: str, wakes: bool) -> None:

@@ -68,6 +68,12 @@ class Held:
         return SecretOrigin(self.data.get("username"), marks.get(labels.CLUSTER), cluster_id)
 
     @property
+    def kafka(self) -> str | None:
+        """Cluster id of the Kafka that has the principal, if the Secret tells of one."""
+        cluster_id = self.annotation(labels.CLUSTER_ID_ANNOTATION)
+        return None if cluster_id == NO_CLUSTER else cluster_id
+
+    @property
     def applied(self) -> str | None:
         """Digest of the password that Kafka has been given."""
         return self.annotation(APPLIED_ANNOTATION)

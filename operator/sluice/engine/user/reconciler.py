@@ -204,7 +204,7 @@ class UserReconciler:
         secret = Held("", None) if external else await held(self._context, user)
         proofs = [] if secret.origin.user_name in observed.lookalikes else [secret]
         ours = await created_by_sluice(self._context, cluster, user, proofs, cluster_id) if observed.traces else False
-        if observed.traces and not ours and (consent := missing_consent(user, cluster_id)):
+        if observed.traces and not ours and (consent := missing_consent(user, cluster_id, secret.kafka)):
             raise UserError(
                 Reason.CONFLICT,
                 f"{principal(name)} has {' and '.join(observed.traces)} in Kafka that Sluice didn't make, so somebody"

@@ -53,13 +53,14 @@ def recorded_origin(user: User, cluster: Cluster, cluster_id: str, *, found: boo
     return UserOrigin.ADOPTED if found else UserOrigin.CREATED
 
 
-def missing_consent(user: User, cluster_id: str) -> str | None:
+def missing_consent(user: User, cluster_id: str, of_secret: str | None) -> str | None:
     """The fields to set before the User may take over a stranger's principal in the Kafka with this id; or None.
 
-    A consent that was given for one Kafka says nothing about who has that name in another.
+    A consent that was given for one Kafka says nothing about who has that name in another. ``of_secret``: the id
+    that the User's Secret records, which is restored from a backup while the status isn't.
     """
     spec = user.spec
-    counts_here = (spec.adopt_in or user.status.cluster_id) in (None, cluster_id)
+    counts_here = (spec.adopt_in or user.status.cluster_id or of_secret) in (None, cluster_id)
     missing = [] if spec.adopt_existing else ["spec.adoptExisting: true"]
     return " and ".join(missing if counts_here else [*missing, f"spec.adoptIn: {cluster_id}"]) or None
 

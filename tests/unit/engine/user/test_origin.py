@@ -146,6 +146,15 @@ async def test_a_consent_that_stayed_in_the_spec_takes_nothing_over_in_another_k
     assert "or set spec.adoptIn: another to take it over" in str((await world.reconcile(key))[key])
 
 
+async def test_nor_does_it_after_a_restore_that_brought_the_secret_back_but_no_status(world: UsersWorld) -> None:
+    key = world.put("User", "alice", {**SPEC, "adoptExisting": True}, namespace="kafka")
+    await world.settle(key)
+    world.lead_elsewhere()
+    somebody_elses(world)
+    world.context.index.put(world.kube.put({**world.kube.objects[key], "status": {}}))
+    await untouched(world, key)
+
+
 async def test_a_consent_that_names_another_kafka_takes_nothing_over(world: UsersWorld) -> None:
     somebody_elses(world)
     spec = {**SPEC, "adoptExisting": True, "adoptIn": "staging"}
