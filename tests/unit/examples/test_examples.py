@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -76,3 +77,13 @@ def test_old_timestamps_are_kept_by_every_topic_of_the_quickstart() -> None:
 def test_the_listener_that_overlays_address_is_where_the_kustomization_says() -> None:
     cluster = of_quickstart()[Key("MessagingCluster", "sluice-demo", "demo")]
     assert cluster["spec"]["listeners"][2]["name"] == "outside"
+
+
+def test_all_examples_can_be_applied_together_as_no_two_name_the_same_object() -> None:
+    named = Counter(
+        (document["kind"], document["metadata"].get("namespace", "default"), document["metadata"]["name"])
+        for path in FILES
+        for document in documents(path)
+        if document["apiVersion"] == API_VERSION
+    )
+    assert [name for name, times in named.items() if times > 1] == []

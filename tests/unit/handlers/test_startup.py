@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
@@ -43,6 +44,12 @@ def shown(operator: Operator) -> str:
 
 def test_its_lease_is_named_by_the_settings(operator: Operator) -> None:
     assert operator.elector._name == "my-operator"
+
+
+def test_after_a_restore_of_etcd_it_ends_the_process(operator: Operator) -> None:
+    of_the_process = operator.ending = asyncio.Event()  # as `startup` gives it
+    operator.resync._on_restored()
+    assert of_the_process.is_set()
 
 
 async def test_who_loses_the_lead_shows_nothing_of_objects_any_more(operator: Operator) -> None:

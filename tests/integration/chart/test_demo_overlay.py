@@ -1,0 +1,28 @@
+"""The overlay that the demo leaves: to apply it again keeps the address at which clients outside reach the brokers."""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+import yaml
+
+from demo import quickstart
+from e2e.cluster.embedded import binaries
+
+
+def test_it_is_the_quickstart_with_the_address_of_this_machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    shutil.copytree(quickstart.QUICKSTART, tmp_path / quickstart.QUICKSTART.relative_to(quickstart.ROOT))
+    for name in ("QUICKSTART", "OVERLAY", "ROOT"):
+        monkeypatch.setattr(quickstart, name, tmp_path / getattr(quickstart, name).relative_to(quickstart.ROOT))
+
+    def built(folder: Path) -> list[object]:
+        command = [str(binaries.kubectl()), "kustomize", str(folder)]
+        text = subprocess.run(command, capture_output=True, text=True, check=True).stdout
+        return list(yaml.safe_load_all(text.replace("advertisedHost: 127.0.0.1", "advertisedHost: unset")))
+
+    overlaid = str(built(quickstart.write_overlay("10.244.0.1")))
+    assert "unset" not in overlaid
+    assert overlaid == str(built(quickstart.QUICKSTART)).replace("unset", "10.244.0.1")
