@@ -50,6 +50,11 @@ CASES: list[tuple[str, Body, str]] = [
         spec(lambda s: s.update(config={"min.insync.replicas": "2"}), TOPIC),
         "config min.insync.replicas is above replicas",
     ),
+    (
+        "a decimal number without quotes",
+        spec(lambda s: s.update(config={"min.cleanable.dirty.ratio": 0.1}), TOPIC),
+        'the value of min.cleanable.dirty.ratio needs quotes: set "0.1"',
+    ),
     ("an unknown version", spec(lambda s: s.update(version="3.9.0"), CLUSTER), "this release of Sluice runs Kafka"),
     (
         "a configuration that the operator owns",

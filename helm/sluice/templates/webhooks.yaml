@@ -236,3 +236,31 @@ webhooks:
     sideEffects: None
     # Above what the operator gives the API server to say what somebody may do.
     timeoutSeconds: 10
+  # Changes nothing. It is asked only about values that the schema would refuse for their type, and says what to set.
+  - name: explain-types.sluice.dev
+    admissionReviewVersions: [v1]
+    clientConfig:
+      service:
+        name: {{ include "sluice.fullname" . }}-webhook
+        namespace: {{ .Release.Namespace }}
+        path: /explain-types
+        port: 443
+    failurePolicy: Ignore
+    matchConditions:
+      - name: lacks-quotes-or-a-time-zone
+        expression: >-
+          has(object.spec) && (['config', 'allowShorterRetention'].exists(field, field in object.spec &&
+          object.spec[field].exists(key, type(object.spec[field][key]) == bool || type(object.spec[field][key]) == double)) ||
+          (has(object.spec.startPosition) && has(object.spec.startPosition.time) &&
+          !object.spec.startPosition.time.matches('([Zz]|[+-][0-9]{2}:[0-9]{2})$')))
+    matchPolicy: Equivalent
+    {{- include "sluice.namespaceSelector" . | nindent 4 }}
+    reinvocationPolicy: Never
+    rules:
+      - apiGroups: [sluice.dev]
+        apiVersions: [v1alpha1]
+        operations: [CREATE, UPDATE]
+        resources: [messagingclusters, topics, consumergroups]
+        scope: Namespaced
+    sideEffects: None
+    timeoutSeconds: {{ .Values.webhook.timeoutSeconds }}

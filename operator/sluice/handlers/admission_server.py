@@ -14,12 +14,16 @@ import aiohttp.web
 import kopf
 
 from sluice.api.objects import KINDS
+from sluice.handlers.admission import INVALID
 from sluice.handlers.kinds import validate
+from sluice.plan.mistyped import times_without_zone, without_quotes
 
 _LOG = logging.getLogger(__name__)
 
 JUDGED: Final = frozenset(f"validate-{kind.plural}" for kind in KINDS.values())
-"""Paths of the webhooks that are answered here. The others change objects, and kopf answers them."""
+"""Paths of the validating webhooks. Those that change objects are answered by kopf."""
+EXPLAINED: Final = "explain-types"
+"""Path of a mutating webhook that changes nothing. Only those are asked before the schema refuses a value."""
 _FAILED: Final = 500
 _LARGEST_REVIEW: Final = 8 * 1024 * 1024
 """Bytes. A review has the object, of up to 3 MiB, and what it was before."""
@@ -64,6 +68,8 @@ def answering(memo: Any, others: Answer) -> Answer:
     async def answer(review: Mapping[str, Any], *, webhook: str | None = None, **kwargs: Any) -> Any:
         if webhook in JUDGED:
             return await _judged(memo, review)
+        if webhook == EXPLAINED:
+            return _explained(review)
         return await others(review, webhook=webhook, **kwargs)
 
     return answer
@@ -92,4 +98,19 @@ async def _judged(memo: Any, review: Mapping[str, Any]) -> dict[str, Any]:
         response |= {"allowed": False, "status": {"message": why, "code": _FAILED}}
     if warnings:
         response["warnings"] = warnings
+    return _answer(review, response)
+
+
+def _explained(review: Mapping[str, Any]) -> dict[str, Any]:
+    """The AdmissionReview that refuses mistyped values, with those to set."""
+    request = review["request"]
+    spec = request["object"].get("spec")
+    refusals = [*without_quotes(spec), *times_without_zone(spec)]
+    response: dict[str, Any] = {"uid": request["uid"], "allowed": not refusals}
+    if refusals:
+        response["status"] = {"message": "; ".join(refusals), "code": INVALID}
+    return _answer(review, response)
+
+
+def _answer(review: Mapping[str, Any], response: Mapping[str, Any]) -> dict[str, Any]:
     return {"apiVersion": review["apiVersion"], "kind": review["kind"], "response": response}

@@ -8,7 +8,7 @@ import kopf
 
 from sluice.api.base import GROUP, VERSION
 from sluice.handlers.admission import INVALID, approver, requester, steerer
-from sluice.plan.replay.times_without_zone import times_without_zone
+from sluice.plan.mistyped import times_without_zone
 
 
 @kopf.on.mutate(GROUP, VERSION, "replayjobs", id="mutate-replayjobs", operations=["CREATE", "UPDATE"])

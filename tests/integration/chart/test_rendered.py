@@ -182,6 +182,7 @@ class TestRendered:
             "/guard-users",
             "/guard-messagingclusters",
             "/guard-erasures",
+            "/explain-types",
         ]
         for webhook in validating["webhooks"] + mutating["webhooks"]:
             assert webhook["failurePolicy"] == ("Fail" if webhook["name"].startswith("guard-") else "Ignore")

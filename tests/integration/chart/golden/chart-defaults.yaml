@@ -934,6 +934,38 @@ webhooks:
     scope: Namespaced
   sideEffects: None
   timeoutSeconds: 10
+- name: explain-types.sluice.dev
+  admissionReviewVersions:
+  - v1
+  clientConfig:
+    service:
+      name: sluice-webhook
+      namespace: chart
+      path: /explain-types
+      port: 443
+  failurePolicy: Ignore
+  matchConditions:
+  - name: lacks-quotes-or-a-time-zone
+    expression: has(object.spec) && (['config', 'allowShorterRetention'].exists(field, field in object.spec && object.spec[field].exists(key,
+      type(object.spec[field][key]) == bool || type(object.spec[field][key]) == double)) || (has(object.spec.startPosition)
+      && has(object.spec.startPosition.time) && !object.spec.startPosition.time.matches('([Zz]|[+-][0-9]{2}:[0-9]{2})$')))
+  matchPolicy: Equivalent
+  reinvocationPolicy: Never
+  rules:
+  - apiGroups:
+    - sluice.dev
+    apiVersions:
+    - v1alpha1
+    operations:
+    - CREATE
+    - UPDATE
+    resources:
+    - messagingclusters
+    - topics
+    - consumergroups
+    scope: Namespaced
+  sideEffects: None
+  timeoutSeconds: 5
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
