@@ -66,8 +66,9 @@ async def _take_all(context: Context, users: Sequence[User]) -> Errors:
 
 async def _take(context: Context, cluster: Cluster, admin: KafkaAdmin, user: User, observed: ObservedUser) -> None:
     held = await secrets_of(context, user)
-    # (Consent to taking a principal over is often removed from the spec once that is done.)
-    adopted = user.spec.adopt_existing or user.status.origin is UserOrigin.ADOPTED
+    # A consent in the spec may never have been used, or be removed by now. It tells only where the status doesn't.
+    origin = user.status.origin
+    adopted = user.spec.adopt_existing if origin is None else origin is UserOrigin.ADOPTED
     if adopted and user.spec.authentication is AuthenticationType.EXTERNAL:
         await restore_quota(cluster, admin, user)
         _tell_of_kept(context, user, observed, "since this User had taken it over and clients still log in as it")

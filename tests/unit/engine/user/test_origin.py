@@ -113,6 +113,16 @@ async def test_an_adopted_principal_that_logs_in_by_itself_outlives_its_user(wor
     assert [reason for _, reason, _ in world.events if reason == "PrincipalKept"]
 
 
+async def test_a_consent_that_was_never_used_does_not_let_rights_outlive_their_user(world: UsersWorld) -> None:
+    spec = {**SPEC, "authentication": "External", "adoptExisting": True}
+    key = world.put("User", "alice", spec, namespace=CLUSTER.namespace)
+    await world.settle(key)
+    assert world.kafka.acls == {ALICE}
+    world.delete(key)
+    await world.settle(key)
+    assert not world.kafka.acls
+
+
 async def test_another_kafka_without_the_principal_gets_it_with_the_same_password(world: UsersWorld) -> None:
     key = await made(world)
     kept = password(world)
