@@ -60,5 +60,5 @@ def _vetoes(seen: Observation, kafka: KafkaView, cold: Mapping[int, str]) -> dic
         elif node.health is Health.READY and seen.settling and node.id in kafka.fenced:
             vetoes[node.id] = f"{node.name} may just have started: Kafka doesn't list it as a broker yet"
         elif node.health is Health.READY and cold:
-            vetoes[node.id] = f"{', '.join(cold.values())} has just come back, and is warmed up first"
+            vetoes[node.id] = f"Sluice first warms up brokers that have just come back: {', '.join(cold.values())}"
     return vetoes
