@@ -1,0 +1,87 @@
+"""The consent to taking a principal over: in which Kafka it counts, and what stays when its User is deleted."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.unit.engine.kafka_fakes import CLUSTER
+from tests.unit.engine.user.test_origin import ALICE, SCRAM, SPEC, made, password, somebody_elses, untouched
+from tests.unit.engine.user.user_fakes import UsersWorld
+
+
+@pytest.fixture
+def world() -> UsersWorld:
+    return UsersWorld()
+
+
+@pytest.mark.parametrize(
+    "consents", [True, False], ids=["consent stays in the spec", "consent is removed when it is done"]
+)
+async def test_an_adopted_principal_that_logs_in_by_itself_outlives_its_user(world: UsersWorld, consents: bool) -> None:
+    somebody_elses(world)
+    before = set(world.kafka.acls)
+    acls = [{"resource": "Topic", "name": "orders", "operations": ["Write"]}]
+    spec = {"authentication": "External", "adoptExisting": True, "acls": acls}
+    key = world.put("User", "alice", spec, namespace=CLUSTER.namespace)
+    await world.settle(key)
+    world.put("User", "alice", {**spec, "adoptExisting": consents}, namespace=CLUSTER.namespace)
+    await world.settle(key)
+    assert world.kafka.acls == before, world.status(key)
+    world.delete(key)
+    await world.settle(key)
+    assert world.kafka.acls == before
+    assert world.kafka.passwords["alice"] == "of a stranger"
+    assert [reason for _, reason, _ in world.events if reason == "PrincipalKept"]
+
+
+async def test_a_consent_that_was_never_used_does_not_let_rights_outlive_their_user(world: UsersWorld) -> None:
+    spec = {**SPEC, "authentication": "External", "adoptExisting": True}
+    key = world.put("User", "alice", spec, namespace=CLUSTER.namespace)
+    await world.settle(key)
+    assert world.kafka.acls == {ALICE}
+    world.delete(key)
+    await world.settle(key)
+    assert not world.kafka.acls
+
+
+@pytest.mark.parametrize("authentication", [SCRAM, "External"])
+async def test_a_consent_that_stayed_in_the_spec_takes_nothing_over_in_another_kafka(
+    world: UsersWorld, authentication: str
+) -> None:
+    somebody_elses(world)
+    spec = {**SPEC, "authentication": authentication, "adoptExisting": True}
+    key = world.put("User", "alice", spec, namespace="kafka")
+    await world.settle(key)
+    assert world.kafka.acls == {ALICE}
+    world.lead_elsewhere()
+    somebody_elses(world)
+    await untouched(world, key)
+    assert "or set spec.adoptIn: another to take it over" in str((await world.reconcile(key))[key])
+
+
+async def test_nor_does_it_after_a_restore_that_brought_the_secret_back_but_no_status(world: UsersWorld) -> None:
+    key = world.put("User", "alice", {**SPEC, "adoptExisting": True}, namespace="kafka")
+    await world.settle(key)
+    world.lead_elsewhere()
+    somebody_elses(world)
+    world.context.index.put(world.kube.put({**world.kube.objects[key], "status": {}}))
+    await untouched(world, key)
+
+
+async def test_a_consent_that_names_another_kafka_takes_nothing_over(world: UsersWorld) -> None:
+    somebody_elses(world)
+    spec = {**SPEC, "adoptExisting": True, "adoptIn": "staging"}
+    await untouched(world, world.put("User", "alice", spec, namespace="kafka"))
+
+
+async def test_consent_replaces_the_password_in_another_kafka_also_after_an_interruption(world: UsersWorld) -> None:
+    key = await made(world, "kafka")
+    world.lead_elsewhere()
+    somebody_elses(world)
+    assert "set spec.adoptExisting: true and spec.adoptIn: another" in str((await world.reconcile(key))[key])
+    world.put("User", "alice", {**SPEC, "adoptExisting": True, "adoptIn": "another"}, namespace="kafka")
+    world.kafka.hangs_up = True
+    assert isinstance((await world.reconcile(key))[key], Exception)
+    await world.settle(key)
+    assert world.kafka.passwords["alice"] == password(world, "kafka")
+    assert world.kafka.acls == {ALICE}
