@@ -9,7 +9,7 @@ from typing import Any, Final, Generic, NamedTuple, TypeVar
 
 from pydantic import ValidationError
 
-from sluice.api.base import API_VERSION, PAUSED_ANNOTATION, ClusterReference, Model, Status, problems
+from sluice.api.base import API_VERSION, PAUSED_ANNOTATION, ClusterReference, ConditionType, Model, Status, problems
 from sluice.api.cluster import MessagingClusterSpec, MessagingClusterStatus
 from sluice.api.deleted_topic import DeletedTopicSpec, DeletedTopicStatus
 from sluice.api.erasure import ErasureSpec, ErasureStatus
@@ -129,6 +129,12 @@ Erasure = Resource[ErasureSpec, ErasureStatus]
 def is_paused(body: Mapping[str, Any]) -> bool:
     """`Resource.paused` for a body that isn't read into types."""
     return (body["metadata"].get("annotations") or {}).get(PAUSED_ANNOTATION) == "true"
+
+
+def ready_condition(body: Mapping[str, Any]) -> Mapping[str, Any]:
+    """The condition Ready of a body that isn't read into types; empty while there is none."""
+    conditions = (body.get("status") or {}).get("conditions") or ()
+    return next((one for one in conditions if one.get("type") == ConditionType.READY), {})
 
 
 def key_of(body: Mapping[str, Any]) -> Key:

@@ -9,7 +9,7 @@ from typing import Any
 from rich.table import Table
 
 from sluice.api.base import API_VERSION
-from sluice.api.objects import KINDS
+from sluice.api.objects import KINDS, ready_condition
 from sluice.cli.kubernetes import current_namespace, kubernetes
 from sluice.cli.printing import printed, show
 
@@ -26,20 +26,14 @@ def run(namespace: str | None, everywhere: bool, context: str | None, output: st
         print("no object of Sluice " + ("anywhere" if scope is None else f"in namespace {scope}"))
     else:
         show(overview(bodies, with_namespace=everywhere))
-    return 0 if all(ready(body).get("status") == "True" for body in bodies) else 1
-
-
-def ready(body: Body) -> Mapping[str, Any]:
-    """The condition Ready of an object; empty while there is none."""
-    conditions = (body.get("status") or {}).get("conditions") or ()
-    return next((c for c in conditions if c["type"] == "Ready"), {})
+    return 0 if all(ready_condition(body).get("status") == "True" for body in bodies) else 1
 
 
 def overview(found: Sequence[Body], *, with_namespace: bool) -> Table:
     """A row for each object."""
     table = Table(*(["NAMESPACE"] if with_namespace else []), "KIND", "NAME", "READY", "REASON", "MESSAGE", box=None)
     for body in found:
-        condition = ready(body)
+        condition = ready_condition(body)
         metadata = body["metadata"]
         table.add_row(
             *([metadata["namespace"]] if with_namespace else []),

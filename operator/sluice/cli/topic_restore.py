@@ -15,11 +15,10 @@ import typer
 
 from sluice.api.base import API_VERSION
 from sluice.api.deleted_topic import RESTORE_ANNOTATION
-from sluice.api.objects import DeletedTopic, Topic, cluster_key, parse
+from sluice.api.objects import DeletedTopic, Topic, cluster_key, parse, ready_condition
 from sluice.api.reasons import Reason
 from sluice.cli.kubernetes import annotate, current_namespace, kubernetes
 from sluice.cli.printing import printed
-from sluice.cli.status import ready
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError
 from sluice.plan.topic.changes import kafka_name
@@ -97,9 +96,9 @@ async def _await(kube: Kube, window: DeletedTopic, end: float) -> int:
             _fail(f"topic {window.spec.topic_name} wasn't restored, because its deletion window has just ended")
         if topic is None:
             _fail(f"Topic {former.namespace}/{former.name} was deleted again. If Git manages it, put it back there")
-        restored, condition = parse(body, to_act=False).status.restored, ready(topic)
+        restored, condition = parse(body, to_act=False).status.restored, ready_condition(topic)
         if restored is not None and restored.complete and condition.get("reason") not in _PASSING:
-            typer.echo(ready(body).get("message", ""))
+            typer.echo(ready_condition(body).get("message", ""))
             problems = list(restored.missed)
             if condition.get("status") != "True":
                 problems.append(f"Topic {former.namespace}/{former.name} isn't ready: {condition.get('message')}")
@@ -107,7 +106,7 @@ async def _await(kube: Kube, window: DeletedTopic, end: float) -> int:
                 typer.echo(problem, err=True)
             return 1 if problems else 0
         if time.monotonic() >= end:
-            trouble = next((one for one in (ready(body), condition) if one.get("status") == "False"), {})
+            trouble = next((one for one in (ready_condition(body), condition) if one.get("status") == "False"), {})
             why = trouble.get("message", "the operator hasn't looked at it")
             _fail(
                 f"topic {window.spec.topic_name} isn't restored yet: {why}. Sluice goes on by itself, and"

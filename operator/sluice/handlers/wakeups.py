@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
-from sluice.api.base import ConditionType
+from sluice.api.objects import ready_condition
 from sluice.api.reasons import Reason
 from sluice.manifests import names
 
@@ -21,7 +21,7 @@ def reachability(cluster: Body | None) -> object:
     if cluster is None:
         return None
     nodes = [(node.get("name"), node.get("ready")) for node in _status(cluster).get("nodes") or ()]
-    return _terms(cluster), _ready(cluster).get("status"), nodes
+    return _terms(cluster), ready_condition(cluster).get("status"), nodes
 
 
 def access(cluster: Body | None) -> object:
@@ -31,7 +31,7 @@ def access(cluster: Body | None) -> object:
     """
     if cluster is None:
         return None
-    spec, status, ready = cluster.get("spec") or {}, _status(cluster), _ready(cluster)
+    spec, status, ready = cluster.get("spec") or {}, _status(cluster), ready_condition(cluster)
     if spec.get("external") is not None:
         return _terms(cluster), ready.get("status")
     answers = ready.get("reason") != Reason.KAFKA_UNREACHABLE.value
@@ -42,7 +42,7 @@ def access(cluster: Body | None) -> object:
 
 def is_settled(user: Body) -> bool:
     """Whether a User waits for no broker: it is ready, and no former login needs their reports."""
-    return _ready(user).get("status") == "True" and not _status(user).get("formerLogins")
+    return ready_condition(user).get("status") == "True" and not _status(user).get("formerLogins")
 
 
 def is_read_by_users(cluster: str, secret: str) -> bool:
@@ -59,8 +59,3 @@ def _terms(cluster: Body) -> object:
 
 def _status(body: Body) -> Body:
     return body.get("status") or {}
-
-
-def _ready(body: Body) -> Body:
-    conditions = _status(body).get("conditions") or ()
-    return next((one for one in conditions if one.get("type") == ConditionType.READY.value), {})

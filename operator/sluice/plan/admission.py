@@ -16,7 +16,7 @@ from pydantic import ValidationError
 
 from sluice.api.base import ClusterReference, Model, problems
 from sluice.api.cluster import MessagingClusterSpec, Role
-from sluice.api.objects import KINDS, Cluster, DeletedTopic, Resource, cluster_key, key_of
+from sluice.api.objects import KINDS, Cluster, DeletedTopic, Resource, cluster_key, key_of, ready_condition
 from sluice.api.reading import breaks_own_rules, read
 from sluice.api.replay import ReplayJobSpec
 from sluice.api.topic import TopicSpec
@@ -159,7 +159,7 @@ def _shrinking_refused(old_body: Mapping[str, Any] | None, spec: MessagingCluste
 
 def _is_settled(body: Mapping[str, Any]) -> bool:
     status = body.get("status") or {}
-    ready = any(one["type"] == "Ready" and one["status"] == "True" for one in status.get("conditions") or ())
+    ready = ready_condition(body).get("status") == "True"
     return ready and status.get("observedGeneration") == body["metadata"].get("generation")
 
 

@@ -8,11 +8,11 @@ from typing import Any
 import pytest
 import yaml
 
-from sluice.api.objects import ReplayJob, parse
+from sluice.api.objects import ReplayJob, parse, ready_condition
 from sluice.api.replay_estimate import ReplayEstimate
 from sluice.cli import status
 from sluice.cli.replay import show
-from sluice.cli.status import overview, ready
+from sluice.cli.status import overview
 
 PLAN = {
     "hash": "abc",
@@ -98,7 +98,7 @@ def test_a_plan_names_the_offset_from_which_nothing_is_read() -> None:
 
 def test_an_object_that_nobody_has_looked_at_is_not_called_ready() -> None:
     fresh = {"kind": "Topic", "metadata": {"name": "orders", "namespace": "n"}}
-    assert ready(fresh) == {}
+    assert ready_condition(fresh) == {}
     assert list(overview([fresh], with_namespace=False).columns[2].cells) == ["Unknown"]
 
 

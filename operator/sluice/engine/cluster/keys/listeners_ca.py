@@ -6,9 +6,8 @@ from collections.abc import Callable, Mapping, Sequence, Set
 from datetime import UTC, datetime
 from typing import Any, Final
 
-from sluice.api.base import ConditionType
 from sluice.api.certificates import KeyStatus, Subject
-from sluice.api.objects import Cluster, is_paused, key_of
+from sluice.api.objects import Cluster, is_paused, key_of, ready_condition
 from sluice.api.reasons import Reason
 from sluice.engine.cluster.keys.authority import KeySecret, WantedAuthority, as_data, bundle, life_of
 from sluice.engine.cluster.objects import ClusterObjects
@@ -146,6 +145,4 @@ async def users_without(context: Context, cluster: Cluster, wanted: str, in_forc
 
 def _follows(user: Mapping[str, Any]) -> bool:
     """Whether Sluice keeps this User's Secret up to date."""
-    paused = is_paused(user)
-    conditions = (user.get("status") or {}).get("conditions") or ()
-    return not paused and any(one["type"] == ConditionType.READY and one["status"] == "True" for one in conditions)
+    return not is_paused(user) and ready_condition(user).get("status") == "True"
