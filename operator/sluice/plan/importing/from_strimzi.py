@@ -205,6 +205,8 @@ def _config_value(value: Any) -> str:
     """A configuration value as Kafka writes it."""
     if isinstance(value, bool):
         return str(value).lower()
+    if isinstance(value, float) and value.is_integer():  # such as 6.048e+8
+        return str(int(value))
     if isinstance(value, Sequence) and not isinstance(value, str):
         return ",".join(map(_config_value, value))
     return str(value)

@@ -29,6 +29,11 @@ def test_a_topic() -> None:
     assert not (found.notes)
 
 
+def test_a_whole_number_that_yaml_has_read_as_a_decimal_one_is_written_whole() -> None:
+    (manifest,) = converted("KafkaTopic", {"config": {"retention.ms": 6.048e8, "ratio": 0.5}}).manifests
+    assert manifest["spec"]["config"] == {"retention.ms": "604800000", "ratio": "0.5"}
+
+
 def test_a_user_and_every_field_without_a_counterpart() -> None:
     acls = [
         {"resource": {"type": "transactionalId", "name": "t-", "patternType": "prefix"}, "operation": "Write"},
