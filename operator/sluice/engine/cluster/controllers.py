@@ -6,6 +6,7 @@ from collections.abc import Collection, Container, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Final
 
+from sluice.api.cluster import Role
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.cluster.step_values import Desired, KafkaView, Votes
 from sluice.kafka.admin.client import KafkaAdmin
@@ -88,12 +89,14 @@ def running_controllers(objects: ClusterObjects) -> set[int]:
 def departure(objects: ClusterObjects, desired: Desired, kafka: KafkaView, *, settled: bool) -> Departure:
     """Inputs for deciding when former controllers are removed. ``settled``: every node runs as the spec asks."""
     staying = wanted_controllers(desired.nodes, desired.leaving)
+    asked = sum(pool.replicas for pool in objects.cluster.spec.node_pools or () if Role.CONTROLLER in pool.roles)
     return Departure(
         told=former_controllers(objects, staying),
         wanted={one: controller.name for one, controller in staying.items()},
         quorum=kafka.votes.quorum if kafka.votes is not None else None,
         settled=settled,
         forgets=version_key(kafka.identity.format_version) >= _FORGETS,
+        held_back=len(staying) < asked,
     )
 
 

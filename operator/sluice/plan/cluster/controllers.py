@@ -81,6 +81,7 @@ class Departure:
         forgets: Kafka forgets controllers (KIP-1312). Before that, one that is gone would hold up each later version of
             the metadata, since it was never seen to support it.
         draining: a broker that goes still has replicas. It may know of the former controllers only.
+        held_back: the spec asks for more controllers than ``wanted``, which Sluice can't create yet.
     """
 
     told: Mapping[int, bool]
@@ -89,6 +90,7 @@ class Departure:
     settled: bool
     forgets: bool
     draining: bool = False
+    held_back: bool = False
 
     def why_kept(self, node: int) -> str | None:
         """The reason that a leaving node can't stop yet or, once stopped, can't be deleted.
@@ -108,9 +110,11 @@ class Departure:
             )
         if not self.forgets:
             return (
-                "controllers can be removed only with metadata version 4.4 or later: upgrade Kafka, and raise its"
-                " feature levels"
+                "controllers can be removed only with metadata version 4.4 or later: put them back into the spec,"
+                " upgrade Kafka, and raise its feature levels"
             )
+        if self.held_back:
+            return "the new controllers of the spec are created first"
         if self.draining:
             return "brokers that are being removed still have replicas"
         if not self.settled:
