@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from sluice.api.objects import ReplayJob
+from sluice.api.objects import ReplayJob, cluster_key
 from sluice.api.reasons import Reason
 from sluice.api.replay import Mode, ReplayPhase
 from sluice.engine.replay.identity import objects_of
@@ -12,7 +12,8 @@ from sluice.engine.replay.jobs import remove
 from sluice.engine.runtime.conditions import write_fields
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.reconciler import Context
-from sluice.plan.read_only import is_read_only
+from sluice.engine.user.withdrawal import refusal
+from sluice.plan.read_only import says_read_only
 from sluice.plan.replay.planning.target import destination
 
 _SECONDS: Final = 60.0
@@ -21,16 +22,14 @@ _SECONDS: Final = 60.0
 async def stopped_by_read_only(context: Context, job: ReplayJob) -> WaitingError | None:
     """Stop a replay whose target is read-only, and return what its condition says; None if it may go on.
 
-    A dry run only reads, so it goes on. So does a replay whose target can't be resolved: that error is told elsewhere.
+    A dry run only reads, so it goes on. A target that is missing or refuses the namespace is dealt with elsewhere.
     """
     if job.spec.dry_run:
         return None
     reference = job.spec.cluster_ref if job.spec.mode is Mode.REWIND else destination(job.spec)
-    try:
-        cluster = context.clusters.resolve(reference, job.namespace)
-    except WaitingError:
-        return None
-    if not is_read_only(cluster):
+    key = cluster_key(reference, job.namespace)
+    # By the raw object: workers must also stop while the cluster is being deleted, or its spec can't be read.
+    if not says_read_only(context.index.get(key)) or refusal(context, reference, job.namespace) is not None:
         return None
     stopped = await remove(context.kube, objects_of(job))
     if job.status.phase is ReplayPhase.RUNNING:
@@ -44,7 +43,7 @@ async def stopped_by_read_only(context: Context, job: ReplayJob) -> WaitingError
         state = "It begins"
     return WaitingError(
         Reason.READ_ONLY,
-        f"{cluster.key} is read-only, so this replay can't write there. {state} when its spec.external.readOnly"
+        f"{key} is read-only, so this replay can't write there. {state} when its spec.external.readOnly"
         " is false. To see the replay's plan before that, create a ReplayJob with spec.dryRun: true",
         _SECONDS,
     )

@@ -35,6 +35,7 @@ from sluice.engine.replay.status import ReplayReport, plan_sentence
 from sluice.engine.replay.unreadable_specs import steer
 from sluice.engine.replay.workers import ReplayWorkers
 from sluice.engine.runtime.bulk import each
+from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.engine.runtime.tenants import outside_tenant
 from sluice.journal.ledger import Ledger, LedgerEntry, LedgerState
@@ -86,7 +87,7 @@ class ReplayJobReconciler:
         try:
             job: ReplayJob | None = self._context.index.resource(key)
         except InvalidSpecError as error:
-            return await steer(self._context, self._control, key, error)
+            return await steer(self._context, self._control, self._stop_for_cluster, key, error)
         with about(sides(job)[0].told if job is not None and across(job.spec) else None):
             return await self._act(key)
 
@@ -118,15 +119,20 @@ class ReplayJobReconciler:
         if not job.spec.dry_run:
             job = await self._control.heed(job)
             await self._control.stop(job)
-            stopped = await stopped_by_read_only(self._context, job) or await self._refused_namespaces.stop(job)
-            if stopped is not None:
-                self._running.forget(job.key)
+            if (stopped := await self._stop_for_cluster(job)) is not None:
                 raise stopped
         if outside := outside_tenant(self._context, job, "Until then this replay reads and writes nothing"):
             raise outside
         if not job.spec.sources:
             return await freeze_source(self._context, self._report, job)
         return await self._control.unless_stopped(job, self._workers.outages.told(job, self._advance(job)))
+
+    async def _stop_for_cluster(self, job: ReplayJob) -> WaitingError | UserError | None:
+        """Stop a replay whose target is read-only, or whose namespace may no longer use a cluster; the reason."""
+        stopped = await stopped_by_read_only(self._context, job) or await self._refused_namespaces.stop(job)
+        if stopped is not None:
+            self._running.forget(job.key)
+        return stopped
 
     async def _advance(self, job: ReplayJob) -> Outcome:
         kafkas = await kafkas_of(self._context, job)

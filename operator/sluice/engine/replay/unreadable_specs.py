@@ -6,7 +6,7 @@ started before, or by an operator of that release. Whoever wants them to stop is
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from typing import Final
 
 from sluice.api.objects import InvalidSpecError, Key, ReplayJob, parse
@@ -15,7 +15,7 @@ from sluice.api.replay import ENDED, Mode, Wanted
 from sluice.engine.replay.control import ReplayControl
 from sluice.engine.replay.identity import objects_of
 from sluice.engine.replay.jobs import find
-from sluice.engine.runtime.errors import UserError
+from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.plan.replay.control import wanted
 
@@ -28,9 +28,14 @@ _UNTIL_THEN: Final[Mapping[Wanted, str]] = {
 }
 _HELD: Final = "Its workers stay suspended until the spec can be read"
 
+StopForCluster = Callable[[ReplayJob], Awaitable[WaitingError | UserError | None]]
+"""Stops a replay that its clusters no longer allow, and returns the reason."""
 
-async def steer(context: Context, control: ReplayControl, key: Key, why: InvalidSpecError) -> Outcome:
-    """Stop the workers of a replay if people want that, and say that nothing else is done.
+
+async def steer(
+    context: Context, control: ReplayControl, stop_for_cluster: StopForCluster, key: Key, why: InvalidSpecError
+) -> Outcome:
+    """Stop the workers of a replay if people want that or its clusters require it, and say that nothing else is done.
 
     Raises:
         UserError: always, but for replays that have ended.
@@ -46,6 +51,8 @@ async def steer(context: Context, control: ReplayControl, key: Key, why: Invalid
     if job.spec.mode is not Mode.REWIND and job.status.start_time is not None:
         job = await control.heed(job)
         await control.stop(job)
+        if (stopped := await stop_for_cluster(job)) is not None:
+            raise UserError(Reason.INVALID_SPEC, f"{message}. Also: {stopped.message}", stopped.retry_after)
         will = wanted(job.status.control, paused=job.paused)
         workers = await find(context.kube, objects_of(job))
         held = will is Wanted.RUN and workers is not None and (workers.get("spec") or {}).get("suspend")

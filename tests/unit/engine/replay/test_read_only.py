@@ -6,7 +6,7 @@ import pytest
 
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import WaitingError
-from tests.unit.engine.replay.replay_fakes import JOB, Stage, stage
+from tests.unit.engine.replay.replay_fakes import CLUSTER, JOB, Stage, stage
 
 
 @pytest.fixture
@@ -41,6 +41,20 @@ async def test_its_workers_are_stopped_and_go_on_when_it_may_write_again(here: S
     here.kafka.at(100, 100, 100)
     await here.reconcile(2)
     assert here.status["phase"] == "Completed"
+
+
+@pytest.mark.parametrize("trouble", ["a later release's value", "deleted"])
+async def test_its_workers_are_stopped_though_nothing_else_can_be_done_with_the_cluster(
+    here: Stage, trouble: str
+) -> None:
+    await running(here)
+    if trouble == "deleted":
+        here.cluster({"readOnly": True})
+        here.mark_deleted(CLUSTER)
+    else:
+        here.cluster({"readOnly": True}, deletionPolicy="Archive")
+    assert (await here.error()).reason is Reason.READ_ONLY
+    assert here.workers() == []
 
 
 async def test_its_object_can_be_deleted_and_takes_nothing_with_it(here: Stage) -> None:

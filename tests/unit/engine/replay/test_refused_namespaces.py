@@ -7,7 +7,7 @@ import pytest
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import WaitingError
 from sluice.kafka.errors import KafkaUnreachableError
-from tests.unit.engine.replay.replay_fakes import Stage, stage
+from tests.unit.engine.replay.replay_fakes import JOB, Stage, stage
 
 LOGIN = {"tls": {}, "authentication": {"type": "SCRAM-SHA-512", "secretName": "login"}}
 
@@ -33,6 +33,16 @@ async def refused(here: Stage) -> str:
     assert isinstance(error, WaitingError)
     assert error.reason is Reason.CLUSTER_REFUSES_NAMESPACE
     return error.message
+
+
+async def test_its_workers_lose_their_rights_though_its_spec_cant_be_read(here: Stage) -> None:
+    body = here.kube.objects[JOB]
+    here.context.index.put(here.kube.put({**body, "spec": {**body["spec"], "novelty": "On"}}))
+    here.cluster(LOGIN, allowedNamespaces=[])
+    assert "has no workers and no rights" in str(await here.error())
+    assert here.workers() == []
+    assert not here.kafka.scram
+    assert not here.kafka.acls
 
 
 async def test_its_workers_lose_their_rights_and_get_new_ones_when_it_is_allowed_again(here: Stage) -> None:

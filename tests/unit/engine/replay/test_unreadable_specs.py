@@ -57,6 +57,14 @@ async def test_resumed_it_stays_suspended_and_says_so(here: Stage) -> None:
     assert suspended(here)
 
 
+async def test_its_workers_are_stopped_when_its_cluster_becomes_read_only(here: Stage) -> None:
+    await running(here)
+    change(here, novelty="On")
+    here.cluster({"readOnly": True})
+    assert "is read-only, so this replay can't write there. Its workers are stopped" in str(await here.error())
+    assert here.workers() == []
+
+
 async def test_paused_it_is_suspended(here: Stage) -> None:
     await running(here)
     change(here, novelty="On")
