@@ -18,7 +18,7 @@ from sluice.plan.ownership import has_in_kafka, name_in_kafka
 from sluice.plan.text import count
 from sluice.plan.topic.changes import is_reserved
 from sluice.plan.user.acl_names import problems_of
-from sluice.plan.user.changes import OWN_PRINCIPALS, QUOTA_KEYS, set_by_sluice
+from sluice.plan.user.changes import CLUSTER_RESOURCE_NAME, OWN_PRINCIPALS, QUOTA_KEYS, set_by_sluice
 from sluice.plan.user.login_names import is_login_of, stem_of
 
 Body = Mapping[str, Any]
@@ -242,6 +242,11 @@ def acls_of(bindings: Iterable[AclBinding]) -> tuple[list[dict[str, Any]], str |
     for acl in sorted(bindings):
         if acl.operation not in set(Operation) or acl.resource not in set(ResourceType):
             return [], f"it has an ACL that this release doesn't know: operation {acl.operation} on {acl.resource}"
+        if acl.resource == ResourceType.CLUSTER.value and acl.name != CLUSTER_RESOURCE_NAME:
+            return [], (
+                f"it has an ACL on the cluster with the name {acl.name}, and a User can declare such ACLs only with"
+                f" the name {CLUSTER_RESOURCE_NAME}. Replace that ACL in Kafka, and import again"
+            )
         rules[acl._replace(operation="")].append(acl.operation)
     entries = []
     for rule, operations in rules.items():

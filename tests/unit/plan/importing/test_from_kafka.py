@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+import pytest
+
 from sluice.api.objects import KINDS
 from sluice.plan.importing.conversion import Conversion, is_object_name, object_names
 from sluice.plan.importing.from_kafka import Importer
@@ -95,6 +97,13 @@ def test_principals_that_a_user_cant_be_are_named() -> None:
     assert [line.partition(":")[0] for line in found.left_out] == ["User half"]
     assert len(found.skipped) == 2
     assert len(found.undeclared) == 4
+
+
+@pytest.mark.parametrize(("name", "pattern"), [("*", "Literal"), ("kafka", "Prefixed")])
+def test_a_user_whose_acl_names_the_cluster_otherwise_is_left_out(name: str, pattern: str) -> None:
+    found = made(acls=(acl("User:shop", "Describe", resource="Cluster", name=name, pattern=pattern),))
+    assert not found.manifests
+    assert found.left_out[0].startswith(f"User shop: it has an ACL on the cluster with the name {name},")
 
 
 def test_the_name_in_a_certificate_is_a_users() -> None:
