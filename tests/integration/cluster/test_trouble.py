@@ -139,6 +139,29 @@ async def test_brokers_whose_pool_has_left_the_spec_go_on_as_they_are_while_they
     assert world.kafka.defaults["min.insync.replicas"].value == "2"
 
 
+async def test_controllers_that_kafka_cannot_remove_get_no_successors_so_that_the_edit_can_be_undone(
+    world: World,
+) -> None:
+    await world.apply(version="4.3.1")
+    before = await world.settle()
+    pods, [pool] = world.revisions(), before["spec"]["nodePools"]
+    await world.apply(version="4.4.0", nodePools=[{**pool, "name": "others"}])
+    for _ in range(3):
+        await world.look()
+    ready, status = await world.ready(), (await world.body())["status"]
+    assert (ready["status"], ready["reason"]) == ("False", "ScaleDownRefused")
+    assert "not created yet: demo-others-100, demo-others-101, demo-others-102" in ready["message"]
+    assert "restore the former spec.nodePools" in ready["message"]
+    assert (status["version"], status["listeners"]) == ("4.3.1", before["status"]["listeners"])
+    assert (world.kafka.voters, world.revisions()) == ({0, 1, 2}, pods)
+    [budget] = await world.list("PodDisruptionBudget", "policy/v1")
+    assert budget["spec"]["maxUnavailable"] == 0
+
+    await world.apply(version="4.3.1")
+    await world.settle()
+    assert (world.kafka.voters, world.revisions()) == ({0, 1, 2}, pods)
+
+
 async def test_a_missing_address_holds_up_only_what_needs_it(world: World) -> None:
     outside = {"name": "lb", "port": 9096, "type": "LoadBalancer"}
     inside = {"name": "tls", "port": 9093}

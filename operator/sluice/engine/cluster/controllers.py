@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Collection, Container, Iterable, Mapping
 from dataclasses import dataclass
-from typing import Final
 
 from sluice.api.cluster import Role
 from sluice.engine.cluster.objects import ClusterObjects
@@ -14,12 +13,8 @@ from sluice.kafka.errors import KafkaError
 from sluice.manifests import labels, names
 from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
-from sluice.plan.cluster.controllers import Add, Departure, Wait, next_step
-from sluice.plan.cluster.identity import version_key
+from sluice.plan.cluster.controllers import Add, Departure, Wait, forgets_controllers, next_step
 from sluice.plan.kafka_types import QuorumDescription
-
-_FORGETS: Final = (4, 4)
-"""The first version of Kafka, and of its metadata, in which controllers can be forgotten (KIP-1312)."""
 
 
 @dataclass(frozen=True)
@@ -95,7 +90,7 @@ def departure(objects: ClusterObjects, desired: Desired, kafka: KafkaView, *, se
         wanted={one: controller.name for one, controller in staying.items()},
         quorum=kafka.votes.quorum if kafka.votes is not None else None,
         settled=settled,
-        forgets=version_key(kafka.identity.format_version) >= _FORGETS,
+        forgets=forgets_controllers(kafka.identity.format_version),
         held_back=len(staying) < asked,
     )
 

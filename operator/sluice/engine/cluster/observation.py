@@ -9,6 +9,7 @@ import dataclasses
 
 from sluice.api.cluster import NodeStatus
 from sluice.api.reasons import Reason
+from sluice.engine.cluster.controllers import former_controllers, wanted_controllers
 from sluice.engine.cluster.encryption import NO_VOLUMES, at_rest
 from sluice.engine.cluster.identity import ensure_identity
 from sluice.engine.cluster.keys.listener_files import ShakeHands
@@ -27,7 +28,7 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.manifests import names
 from sluice.plan.cluster import identity
 from sluice.plan.cluster.identity import Identity
-from sluice.plan.cluster.nodes import HELD_UPGRADE, OTHER_AUTHORITY, fleet, too_long, without_new
+from sluice.plan.cluster.nodes import HELD_UPGRADE, OTHER_AUTHORITY, fleet, too_long, without_new, without_successors
 from sluice.plan.cluster.restart_gate import Health
 from sluice.plan.cluster.upgrade import steps
 from sluice.plan.cluster.versions import config_problem, target_version
@@ -60,6 +61,9 @@ async def observe(context: Context, objects: ClusterObjects, shake: ShakeHands) 
         planned, held = without_new(planned, present, OTHER_AUTHORITY)
     elif any(encryption.refuses(node) for node in planned.nodes if node.id not in present):
         planned, held = without_new(planned, present, NO_VOLUMES)
+    else:
+        former = former_controllers(objects, wanted_controllers(planned.nodes, planned.leaving))
+        planned, held = without_successors(planned, present, former, cluster_identity.format_version)
     desired = await NodeBuilder(context, objects, cluster_identity, keys, encryption).build(planned, version)
     problems = [config_problem(cluster.spec.config), version_problem, *encryption.problems, held]
     # (Windows that came past admission though they can't be read: nothing answered it when they were applied.)
@@ -92,7 +96,7 @@ async def ensure_nodes(objects: ClusterObjects, seen: Observation) -> Observatio
                 await objects.ensure(body)
             except UserError as error:
                 refusal = error
-    if seen.version != known.version and not seen.view.stale:
+    if seen.version != known.version and seen.view.members and not seen.view.stale:
         known = await record(objects, identity.changed(known, version=seen.version))
     known = await note_logins(objects, known, seen.view)
     return dataclasses.replace(seen, identity=known, refused=refusal)

@@ -8,8 +8,22 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
+from typing import Final
 
+from sluice.plan.cluster.identity import version_key
 from sluice.plan.kafka_types import FETCH_TIMEOUT_MS, QuorumDescription, QuorumReplica
+
+_FORGETS: Final = (4, 4)
+"""The first version of Kafka, and of its metadata, in which controllers can be forgotten (KIP-1312)."""
+NEEDS_LATER_METADATA: Final = (
+    "controllers can be removed only with metadata version 4.4 or later: restore the former spec.nodePools,"
+    " upgrade Kafka, and raise its feature levels"
+)
+
+
+def forgets_controllers(format_version: str) -> bool:
+    """Whether a cluster with metadata of this version can remove controllers."""
+    return version_key(format_version) >= _FORGETS
 
 
 @dataclass(frozen=True)
@@ -109,10 +123,7 @@ class Departure:
                 else "other controllers are removed first"
             )
         if not self.forgets:
-            return (
-                "controllers can be removed only with metadata version 4.4 or later: put them back into the spec,"
-                " upgrade Kafka, and raise its feature levels"
-            )
+            return NEEDS_LATER_METADATA
         if self.held_back:
             return "the new controllers of the spec are created first"
         if self.draining:

@@ -10,6 +10,7 @@ from sluice.api.cluster import NodePool
 from sluice.api.reasons import Reason
 from sluice.manifests import names
 from sluice.manifests.node import Node
+from sluice.plan.cluster.controllers import NEEDS_LATER_METADATA, forgets_controllers
 from sluice.plan.cluster.identity import Identity, controllers_of, first_controllers, nodes_of
 from sluice.plan.problem import Problem
 from sluice.plan.text import named
@@ -107,6 +108,20 @@ def without_new(fleet: Fleet, existing: Container[int], why: Problem) -> tuple[F
         return fleet, None
     kept = replace(fleet, nodes=[node for node in fleet.nodes if node.id in existing])
     return kept, replace(why, message=f"not created yet: {', '.join(new)}. {why.message}")
+
+
+def without_successors(
+    fleet: Fleet, existing: Collection[int], former: Collection[int], format_version: str
+) -> tuple[Fleet, Problem | None]:
+    """The fleet without new controllers, while Kafka can't remove the ``former`` ones that they replace.
+
+    It couldn't remove the new ones either. All would vote, and no spec with an odd number could have them all.
+    """
+    if not former or forgets_controllers(format_version):
+        return fleet, None
+    allowed = {*existing, *(node.id for node in fleet.nodes if not node.is_controller)}
+    why = f"They replace other controllers, and {NEEDS_LATER_METADATA}"
+    return without_new(fleet, allowed, Problem(Reason.SCALE_DOWN_REFUSED, why))
 
 
 def orphans(volumes: Sequence[Leftover]) -> Problem | None:

@@ -207,7 +207,8 @@ def spares_any(nodes: Sequence[NodeState], kafka: KafkaState | None, *, before: 
         kafka: what Kafka says; None if it wasn't asked, or doesn't answer.
         before: the last answer, which holds while all nodes are ready and Kafka says nothing else.
     """
-    if any(node.health is not Health.READY for node in nodes):
+    # Without nodes of the spec, only former ones run, and nobody asks Kafka about them.
+    if not nodes or any(node.health is not Health.READY for node in nodes):
         return False
     return before if kafka is None else not any(_may_stop(node, nodes, kafka, down=False).against for node in nodes)
 
