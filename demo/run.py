@@ -62,8 +62,8 @@ class Demo:
             self.ready()
             self.produce()
             self.replay()
-            self.group()
             self.judge()
+            self.group()
             self.what_now_runs()
 
     def kubernetes(self) -> None:
@@ -78,18 +78,22 @@ class Demo:
             step.result(f"{version}, {len(nodes)} node(s), at {self._environment.node_address}")
 
     def images(self) -> None:
-        """The operator and its Kafka, built where their inputs have changed, and put where the nodes find them."""
+        """The operator and its Kafka, built where their inputs have changed. The nodes get the operator's first."""
         with self._steps.step("Images") as step:
             step.follow(self._building)
-            step.command(environment.load_command())
-            for name in environment.image_names():
-                step.result(name)
+            step.command(environment.load_command(environment.image_archive("/operator:")))
+            step.result(f"the operator, and Kafka {quickstart.kafka_version()}")
 
     def operator(self) -> None:
-        """The operator, by its chart."""
+        """The operator, by its chart. The nodes get Kafka's image while Helm waits for it."""
         with self._steps.step("Operator") as step:
-            step.say("helm upgrade --install")
-            self._environment.install()
+            loading = begin(environment.load_command(environment.image_archive(f"-kafka-{quickstart.kafka_version()}")))
+            try:
+                step.say("helm upgrade --install")
+                self._environment.install()
+                step.follow(loading)
+            finally:
+                loading.terminate()
             step.result(f"release {environment.RELEASE} in namespace {environment.SYSTEM_NAMESPACE}")
 
     def manifests(self) -> None:
@@ -157,6 +161,15 @@ class Demo:
             )
             step.result(f"{status['phase']}: {progress.get('records', 0):,} records in {_duration(status)}")
 
+    def judge(self) -> None:
+        """The replay, judged by a client that knows nothing of Sluice."""
+        with self._steps.step("Check the replay") as step:
+            step.say("reading source and target")
+            source, target = self._source.result(), self._read(TARGET)
+            expected = flights.within(self._events.result(), MONTH_START, MONTH_END)
+            tell(step, check.judge(expected, source, target, MONTH_START, MONTH_END))
+            step.result(f"flights without a tail number have no key, and so no order: {data.placed(source)}")
+
     def group(self) -> None:
         """A consumer that is behind, and who says so."""
         with self._steps.step("Consumer group") as step:
@@ -179,15 +192,6 @@ class Demo:
             )
             step.result(f"{GROUP} has consumed {taken:,} offsets and is {lag:,.0f} behind: {LAG_METRIC}")
             step.result("(nearly all of them are records; the markers of the replay's transactions are offsets too)")
-
-    def judge(self) -> None:
-        """The replay, judged by a client that knows nothing of Sluice."""
-        with self._steps.step("Check the replay") as step:
-            step.say("reading source and target")
-            source, target = self._source.result(), self._read(TARGET)
-            expected = flights.within(self._events.result(), MONTH_START, MONTH_END)
-            tell(step, check.judge(expected, source, target, MONTH_START, MONTH_END))
-            step.result(f"flights without a tail number have no key, and so no order: {data.placed(source)}")
 
     def what_now_runs(self) -> None:
         """Say what there is to look at, and what to try next."""

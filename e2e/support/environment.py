@@ -77,6 +77,11 @@ def load_command(*archives: Path) -> list[str]:
     return [sys.executable, "-m", "e2e.cluster", "load", *map(str, found)]
 
 
+def image_archive(part: str) -> Path:
+    """The archive of the built image whose name has this part."""
+    return next(ROOT / str(line["archive"]) for line in json.loads(IMAGES.read_text()) if part in line["name"])
+
+
 def image_names() -> list[str]:
     """Names of the built images."""
     return [line["name"] for line in json.loads(IMAGES.read_text())]
