@@ -11,11 +11,11 @@ from typing import Any
 import typer
 import yaml
 
+from sluice.api.base import API_VERSION
 from sluice.api.objects import KINDS, Cluster
 from sluice.cli.inventory import inventory_of
-from sluice.cli.kubernetes import current_namespace, kubernetes, list_visible, one
+from sluice.cli.kubernetes import current_namespace, kubernetes, one
 from sluice.cli.printing import documents
-from sluice.kube.client import Kube
 from sluice.plan.importing.conversion import NAMED_BY, Conversion
 from sluice.plan.importing.from_kafka import Importer
 from sluice.plan.importing.from_strimzi import convert
@@ -48,14 +48,8 @@ async def _import(name: str, namespace: str, context: str | None) -> Conversion:
     async with kubernetes(context) as kube:
         cluster: Cluster = await one(kube, "MessagingCluster", namespace, name)
         inventory = await inventory_of(kube, cluster)
-        present = await _present(kube, namespace)
+        present = [body for kind in NAMED_BY for body in await kube.list(API_VERSION, kind, namespace)]
     return Importer(inventory, name, namespace, present).run()
-
-
-async def _present(kube: Kube, namespace: str) -> list[Mapping[str, Any]]:
-    """Objects that may declare something already: of all namespaces, or if we may not see those, of this one."""
-    missing = f"objects in other namespaces than {namespace} aren't taken into account, because they can't be listed"
-    return await list_visible(kube, NAMED_BY, namespace, missing)
 
 
 def _write(made: Conversion, folder: Path | None) -> int:
@@ -94,6 +88,7 @@ def report(made: Conversion, where: str) -> list[str]:
     lines = [f"written{where}: " + ", ".join(f"{count} {KINDS[kind].plural}" for kind, count in counts)]
     for title, entries in (
         ("not written", made.left_out),
+        ("written for the cluster's namespace, though a tenant has the name", made.of_tenants),
         ("differs in its manifest", made.notes),
         ("declared by no object, and left as it is", made.undeclared),
         ("needs no new object", made.skipped),

@@ -16,6 +16,7 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.errors import KafkaError
 from sluice.kafka.read_inventory import take_inventory
 from sluice.kafka.retention import take_retention
+from sluice.plan.importing.conversion import NAMED_BY
 from sluice.plan.importing.inventory import (
     ERROR_KEY,
     IMPORT_ANNOTATION,
@@ -23,6 +24,7 @@ from sluice.plan.importing.inventory import (
     RETENTION_ONLY,
     inventory_name,
 )
+from sluice.plan.importing.owners import with_owners
 from sluice.plan.importing.temporary import with_own_settings
 from sluice.plan.topic.retention_report import (
     with_broken_ceilings,
@@ -96,6 +98,7 @@ class Inventories:
         else:
             index = self._context.index
             inventory = with_own_settings(inventory, cluster.key, index.list("Erasure"), index.list("DeletedTopic"))
+            inventory = with_owners(inventory, cluster, {one: index.of_cluster(cluster.key, one) for one in NAMED_BY})
         packed = base64.b64encode(gzip.compress(inventory.model_dump_json().encode(), mtime=0)).decode()
         if len(packed) > _LARGEST:
             logger.warning("%s: its inventory has %d bytes, too many for a ConfigMap", cluster.key, len(packed))

@@ -35,6 +35,7 @@ class Conversion:
         skipped: what needs no object: it is Kafka's or Sluice's own, or has one already.
         undeclared: things that no kind of object declares.
         notes: what differs in a manifest from what it was made of.
+        of_tenants: manifests whose names in Kafka belong to a tenant.
     """
 
     manifests: list[dict[str, Any]] = field(default_factory=list)
@@ -42,6 +43,7 @@ class Conversion:
     skipped: list[str] = field(default_factory=list)
     undeclared: list[str] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
+    of_tenants: list[str] = field(default_factory=list)
 
     def add(self, name: str, manifest: Mapping[str, Any]) -> None:
         """Add a manifest, unless its spec can't be one; ``name`` is what it is called in the report."""

@@ -11,11 +11,12 @@ from sluice.api.objects import cluster_key
 from sluice.api.topic import DEFAULT_REPLICAS
 from sluice.api.user import Acl, AuthenticationType, Operation, ResourceType
 from sluice.plan.importing.conversion import NAMED_BY, Conversion, manifest, object_names, undeclarable
-from sluice.plan.importing.inventory import Inventory, TopicFacts
+from sluice.plan.importing.inventory import Inventory, Owner, TopicFacts
+from sluice.plan.importing.owners import owner_of
 from sluice.plan.importing.temporary import as_in_a_window, is_of_an_erasure
 from sluice.plan.kafka_types import SHARE, AclBinding
 from sluice.plan.ownership import has_in_kafka, name_in_kafka
-from sluice.plan.text import count
+from sluice.plan.text import count, some
 from sluice.plan.topic.changes import is_reserved
 from sluice.plan.user.acl_names import problems_of
 from sluice.plan.user.changes import CLUSTER_RESOURCE_NAME, OWN_PRINCIPALS, QUOTA_KEYS, set_by_sluice
@@ -39,25 +40,26 @@ class Importer:
         inventory: what its Kafka has.
         cluster: its name.
         namespace: its namespace, in which the objects will be.
-        present: Topics, Users and ConsumerGroups that are there already, as far as they can be seen.
+        present: Topics, Users and ConsumerGroups that this namespace has already.
     """
 
     def __init__(self, inventory: Inventory, cluster: str, namespace: str, present: Iterable[Body]) -> None:
         self._inventory = inventory
         self._cluster = cluster
         self._namespace = namespace
-        self._declared: dict[str, dict[str, str]] = {kind: {} for kind in NAMED_BY}
+        self._declared: dict[str, dict[str, Owner]] = {kind: {} for kind in NAMED_BY}
         self._taken: dict[str, set[str]] = {kind: set() for kind in NAMED_BY}
         for body in present:
             kind, metadata = body["kind"], body["metadata"]
-            if metadata["namespace"] == namespace:
-                self._taken[kind].add(metadata["name"])
+            self._taken[kind].add(metadata["name"])
             reference = ClusterReference.model_validate(body["spec"]["clusterRef"])
             key = cluster_key(reference, metadata["namespace"])
             if (key.namespace, key.name) == (namespace, cluster):
                 name = name_in_kafka(body)
                 if name not in self._declared[kind] or has_in_kafka(body, name):  # not one that reports Conflict
-                    self._declared[kind][name] = f"{metadata['namespace']}/{metadata['name']}"
+                    self._declared[kind][name] = owner_of(body)
+        for kind, declared in self._declared.items():
+            declared |= inventory.owners.get(kind, {})
         self.made = Conversion()
 
     def run(self) -> Conversion:
@@ -68,17 +70,39 @@ class Importer:
         self._users()
         self._groups()
         self._quotas()
+        self._tenants()
         return self.made
+
+    def _tenants(self) -> None:
+        """Name the manifests that would take names of a tenant into the cluster's namespace."""
+        for prefix, tenant in sorted(self._inventory.tenants.items()):
+            names = [
+                f"{body['kind']} {name}"
+                for body in self.made.manifests
+                if (name := name_in_kafka(body)).startswith(prefix)
+            ]
+            if names and tenant != self._namespace:
+                self.made.of_tenants.append(
+                    f"{some(names)}: the prefix {prefix!r} belongs to namespace {tenant}, whose own objects would"
+                    f" report Conflict. To give it a Topic or ConsumerGroup, set metadata.namespace to {tenant} and"
+                    f" spec.clusterRef.namespace to {self._namespace}. A User can adopt a principal only in"
+                    f" {self._namespace}, where no prefix limits it"
+                )
 
     def _new(self, kind: str, names: Iterable[str]) -> dict[str, str]:
         """Names in Kafka that no object declares yet, each with the name of its object."""
         declared = self._declared[kind]
         wanted = []
         for name in sorted(names):
-            if name in declared:
-                self.made.skipped.append(f"{kind} {name}: {declared[name]} declares it already")
-            else:
+            if (owner := declared.get(name)) is None:
                 wanted.append(name)
+            elif owner.conflict:
+                self.made.left_out.append(
+                    f"{kind} {name}: {owner.name} claims it, but reports Conflict. Follow that object's message, or"
+                    " delete it and import again"
+                )
+            else:
+                self.made.skipped.append(f"{kind} {name}: {owner.name} declares it already")
         names = object_names(wanted, self._taken[kind])
         return {name: names[name] for name in wanted}
 

@@ -59,6 +59,13 @@ class GroupFacts(_Part):
     topics: tuple[str, ...]
 
 
+class Owner(_Part):
+    """The object that a name in Kafka belongs to, as namespace/name. ``conflict``: it has failed to take it over."""
+
+    name: str
+    conflict: bool = False
+
+
 class Inventory(_Part):
     """The contents of a Kafka cluster. ``unread`` has the reason that a kind of resource is missing, by its name."""
 
@@ -72,5 +79,9 @@ class Inventory(_Part):
     own_names: tuple[str, ...] = ()
     """Names by which Sluice itself logs in."""
     unread: dict[str, str] = {}
+    owners: dict[str, dict[str, Owner]] = {}
+    """Objects outside of the cluster's namespace, by kind and name in Kafka. Whoever imports may not see them."""
+    tenants: dict[str, str] = {}
+    """Namespaces of the cluster's tenants, by prefix."""
     retention: RetentionFacts | None = None
     """Only there if it was asked for, and then without the rest."""
