@@ -38,6 +38,9 @@ async def change_voters(
         wanted: controllers that the spec asks for, by id.
         leaving: ids of other controllers that still run, or may.
         quorum: what the quorum's leader has just said.
+
+    Raises:
+        KafkaError: Kafka doesn't say who votes after a change has failed.
     """
     known, changes = {one: controller.name for one, controller in wanted.items()}, []
     try:
@@ -55,6 +58,7 @@ async def change_voters(
                 )
             quorum = await admin.describe_quorum()
     except KafkaError as error:  # an election, or somebody else changes voters: the next look knows more
+        quorum = await admin.describe_quorum()  # a change that timed out may have been made all the same
         return Votes(quorum, changes, f"the voters of the controller quorum can't be changed yet: {error.message}")
     return Votes(quorum, changes, step.why if step is not None else "")
 

@@ -74,7 +74,8 @@ class RunningKafka:
                 for change in votes.changes:
                     self._context.events.publish(cluster, "Normal", Reason.VOTERS_CHANGED, change)
                 view, quorum = replace(view, votes=votes), votes.quorum
-            if seen.view.stale or seen.settling or await disruption_budget.doubtful(objects, admin, quorum):
+            changing = seen.view.stale or seen.settling or (view.votes is not None and view.votes.waits)
+            if changing or await disruption_budget.doubtful(objects, admin, quorum):
                 view = replace(view, state=await kafka_state(admin, description, quorum))
             configured = await configure(self._context, cluster, admin, seen.desired.brokers)
             view = replace(view, rates=configured.rates, problems=configured.problems)

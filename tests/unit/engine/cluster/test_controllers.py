@@ -1,13 +1,15 @@
-"""Former controllers stay while Sluice holds back those that replace them."""
+"""Changes of the controllers that can't be made, or whose result isn't known."""
 
 from __future__ import annotations
 
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import AsyncMock
 
 import pytest
 
-from sluice.engine.cluster.controllers import departure
+from sluice.engine.cluster.controllers import Controller, change_voters, departure
+from sluice.kafka.errors import KafkaUnreachableError
 from sluice.manifests import labels
 from tests.unit.engine.cluster.test_objects import OURS, Api, loaded, made
 from tests.unit.plan.cluster.test_controllers import quorum
@@ -28,3 +30,13 @@ async def test_a_former_controller_goes_only_when_the_new_one_of_the_spec_exists
         identity=SimpleNamespace(format_version="4.4.0"),
     )
     assert departure(await loaded(Api(*former)), desired, kafka, settled=True).why_kept(2) == why
+
+
+async def test_a_vote_that_was_given_though_its_request_timed_out_counts_for_restarts() -> None:
+    admin = AsyncMock()
+    admin.add_voter.side_effect = KafkaUnreachableError("no answer in time")
+    admin.describe_quorum.return_value = quorum("0 1", "2")
+    wanted = {one: Controller(f"node-{one}", "host") for one in range(3)}
+    votes = await change_voters(admin, wanted, (), quorum("0", "1 2"))
+    assert [voter.id for voter in votes.quorum.voters] == [0, 1]
+    assert "no answer in time" in votes.waits
