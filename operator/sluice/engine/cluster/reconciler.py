@@ -34,6 +34,7 @@ from sluice.engine.runtime import conditions
 from sluice.engine.runtime.errors import ChangedError, UserError, WaitingError
 from sluice.engine.runtime.finalizers import fresh
 from sluice.engine.runtime.import_requests import Inventories
+from sluice.engine.runtime.index import Body, Change
 from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.engine.topic.classes import longer_than_class
 from sluice.kafka.errors import KafkaError
@@ -42,7 +43,7 @@ from sluice.observability.node_metrics import read_node
 from sluice.plan.cluster.restart_gate import Done, Restart
 from sluice.plan.cluster.upgrade.steps import Advance, Pending, Record
 from sluice.plan.problem import Problem
-from sluice.plan.read_only import is_read_only
+from sluice.plan.read_only import is_read_only, says_read_only
 
 
 class ClusterReconciler:
@@ -64,6 +65,12 @@ class ClusterReconciler:
         self._token_keys = TokenKeys(context)
         self._inventories = Inventories(context)
         self._slowed = SlowedUsers(context)
+        context.index.subscribe(self._learned)
+
+    def _learned(self, key: Key, _: Change, before: Body | None, after: Body | None) -> None:
+        """Stop the probe of a cluster that turns read-only: with a spec that can't be read, it isn't reconciled."""
+        if key.kind == self.kind and says_read_only(after) and not says_read_only(before):
+            self._probing.forget(key)
 
     def lane(self, key: Key) -> str:
         """Clusters don't wait for each other."""

@@ -216,14 +216,15 @@ class Clusters:
             same = known is not None and known.settings.read_only == is_read_only(cluster)
             if known is not None and same and now - known.checked < _TRUST_FOR:
                 return known.admin
+            if known is not None and is_read_only(cluster) and not same:
+                # Whoever still has this client must not write with it, even if a new one can't be made.
+                known.admin.settings = known.settings = replace(known.settings, read_only=True)
             settings = await self.settings_of(cluster)
             if known is not None and known.settings == settings:
                 known.checked = now
                 return known.admin
             if known is not None:
                 _LOG.info("%s: addresses or credentials have changed, connecting again", cluster.key)
-                if settings.read_only:  # whoever still has the former client must not write with it either
-                    known.admin.settings = replace(known.settings, read_only=True)
             new_connection = _Connection(settings, self._make(settings), now)
             self._connections[cluster.key] = new_connection
             if known is not None:
@@ -234,11 +235,12 @@ class Clusters:
         """Over mTLS to the brokers' internal listener, as the operator's own principal."""
         name, namespace = cluster.name, cluster.namespace
         brokers = {pool.name for pool in cluster.spec.node_pools or () if Role.BROKER in pool.roles}
-        addresses = tuple(
-            f"{node.name}-0.{name}-nodes.{namespace}.svc:{_REPLICATION_PORT}"
-            for node in cluster.status.nodes
-            if node.pool in brokers
-        )
+        in_spec = {pool.name for pool in cluster.spec.node_pools or ()}
+        # While Sluice holds back the brokers of the spec, those of a former pool serve.
+        nodes = [node for node in cluster.status.nodes if node.pool in brokers] or [
+            node for node in cluster.status.nodes if node.pool not in in_spec
+        ]
+        addresses = tuple(f"{node.name}-0.{name}-nodes.{namespace}.svc:{_REPLICATION_PORT}" for node in nodes)
         if not addresses:
             raise ClusterNotReadyError(namespace, name, "its nodes aren't created yet")
         own = await self._secret(cluster, f"{name}-operator", "tls.crt", "tls.key", "ca.crt", optional=_FOR_QUORUM)

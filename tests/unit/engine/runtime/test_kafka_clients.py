@@ -99,6 +99,29 @@ async def test_an_own_cluster_is_reached_by_its_brokers_internal_listener() -> N
     assert (settings.tls, settings.ca_pem, settings.cert_pem, settings.key_pem) == (True, "ca", "crt", "key")
 
 
+async def test_it_is_reached_by_the_brokers_of_a_former_pool_while_it_has_no_others() -> None:
+    rig = Rig()
+    rig.own(nodePools=[POOLS[0], {**POOLS[1], "name": "later"}])
+    await rig.clusters.connect(REF, "kafka")
+    assert [one.partition(".")[0] for one in rig.made[0].settings.bootstrap_servers] == [
+        "demo-brk-100-0",
+        "demo-brk-101-0",
+    ]
+
+
+async def test_a_client_in_use_turns_read_only_though_the_same_edit_names_a_missing_secret() -> None:
+    rig = Rig()
+    rig.put({"external": {"bootstrapServers": ["a:1"]}})
+    admin = await rig.clusters.connect(REF, "kafka")
+    login = {"type": "SCRAM-SHA-512", "secretName": "missing"}
+    rig.put({"external": {"bootstrapServers": ["a:1"], "readOnly": True, "authentication": login}})
+    with pytest.raises(ClusterNotReadyError):
+        await rig.clusters.connect(REF, "kafka")
+    assert admin.settings.read_only
+    rig.put({"external": {"bootstrapServers": ["a:1"]}})
+    assert not (await rig.clusters.connect(REF, "kafka")).settings.read_only
+
+
 async def test_an_external_cluster_is_reached_as_its_spec_says() -> None:
     rig = Rig()
     rig.secrets = {"login": {"username": "me", "password": "hunter2\n"}, "trust": {"pem": "ca"}}

@@ -1,0 +1,17 @@
+"""The probe writes to Kafka, so it stops when its cluster turns read-only."""
+
+from __future__ import annotations
+
+from unittest.mock import Mock
+
+from sluice.engine.cluster.reconciler import ClusterReconciler
+from sluice.engine.topic.reconciler import TopicReconciler
+from tests.unit.engine.kafka_fakes import CLUSTER, World
+
+
+async def test_the_probe_stops_though_the_clusters_spec_cant_be_read() -> None:
+    world, probing = World(TopicReconciler), Mock()
+    ClusterReconciler(world.context, probing)
+    spec = {"external": {"bootstrapServers": ["a:1"], "readOnly": True}, "deletionPolicy": "Archive"}
+    world.put("MessagingCluster", CLUSTER.name, spec, namespace=CLUSTER.namespace)
+    probing.forget.assert_called_once_with(CLUSTER)
