@@ -6,7 +6,8 @@ import asyncio
 import copy
 import dataclasses
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -457,6 +458,15 @@ class World:
         self.put("MessagingCluster", CLUSTER.name, spec, namespace=CLUSTER.namespace)
         for space in {*allowed, CLUSTER.namespace, "ns"}:
             self.kube.objects[Key("Namespace", "", space)] = {"kind": "Namespace", "metadata": {"name": space}}
+
+    @contextmanager
+    def read_only(self) -> Iterator[None]:
+        """The cluster is external and read-only for a while."""
+        spec = self.kube.objects[CLUSTER]["spec"]
+        watched = {"external": {"bootstrapServers": ["a:1"], "readOnly": True}, "allowedNamespaces": ["ns"]}
+        self.put("MessagingCluster", CLUSTER.name, watched, namespace=CLUSTER.namespace)
+        yield
+        self.put("MessagingCluster", CLUSTER.name, spec, namespace=CLUSTER.namespace)
 
     def _event(self, resource: Any, type_: str, reason: Reason | str, message: str, **_: Any) -> bool:
         self.events.append((resource.name, reason.value if isinstance(reason, Reason) else reason, message))

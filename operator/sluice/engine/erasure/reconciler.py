@@ -145,7 +145,9 @@ class ErasureReconciler:
 
         begun = [erasure] if erasure.status.compaction is not None else []
         cluster = cluster_key(erasure.spec.cluster_ref, erasure.namespace)
-        for error in (await leave(self._context, cluster, [erasure], take=begun, undo=undo)).values():
+        lowered = [erasure.key] if erasure.status.former_settings else []
+        errors = await leave(self._context, cluster, [erasure], take=begun, undo=undo, remembering=lowered)
+        for error in errors.values():
             raise error
 
     async def _follow(self, erasure: Erasure, plan: ErasurePlan, result: ErasureResult, seconds: float) -> Outcome:

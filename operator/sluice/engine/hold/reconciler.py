@@ -114,7 +114,8 @@ class RetentionHoldReconciler:
         # Without our finalizer there is nothing to undo.
         if going := [one for one in holds if one.key in leaving and finalizer_of(self.kind) in one.finalizers]:
             changed = [one for one in going if one.status.topics]
-            results |= await leave(self._context, cluster, going, take=changed, undo=free)
+            holding = {one.key for one in changed}
+            results |= await leave(self._context, cluster, going, take=changed, undo=free, remembering=holding)
         if staying := [one.key for one in holds if one.key not in leaving]:
             state = await self._bring(cluster)
             starts = await first_offsets(state.admin, state.sight.seen)

@@ -11,7 +11,7 @@ from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.bulk import ResourceT, each
 from sluice.engine.runtime.errors import ChangedError, NotLeaderError, WaitingError
-from sluice.engine.runtime.finalizers import Duty, duty_of, remove_finalizer
+from sluice.engine.runtime.finalizers import Duty, duty_of, namespace_stays, remove_finalizer
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.errors import KafkaError, KafkaUnreachableError
 
@@ -42,6 +42,7 @@ async def leave(
     undo: Callable[[list[ResourceT]], Awaitable[Errors]],
     unhurried: Collection[Key] = (),
     instead: Callable[[list[ResourceT]], Awaitable[Errors]] | None = None,
+    remembering: Collection[Key] = (),
 ) -> Errors:
     """Remove the objects' finalizers; first call ``undo`` for those of ``take`` that still have something to undo.
 
@@ -51,6 +52,8 @@ async def leave(
         undo: removes what the objects have in Kafka; the errors of those where that failed.
         unhurried: those for which a namespace waits however long it takes, as ``undo`` writes to the API server.
         instead: is called in place of ``undo`` where the cluster is gone or read-only.
+        remembering: those with the only record of a topic's former settings. They wait for the end of ``readOnly``,
+            unless their namespace goes.
     """
     spaces = sorted({resource.namespace for resource in take})
     duties = dict(zip(spaces, await each(spaces, lambda space: duty_of(context, cluster, space)), strict=True))
@@ -61,6 +64,13 @@ async def leave(
     errors |= await last_try([r for r in tried if r.key not in unhurried], undo)
     if instead is not None:
         errors |= await _undone([r for r in take if duties[r.namespace] in (Duty.NONE, Duty.TELL, Duty.KEEP)], instead)
+    for one in take:
+        if (
+            one.key in remembering
+            and duties[one.namespace] is Duty.KEEP
+            and await namespace_stays(context, one.namespace)
+        ):
+            errors[one.key] = _still_changed(cluster, one.key)
     free = [resource for resource in resources if resource.key not in errors]
     for resource, answer in zip(
         free, await each(free, lambda resource: remove_finalizer(context, resource)), strict=True
@@ -72,6 +82,15 @@ async def leave(
         if resource.key not in errors and duty in (Duty.TELL, Duty.KEEP):
             _tell_left(context, cluster, resource, read_only=duty is Duty.KEEP)
     return {key: _soon(error) for key, error in errors.items()}
+
+
+def _still_changed(cluster: Key, key: Key) -> WaitingError:
+    return WaitingError(
+        Reason.READ_ONLY,
+        f"{cluster} is read-only, so Sluice can't put back the topic settings that this {key.kind} has changed. Set"
+        " spec.external.readOnly to false. Or put them back yourself from this object's status, and remove its"
+        " finalizer",
+    )
 
 
 def _tell_left(context: Context, cluster: Key, resource: ResourceT, *, read_only: bool) -> None:

@@ -72,11 +72,16 @@ class Duty(enum.Enum):
     ALL = "all"
 
 
+async def namespace_stays(context: Context, namespace: str) -> bool:
+    """Whether a namespace exists, and isn't being deleted."""
+    space = await context.kube.get("v1", "Namespace", None, namespace)
+    return space is not None and "deletionTimestamp" not in space["metadata"]
+
+
 async def duty_of(context: Context, cluster: Key, namespace: str) -> Duty:
     """The cleanup that objects in ``namespace`` that refer to ``cluster`` owe in that cluster."""
     body = await context.kube.get(API_VERSION, cluster.kind, cluster.namespace, cluster.name)
-    space = await context.kube.get("v1", "Namespace", None, namespace)
-    stays = space is not None and "deletionTimestamp" not in space["metadata"]
+    stays = await namespace_stays(context, namespace)
     if body is None or "deletionTimestamp" in body["metadata"]:
         return Duty.TELL if stays else Duty.NONE
     if says_read_only(body):

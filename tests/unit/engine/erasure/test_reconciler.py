@@ -122,6 +122,22 @@ async def test_an_erasure_that_is_deleted_at_any_moment_leaves_neither_settings_
         assert all(one["result"]["phase"] != "ValuesErased" or not scene.values() for one in scene.certificates())
 
 
+async def test_a_deleted_erasure_waits_for_the_end_of_read_only_to_put_the_settings_back(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    scene = await Scene(monkeypatch, LAGGED).filled()
+    key = scene.erase(allowEarlyCompaction=True)
+    while scene.config == LAGGED:
+        assert await scene.look(key)
+    with scene.read_only():
+        scene.delete(key)
+        result = (await scene.reconcile(key))[key]
+        assert "can't put back the topic settings" in str(result)
+        assert (key in scene.kube.objects, scene.has_secret(key)) == (True, False)
+    await scene.run(key)
+    assert (key in scene.kube.objects, scene.config) == (False, LAGGED)
+
+
 async def test_a_hold_that_begins_at_any_look_stops_the_erasure_and_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
     for looks, phase in enumerate(["Refused", "NotErased", "NotErased"]):
         scene = await Scene(monkeypatch).filled()

@@ -160,6 +160,25 @@ async def test_a_released_and_deleted_hold_frees_its_topics_before_it_is_gone(wo
     assert key not in world.kube.objects
 
 
+@pytest.mark.parametrize("namespace_goes", [False, True])
+async def test_a_deleted_hold_waits_for_the_end_of_read_only_unless_its_namespace_goes(
+    world: World, namespace_goes: bool
+) -> None:
+    key = held(world)
+    await world.settle(key)
+    with world.read_only():
+        release(world, key)
+        world.delete(key)
+        if namespace_goes:
+            world.kube.objects[Key("Namespace", "", key.namespace)]["metadata"]["deletionTimestamp"] = "now"
+        result = (await world.reconcile(key)).get(key)
+        assert (key in world.kube.objects, policy(world)) == (not namespace_goes, "")
+    if not namespace_goes:
+        assert "can't put back the topic settings" in str(result)
+        await world.settle(key)
+        assert (key in world.kube.objects, policy(world)) == (False, "compact,delete")
+
+
 # The operator dies
 
 

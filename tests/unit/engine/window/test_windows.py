@@ -149,6 +149,16 @@ async def test_deleting_the_deleted_topic_keeps_the_topic_and_deleting_its_copy_
     assert shop.said()[-1] == "WindowCancelled"
 
 
+async def test_a_deleted_window_waits_for_the_end_of_read_only_to_give_the_topic_its_settings_back(shop: Shop) -> None:
+    window = await shop.deleted()
+    with shop.read_only():
+        shop.delete(window)
+        await shop.run()
+        assert window in shop.kube.objects
+    await shop.run()
+    assert (window in shop.kube.objects, shop.kafka.acls, shop.days()) == (False, set(), 7)
+
+
 # Restores
 
 
