@@ -162,6 +162,24 @@ async def test_controllers_that_kafka_cannot_remove_get_no_successors_so_that_th
     assert (world.kafka.voters, world.revisions()) == ({0, 1, 2}, pods)
 
 
+async def test_feature_levels_stay_while_controllers_of_a_former_pool_run_the_former_version(world: World) -> None:
+    def pools(controllers: str) -> list[dict[str, object]]:
+        roles = {controllers: "controller", "brokers": "broker"}
+        return [{"name": name, "roles": [roles[name]], "replicas": 3, "storage": {"size": "1Gi"}} for name in roles]
+
+    world.kafka.features, world.kafka.placed = {"metadata.version": (30, 30)}, (100, 101, 102)
+    await world.apply(version="4.3.1", nodePools=pools("first"))
+    await world.settle()
+    world.kafka.features = {"metadata.version": (30, 33)}
+    upgrade = {"canary": {"soakSeconds": 0}, "soakSeconds": 0, "finalize": "AfterSoak"}
+    await world.apply(version="4.4.0", nodePools=pools("second"), upgrade=upgrade)
+    for _ in range(25):
+        await world.look()
+    status = (await world.body())["status"]
+    assert (status["upgrade"]["phase"], status["formatVersion"]) == ("Complete", "4.3.1")
+    assert {node["pool"] for node in status["nodes"]} == {"first", "brokers"}
+
+
 async def test_a_missing_address_holds_up_only_what_needs_it(world: World) -> None:
     outside = {"name": "lb", "port": 9096, "type": "LoadBalancer"}
     inside = {"name": "tls", "port": 9093}

@@ -68,9 +68,10 @@ class ClusterReconciler:
         context.index.subscribe(self._learned)
 
     def _learned(self, key: Key, _: Change, before: Body | None, after: Body | None) -> None:
-        """Stop the probe of a cluster that turns read-only: with a spec that can't be read, it isn't reconciled."""
+        """Stop all writes to a cluster that turns read-only: with a spec that can't be read, it isn't reconciled."""
         if key.kind == self.kind and says_read_only(after) and not says_read_only(before):
             self._probing.forget(key)
+            self._context.clusters.stop_writing(key)
 
     def lane(self, key: Key) -> str:
         """Clusters don't wait for each other."""

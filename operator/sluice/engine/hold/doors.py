@@ -8,9 +8,14 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
+from sluice.api.objects import key_of
+from sluice.engine.runtime.bulk import readable, referred
+from sluice.engine.runtime.index import Body
 from sluice.engine.runtime.reconciler import Context
 from sluice.manifests.hold_policy import API_VERSION, KIND, hold_policy
 from sluice.plan.hold.doors import closed, refusals
+from sluice.plan.hold.release import end
+from sluice.plan.read_only import says_read_only
 
 _SUFFIX: Final = "-held"
 
@@ -27,7 +32,14 @@ class Doors:
         settings, kube = self._context.settings, self._context.kube
         name = f"{settings.webhook_configuration or settings.lease}{_SUFFIX}"  # as the chart's binding names it
         async with self._writing:  # holds of another cluster may have changed since they were read
-            if things := closed(self._context.index.list("RetentionHold")):
+            if things := closed(one for one in self._context.index.list("RetentionHold") if not self._is_stuck(one)):
                 await kube.ensure(hold_policy(name, refusals(things)))
             elif await kube.get(API_VERSION, KIND, None, name) is not None:
                 await kube.delete(API_VERSION, KIND, None, name)
+
+    def _is_stuck(self, body: Body) -> bool:
+        """Whether a hold is over, and still has its topics only because its cluster is read-only."""
+        if not says_read_only(self._context.index.get(referred(body))):
+            return False
+        hold = readable(self._context, key_of(body))
+        return hold is not None and end(hold, self._context.clock()) is not None

@@ -32,7 +32,7 @@ from sluice.plan.hold.release import end
 from sluice.plan.hold.steps import Hold, Memory, Observed, Step, next_step
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.ownership import name_in_kafka
-from sluice.plan.read_only import is_read_only, pending
+from sluice.plan.read_only import is_read_only, pending, says_read_only
 
 logger = logging.getLogger(__name__)
 
@@ -109,6 +109,8 @@ class RetentionHoldReconciler:
             return (await self._bring(cluster)).unrecorded
 
         found_cluster = self._context.index.get(cluster)
+        if says_read_only(found_cluster):
+            await self._doors.keep()  # nothing below gets that far
         orphaned = found_cluster is None or "deletionTimestamp" in found_cluster["metadata"]
         leaving = {one.key for one in holds if one.deleting and (orphaned or end(one, self._context.clock()))}
         # Without our finalizer there is nothing to undo.

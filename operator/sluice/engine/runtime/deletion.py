@@ -88,8 +88,8 @@ def _still_changed(cluster: Key, key: Key) -> WaitingError:
     return WaitingError(
         Reason.READ_ONLY,
         f"{cluster} is read-only, so Sluice can't put back the topic settings that this {key.kind} has changed. Set"
-        " spec.external.readOnly to false. Or put them back yourself from this object's status, and remove its"
-        " finalizer",
+        " spec.external.readOnly to false. Or remove this object's finalizer: then Kafka keeps these settings, and"
+        " any ACLs that deny access for it",
     )
 
 

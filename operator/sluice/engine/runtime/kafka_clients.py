@@ -153,6 +153,12 @@ class Clusters:
         if (connection := self._connections.get(key)) is not None:
             connection.checked = float("-inf")
 
+    def stop_writing(self, key: Key) -> None:
+        """A cluster is read-only now: whoever still has its client can't write with it, even if no new one is made."""
+        if (connection := self._connections.get(key)) is not None:
+            connection.admin.settings = connection.settings = replace(connection.settings, read_only=True)
+            self.changed(key)
+
     def throttling(self, key: Key) -> asyncio.Lock:
         """Held by whoever throttles replicas and begins to move them, and by whoever removes throttles of no use.
 
@@ -216,9 +222,8 @@ class Clusters:
             same = known is not None and known.settings.read_only == is_read_only(cluster)
             if known is not None and same and now - known.checked < _TRUST_FOR:
                 return known.admin
-            if known is not None and is_read_only(cluster) and not same:
-                # Whoever still has this client must not write with it, even if a new one can't be made.
-                known.admin.settings = known.settings = replace(known.settings, read_only=True)
+            if is_read_only(cluster) and not same:
+                self.stop_writing(cluster.key)
             settings = await self.settings_of(cluster)
             if known is not None and known.settings == settings:
                 known.checked = now

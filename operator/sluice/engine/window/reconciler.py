@@ -21,7 +21,7 @@ from sluice.plan.read_only import is_read_only, pending
 from sluice.plan.window import text
 from sluice.plan.window.floors import end_of
 from sluice.plan.window.opening import KIND
-from sluice.plan.window.windows import Windows, is_open, is_original
+from sluice.plan.window.windows import Windows, is_catching_up, is_open, is_original
 
 Results = dict[Key, Outcome | Exception]
 
@@ -73,7 +73,7 @@ class DeletedTopicReconciler:
         async def undo(windows: Sequence[DeletedTopic]) -> Errors:
             return _failed(windows, await each(windows, (await self._look(windows)).give_up))
 
-        lifted = {one.key for one in going if is_open(one) and one.status.settings}
+        lifted = {one.key for one in going if (is_open(one) and one.status.settings) or is_catching_up(one)}
         errors = await leave(self._context, _cluster_of(going[0]), going, take=going, undo=undo, remembering=lifted)
         for one in going:
             if one.key not in errors:

@@ -173,6 +173,7 @@ async def test_a_deleted_hold_waits_for_the_end_of_read_only_unless_its_namespac
             world.kube.objects[Key("Namespace", "", key.namespace)]["metadata"]["deletionTimestamp"] = "now"
         result = (await world.reconcile(key)).get(key)
         assert (key in world.kube.objects, policy(world)) == (not namespace_goes, "")
+        assert closed(world) == "", "a hold that is over keeps nobody from deleting the cluster"
     if not namespace_goes:
         assert "can't put back the topic settings" in str(result)
         await world.settle(key)

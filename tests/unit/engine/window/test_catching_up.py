@@ -48,6 +48,19 @@ async def test_a_backup_from_that_time_neither_ends_it_nor_makes_it_last(shop: S
     assert (shop.kafka.configs["orders"], shop.windows()) == (before, [])
 
 
+async def test_a_restored_window_that_is_deleted_waits_for_the_end_of_read_only(shop: Shop) -> None:
+    window = await shop.deleted()
+    await shop.run(days=1)
+    shop.restore(window)
+    await shop.run()
+    with shop.read_only():
+        shop.delete(window)
+        await shop.run(topics=False)
+        assert (window in shop.kube.objects, shop.days()) == (True, 7 + 1 + 7)
+    await shop.run(topics=False)
+    assert (window in shop.kube.objects, shop.days()) == (False, 7)
+
+
 async def test_a_class_that_keeps_more_by_now_is_applied_at_once_and_its_keep_afterwards(shop: Shop) -> None:
     window = await shop.deleted()
     shop.classes({"name": "standard", "keep": "12d", "atLeast": "10d"})
