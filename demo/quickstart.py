@@ -8,6 +8,8 @@ from typing import Final
 
 import yaml
 
+from e2e.support.objects import QUICK_START
+
 ROOT: Final = Path(__file__).resolve().parent.parent
 QUICKSTART: Final = ROOT / "examples" / "quickstart"
 REPLAY: Final = QUICKSTART / "replay" / "february.yaml"
@@ -28,11 +30,18 @@ def kafka_version() -> str:
 
 
 def write_overlay(host: str) -> Path:
-    """Write the overlay that sets where clients outside Kubernetes reach its nodes; return its folder."""
+    """Write the overlay for this machine, and return its folder.
+
+    It sets where clients outside Kubernetes reach the nodes. It also makes their JVMs start sooner, which the
+    quickstart itself doesn't, since people copy it for brokers that carry load.
+    """
     cluster = yaml.safe_load((QUICKSTART / "cluster.yaml").read_text())
     listeners = cluster["spec"]["listeners"]
     index = next(n for n, listener in enumerate(listeners) if "advertisedHost" in listener)
-    patch = [{"op": "replace", "path": f"/spec/listeners/{index}/advertisedHost", "value": host}]
+    patch: list[dict[str, object]] = [
+        {"op": "replace", "path": f"/spec/listeners/{index}/advertisedHost", "value": host}
+    ]
+    patch.append({"op": "add", "path": "/spec/nodePools/0/jvm/options", "value": [QUICK_START]})
     OVERLAY.mkdir(parents=True, exist_ok=True)
     up = "../" * len(OVERLAY.relative_to(ROOT).parts)
     (OVERLAY / "kustomization.yaml").write_text(

@@ -6,6 +6,7 @@ import datetime
 import time
 from collections.abc import Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import ExitStack
 from functools import partial
 from typing import Final
 
@@ -35,7 +36,9 @@ class Demo:
 
     def __init__(self, steps: Steps) -> None:
         self._steps = steps
+        self._commands = ExitStack()
         self._building: Command
+        self._loading: Command
         self._environment: Environment
         self._kubectl: Kubectl
         self._events: Future[list[flights.Event]]
@@ -48,15 +51,12 @@ class Demo:
         Raises:
             StepFailedError: one failed.
         """
-        with self._background:
+        with self._background, self._commands:
             self._events = self._background.submit(flights.load)
             # Beside the build of Kubernetes: one mostly compiles, the other mostly fetches and writes.
-            self._building = begin(environment.images_command("operator", f"broker:{quickstart.kafka_version()}"))
-            try:
-                self.kubernetes()
-                self.images()
-            finally:
-                self._building.terminate()
+            self._building = self._begin(environment.images_command("operator", f"broker:{quickstart.kafka_version()}"))
+            self.kubernetes()
+            self.images()
             self.operator()
             self.manifests()
             self.ready()
@@ -78,22 +78,20 @@ class Demo:
             step.result(f"{version}, {len(nodes)} node(s), at {self._environment.node_address}")
 
     def images(self) -> None:
-        """The operator and its Kafka, built where their inputs have changed. The nodes get the operator's first."""
+        """The operator and its Kafka, built where their inputs have changed. Kafka's is loaded in the background."""
         with self._steps.step("Images") as step:
             step.follow(self._building)
+            broker = environment.image_archive(f"-kafka-{quickstart.kafka_version()}")
+            self._loading = self._begin(environment.load_command(broker))
             step.command(environment.load_command(environment.image_archive("/operator:")))
             step.result(f"the operator, and Kafka {quickstart.kafka_version()}")
 
     def operator(self) -> None:
-        """The operator, by its chart. The nodes get Kafka's image while Helm waits for it."""
+        """The operator, by its chart."""
         with self._steps.step("Operator") as step:
-            loading = begin(environment.load_command(environment.image_archive(f"-kafka-{quickstart.kafka_version()}")))
-            try:
-                step.say("helm upgrade --install")
-                self._environment.install()
-                step.follow(loading)
-            finally:
-                loading.terminate()
+            step.say("helm upgrade --install")
+            self._environment.install()
+            step.follow(self._loading)
             step.result(f"release {environment.RELEASE} in namespace {environment.SYSTEM_NAMESPACE}")
 
     def manifests(self) -> None:
@@ -204,6 +202,12 @@ class Demo:
         console.print("Next, try:", highlight=False)
         for line in (*shell, *next_commands()):
             console.print(f"  {line}", markup=False, highlight=False)
+
+    def _begin(self, arguments: Sequence[str]) -> Command:
+        """Start a command that a later step waits for; it ends with the demo at the latest."""
+        command = begin(arguments)
+        self._commands.callback(command.terminate)
+        return command
 
     def _cluster(self) -> Body:
         body = self._kubectl.get("messagingcluster", CLUSTER)

@@ -11,7 +11,7 @@ import yaml
 from e2e.support.kubectl import Body
 
 API: Final = "sluice.dev/v1alpha1"
-_QUICK_START: Final = "-XX:TieredStopAtLevel=1"
+QUICK_START: Final = "-XX:TieredStopAtLevel=1"
 """A JVM that won't run for long had better not optimise what it runs: that takes a third of its time."""
 _FEW_PARTITIONS: Final = {"offsets.topic.num.partitions": "4", "transaction.state.log.num.partitions": "4"}
 """Of Kafka's own topics, which have fifty each else: small nodes are up sooner, and back."""
@@ -52,7 +52,7 @@ def pool(name: str, *roles: str, replicas: int = 1) -> Body:
         "roles": list(roles),
         "replicas": replicas,
         "storage": {"size": "1Gi"},
-        "jvm": {"heap": "256m", "options": [_QUICK_START]},
+        "jvm": {"heap": "256m", "options": [QUICK_START]},
         "resources": {"requests": {"cpu": "50m", "memory": "400Mi"}},
     }
 
@@ -139,7 +139,7 @@ def quickstart(namespace_name: str, host: str) -> list[Body]:
         if body["kind"] == "MessagingCluster":
             body["spec"]["config"] |= _FEW_PARTITIONS | _CALM_NODES
         for nodes in body["spec"].get("nodePools", []):
-            nodes["jvm"]["options"] = [_QUICK_START]
+            nodes["jvm"]["options"] = [QUICK_START]
         for listener in body["spec"].get("listeners", []):
             if "advertisedHost" in listener:
                 listener["advertisedHost"] = host

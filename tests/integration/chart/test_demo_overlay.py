@@ -11,6 +11,7 @@ import yaml
 
 from demo import quickstart
 from e2e.cluster.embedded import binaries
+from e2e.support.objects import QUICK_START
 
 
 def test_it_is_the_quickstart_with_the_address_of_this_machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -25,4 +26,5 @@ def test_it_is_the_quickstart_with_the_address_of_this_machine(tmp_path: Path, m
 
     overlaid = str(built(quickstart.write_overlay("10.244.0.1")))
     assert "unset" not in overlaid
-    assert overlaid == str(built(quickstart.QUICKSTART)).replace("unset", "10.244.0.1")
+    plain = str(built(quickstart.QUICKSTART)).replace("unset", "10.244.0.1")
+    assert overlaid == plain.replace("'heap': '320m'", f"'heap': '320m', 'options': ['{QUICK_START}']")
