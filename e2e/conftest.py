@@ -132,7 +132,7 @@ def solo(environment: Environment) -> Iterator[KafkaCluster]:
 
 @pytest.fixture(scope="session")
 def trio(environment: Environment) -> Iterator[KafkaCluster]:
-    """The quickstart: three nodes, topics, users and a group, applied in one go; kept for the session."""
+    """The quickstart: three nodes, topics, users and a group, applied in one go; shared by its tests."""
     space = _namespace(environment.kubectl, f"e2e-quickstart-{secrets.token_hex(2)}")
     # In the worst order: what refers to the cluster comes before it.
     space.apply(
@@ -145,3 +145,13 @@ def trio(environment: Environment) -> Iterator[KafkaCluster]:
     space.wait_ready("user.sluice.dev", "tester")
     yield KafkaCluster(space, "demo", "tester")
     environment.kubectl.delete("namespace", space.namespace, wait=False)
+
+
+@pytest.fixture(autouse=True)
+def trio_goes_after_its_last_test(request: pytest.FixtureRequest) -> Iterator[None]:
+    """Its idle nodes would use half a core while the remaining scenarios run."""
+    users = [item for item in request.session.items if "trio" in getattr(item, "fixturenames", ())]
+    cluster: KafkaCluster | None = request.getfixturevalue("trio") if users[-1:] == [request.node] else None
+    yield
+    if cluster is not None:
+        cluster.space.delete("namespace", cluster.space.namespace, wait=False)

@@ -78,7 +78,7 @@ def test_brokers_are_added_as_a_pool_of_their_own_in_the_rack_that_it_names(trio
         "rack": rack,
         "rackTopologyKey": "kubernetes.io/hostname",
         "storage": {"size": "1Gi"},
-        "jvm": {"heap": "256m"},
+        "jvm": {"heap": "256m", "options": [objects.QUICK_START]},
         "resources": {"requests": {"cpu": "50m", "memory": "400Mi"}},
     }
     trio.space.run(

@@ -7,6 +7,7 @@ import os
 import re
 import shutil
 import socket
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from e2e.cluster.embedded import cgroups, network
@@ -45,9 +46,10 @@ def remove(state: Path) -> None:
 
 def _remove_images(state: Path) -> None:
     """Remove what images were unpacked to: the end of a container's mount would write it all to the disk first."""
-    for part in ("snapshotter.v1.overlayfs", "content.v1.content"):
-        for folder in state.glob(f"node-*/containerd/io.containerd.{part}"):
-            shutil.rmtree(folder)
+    parts = ("snapshotter.v1.overlayfs", "content.v1.content")
+    folders = [folder for part in parts for folder in state.glob(f"node-*/containerd/io.containerd.{part}")]
+    with ThreadPoolExecutor() as pool:  # it mostly waits for the disk
+        list(pool.map(shutil.rmtree, folders))
 
 
 def _mounts_below(state: Path) -> list[str]:
