@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-import json
-import re
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Any
 
 import pytest
 from confluent_kafka import Consumer, Producer
@@ -19,21 +16,12 @@ from e2e.support.waiting import wait_until
 from sluice.api.objects import Key
 from sluice.observability.metrics import Metrics
 from sluice.observability.probe_metrics import ProbeMetrics
+from tests.support.dashboards import queries
 from tests.support.helm import CHART
 from tests.support.kafka import KafkaCluster, start_cluster
 from tests.support.processes import free_port
 from tests.support.prometheus import prometheus, values
 
-CHOSEN = {
-    "kafka_namespace": "payments",
-    "cluster": "demo",
-    "group": ".*",
-    "topic": ".*",
-    "replay_namespace": ".*",
-    "__rate_interval": "10s",
-    "__range": "10s",
-}
-"""What a reader has chosen above the panels, and what Grafana puts in for the time range."""
 LABELS = 'labels: {namespace: payments, cluster: demo, broker: "0"}'
 """Those that the chart's PodMonitor gives to a node's metrics."""
 
@@ -119,25 +107,6 @@ def traffic(kafka: KafkaCluster) -> Iterator[Callable[[], None]]:
         consumer.close()
 
 
-def queries() -> list[tuple[str, str]]:
-    """Title and query of every panel, and name and query of every variable, as Grafana would ask them."""
-    found = []
-    for file in sorted((CHART / "dashboards").glob("*.json")):
-        model: dict[str, Any] = json.loads(file.read_text(encoding="utf-8"))
-        asked = [(p["title"], t["expr"]) for p in model["panels"] for t in p.get("targets", ())]
-        for variable in model["templating"]["list"]:
-            if variable["type"] == "query":
-                series, label = re.fullmatch(r"label_values\((.+), (\w+)\)", variable["query"]).groups()
-                asked.append((variable["name"], f'{series[:-1]},{label}!=""}}'))
-        found += [(f"{file.stem}: {title}", filled(query)) for title, query in asked]
-    return found
-
-
-def filled(query: str) -> str:
-    """The query with what is chosen in the place of variables."""
-    return re.sub(r"\$(\w+)", lambda name: CHOSEN[name[1]], query)
-
-
 def test_every_query_gives_data_where_there_is_some(
     busy_kafka: KafkaCluster, kafka_metrics: int, tmp_path: Path
 ) -> None:
@@ -149,7 +118,7 @@ def test_every_query_gives_data_where_there_is_some(
     static_configs: [{{targets: ["127.0.0.1:{kafka_metrics}"], {LABELS}}}]
 rule_files: ["{CHART / "rules" / "alerts.yaml"}"]
 """
-    unanswered = dict(queries())
+    unanswered = queries("payments", "demo", "10s")
     assert len(unanswered) > 40
     began = time.monotonic()
 

@@ -178,6 +178,7 @@ async def test_feature_levels_stay_while_controllers_of_a_former_pool_run_the_fo
     status = (await world.body())["status"]
     assert (status["upgrade"]["phase"], status["formatVersion"]) == ("Complete", "4.3.1")
     assert {node["pool"] for node in status["nodes"]} == {"first", "brokers"}
+    assert "feature levels are raised after the removal of demo-first-0" in (await world.ready())["message"]
 
 
 async def test_a_missing_address_holds_up_only_what_needs_it(world: World) -> None:

@@ -82,9 +82,8 @@ class RunningKafka:
             view = replace(view, storage=await self._disks.measure(cluster, admin, serving))
             elections = await elect(self._context, cluster, admin, description)
             view = replace(view, elections=elections, problems=[*view.problems, *elections.problems])
-            # Nodes of former pools aren't upgraded, so Kafka may refuse higher levels for their sake.
-            at_rest = seen.view.at_rest and not seen.desired.leftover
-            view = await finalise(self._context, cluster, objects, admin, view, at_rest=at_rest)
+            former = [one.name for one in seen.desired.leftover]
+            view = await finalise(self._context, cluster, objects, admin, view, former, at_rest=seen.view.at_rest)
             await self._leftovers.take(cluster, admin)
             self._silent_since.pop(cluster.key, None)
         except (KafkaUnreachableError, ClusterNotReadyError) as error:

@@ -38,8 +38,9 @@ class Doors:
                 await kube.delete(API_VERSION, KIND, None, name)
 
     def _is_stuck(self, body: Body) -> bool:
-        """Whether a hold is over, and still has its topics only because its cluster is read-only."""
-        if not says_read_only(self._context.index.get(referred(body))):
+        """Whether a hold is over, and still has its topics only because its cluster is read-only or gone."""
+        cluster = self._context.index.get(referred(body))
+        if cluster is not None and not says_read_only(cluster):
             return False
         hold = readable(self._context, key_of(body))
         return hold is not None and end(hold, self._context.clock()) is not None

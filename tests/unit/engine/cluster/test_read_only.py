@@ -1,4 +1,4 @@
-"""The probe writes to Kafka, so it stops when its cluster turns read-only."""
+"""The probe and clients in use stop writing when their cluster turns read-only."""
 
 from __future__ import annotations
 
@@ -9,9 +9,11 @@ from sluice.engine.topic.reconciler import TopicReconciler
 from tests.unit.engine.kafka_fakes import CLUSTER, World
 
 
-async def test_the_probe_stops_though_the_clusters_spec_cant_be_read() -> None:
+async def test_they_stop_though_the_clusters_spec_cant_be_read() -> None:
     world, probing = World(TopicReconciler), Mock()
+    world.context.clusters = clients = Mock()
     ClusterReconciler(world.context, probing)
     spec = {"external": {"bootstrapServers": ["a:1"], "readOnly": True}, "deletionPolicy": "Archive"}
     world.put("MessagingCluster", CLUSTER.name, spec, namespace=CLUSTER.namespace)
     probing.forget.assert_called_once_with(CLUSTER)
+    clients.stop_writing.assert_called_once_with(CLUSTER)

@@ -20,15 +20,25 @@ from sluice.plan.cluster.upgrade import feature_levels
 from sluice.plan.cluster.upgrade.feature_levels import Feature
 from sluice.plan.cluster.versions import target_version
 from sluice.plan.problem import Problem
+from sluice.plan.text import some
 
 
 async def finalise(
-    context: Context, cluster: Cluster, objects: ClusterObjects, admin: KafkaAdmin, view: KafkaView, *, at_rest: bool
+    context: Context,
+    cluster: Cluster,
+    objects: ClusterObjects,
+    admin: KafkaAdmin,
+    view: KafkaView,
+    former: Sequence[str],
+    *,
+    at_rest: bool,
 ) -> KafkaView:
     """Look at the levels, and raise them, one by one, if that is wanted and no upgrade is under way (``at_rest``).
 
     What is left is what Kafka says, whatever was upgraded last: a change of the configuration may have come since. It
     is raised at the look after the one that has written it into the status: nothing irreversible comes unannounced.
+
+    ``former`` names nodes that the spec no longer has. They get no upgrades, so Kafka may refuse higher levels.
 
     Raises:
         ChangedError: others have raised them, and this look began with a version that isn't possible since.
@@ -51,7 +61,11 @@ async def finalise(
         )
         for feature in feature_levels.pending(features)
     ]
-    if is_requested or (cluster.spec.upgrade or Upgrade()).finalize is Finalize.AFTER_SOAK:
+    due = is_requested or (cluster.spec.upgrade or Upgrade()).finalize is Finalize.AFTER_SOAK
+    if due and left and former:
+        message = f"feature levels are raised after the removal of {some(former)}, which the spec no longer has"
+        problems.append(Problem(Reason.WAITING_FOR_NODES, message, waiting=True))
+    elif due:
         try:
             for change in [change for change in left if change in cluster.status.features]:
                 # Written down first: from the next request on older versions can't read the metadata.

@@ -81,7 +81,7 @@ class Rig:
         member = Member(NodeState(0, "demo-n-0", controller=True, broker=True, health=Health.READY), why_target=changes)
         context, admin = make_context(self.kube), cast(KafkaAdmin, self.kafka)
         at_rest = View({}, [member], latest, "t").at_rest
-        view = await finalise(context, cluster, objects, admin, KafkaView(self.identity), at_rest=at_rest)
+        view = await finalise(context, cluster, objects, admin, KafkaView(self.identity), (), at_rest=at_rest)
         self.secret = objects.get("Secret", NAME) or {}
         self.identity = view.identity
         if view.features is not None:
