@@ -1,0 +1,77 @@
+"""The dashboards' queries, asked of a Prometheus that scrapes the operator's pod and a Kafka node that it runs."""
+
+from __future__ import annotations
+
+import json
+import time
+from pathlib import Path
+
+import pytest
+
+from e2e.cluster.provider import choose
+from e2e.support import objects
+from e2e.support.cluster import KafkaCluster, numbered
+from e2e.support.environment import CHART, METRICS_PORT, OPERATOR_LABELS, SYSTEM_NAMESPACE
+from e2e.support.kubectl import Body, Kubectl
+from e2e.support.waiting import wait_until
+from tests.support.dashboards import queries
+from tests.support.processes import free_port
+from tests.support.prometheus import ask, prometheus
+
+SLOWLY = {"original": {"factor": 0.01}}
+"""In the rhythm of records that are a millisecond apart, which takes ten minutes."""
+MAY_BE_EMPTY = {
+    "Alerts",
+    "Brokers that take no writes",
+    "Copies behind",
+    "Disks are full in",
+    "Failures of the probe",
+    "Not ready",
+    "Positions moved",
+    "Replicas to move",
+}
+"""Panels for trouble, followers and Rewinds. ``tests/integration/chart/test_dashboards.py`` has data for them, too."""
+
+
+def _job(node: Body) -> str:
+    """A job of Prometheus for a node's pod, with the labels that the chart's PodMonitor gives."""
+    meta, container = node["metadata"], node["spec"]["containers"][0]
+    port = next(one["containerPort"] for one in container["ports"] if one["name"] == "metrics")
+    labels = {
+        "namespace": meta["namespace"],
+        "cluster": meta["labels"]["sluice.dev/cluster"],
+        "broker": meta["labels"]["sluice.dev/node-id"],
+    }
+    targets = [{"targets": [f"{node['status']['podIP']}:{port}"], "labels": labels}]
+    return json.dumps({"job_name": "kafka", "scrape_interval": "5s", "scrape_timeout": "5s", "static_configs": targets})
+
+
+def test_panels_show_a_cluster_with_a_group_that_is_behind_and_a_replay_that_runs(
+    solo: KafkaCluster, space: Kubectl, tmp_path: Path
+) -> None:
+    if choose().name != "embedded":
+        pytest.skip("only the embedded Kubernetes has pods that this machine reaches")
+    topics = ("shown", "shown-again")
+    space.apply([objects.topic(name, solo.reference) for name in topics])
+    for name in topics:
+        space.wait_ready("topic", name)
+    solo.produce("shown", numbered(6_000, timestamp=int(time.time() * 1000) - 60_000))
+    objective = {"maxRecords": 100_000, "targetPercent": 99}
+    space.apply(objects.group("onlookers", solo.reference, ["shown"], lagObjective=objective))
+    space.apply(objects.replay("slowly", solo.reference, *topics, pace=SLOWLY))
+
+    operators = space.within(SYSTEM_NAMESPACE).list("pods", labels=OPERATOR_LABELS)
+    operator = max(operators, key=lambda pod: pod["metadata"]["creationTimestamp"])  # a former one may still be ending
+    [node] = solo.pods()
+    more = f"  - {_job(node)}\nrule_files: [{json.dumps(str(CHART / 'rules' / 'alerts.yaml'))}]\n"
+    port, empty = free_port(), queries(solo.space.namespace, solo.name, "1m")
+
+    def missing() -> list[str]:
+        for title, query in list(empty.items()):
+            if ask(f"http://127.0.0.1:{port}", query):
+                del empty[title]
+        return [title for title in empty if title.partition(": ")[2].rpartition(" (")[0] not in MAY_BE_EMPTY]
+
+    with prometheus(tmp_path / "prometheus", port, f"{operator['status']['podIP']}:{METRICS_PORT}", more):
+        wait_until(lambda: not missing(), lambda: f"data for {missing()}", every=2)
+    space.delete("replayjob", "slowly")
