@@ -26,16 +26,16 @@ scrape_configs:
 """
 
 
-def ask(address: str, query: str) -> list[float]:
+def ask(address: str, query: str, timeout: float = 60) -> list[float]:
     """What a query gives now, one value for each series. Raises OSError if it is refused, or nobody answers."""
-    with urlopen(f"{address}/api/v1/query?{urlencode({'query': query})}", timeout=60) as answer:  # noqa: S310
+    with urlopen(f"{address}/api/v1/query?{urlencode({'query': query})}", timeout=timeout) as answer:  # noqa: S310
         return [float(series["value"][1]) for series in json.load(answer)["data"]["result"]]
 
 
 def values(address: str, query: str) -> list[float]:
     """As `ask`, but without values in the place of an error."""
     try:
-        return ask(address, query)
+        return ask(address, query, timeout=10)
     except OSError:
         return []
 
