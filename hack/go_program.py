@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 import hashlib
-import os
-import subprocess
 from pathlib import Path
 
-from e2e.cluster.embedded.binaries import go
-from hack.cache import cached_folder
+from e2e.cluster.embedded.binaries import SMALL_PROGRAMS, go_build
+from hack.cache import cached_folder, locked
 
 
 def go_program(sources: Path) -> Path:
@@ -20,10 +18,7 @@ def go_program(sources: Path) -> Path:
     stamp = hashlib.sha256(b"\0".join(file.name.encode() + b"\0" + file.read_bytes() for file in files)).hexdigest()
 
     def build(folder: Path) -> None:
-        command = [str(go()), "build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-o", str(folder), "."]
-        environment = {**os.environ, "CGO_ENABLED": "0", "GOOS": "linux"}
-        done = subprocess.run(command, cwd=sources, env=environment, capture_output=True, text=True)
-        if done.returncode != 0:
-            raise RuntimeError(f"`{' '.join(command)}` in {sources} failed:\n{done.stderr[-4000:]}")
+        with locked(SMALL_PROGRAMS):
+            go_build(sources, folder, "-ldflags=-s -w", ".", settings={"GOOS": "linux"})
 
     return cached_folder(sources.name, stamp, build) / sources.name

@@ -8,8 +8,6 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from hack.cache import cache_folder
-
 _PINNED: Final = Path(__file__).parent / "conda"
 _PLATFORMS: Final = {("Linux", "x86_64"): "linux-64"}
 """Those with a file in ``conda``, by the system and the processor."""
@@ -19,44 +17,46 @@ _PLATFORMS: Final = {("Linux", "x86_64"): "linux-64"}
 class Package:
     """A package of conda-forge, whose hash is pinned."""
 
-    name: str
-    version: str
-    build: str
+    subdir: str
+    """The folder of its platform in the channel."""
+    file: str
+    """Such as ``kubernetes-helm-3.19.0-h519d9b9_0.conda``: name, version and build."""
     sha256: str
+
+    @property
+    def name(self) -> str:
+        return self.file.rsplit("-", 2)[0]
+
+    @property
+    def version(self) -> str:
+        return self.file.rsplit("-", 2)[1]
 
 
 def pinned(name: str) -> dict[str, Package]:
     """The package ``name`` for this machine in each version that is pinned, the preferred one first."""
-    known = _PLATFORMS.get((platform.system(), platform.machine()))
-    if known is None:
+    subdir = _PLATFORMS.get((platform.system(), platform.machine()))
+    if subdir is None:
         return {}
-    lines = (_PINNED / f"{known}.txt").read_text().splitlines()
-    packages = [Package(*line.split()) for line in lines if line and not line.startswith("#")]
+    lines = (_PINNED / f"{subdir}.txt").read_text().splitlines()
+    packages = [Package(subdir, *line.split()) for line in lines if line and not line.startswith("#")]
     return {package.version: package for package in packages if package.name == name}
 
 
-def fetch(package: Package, into: Path) -> Path:
+def fetch(package: Package, into: Path, channel: str = "conda-forge") -> Path:
     """Unpack a package into a new folder in ``into``, and return it; programs are in its ``bin``.
 
     Raises RuntimeError if it can't be had, or isn't the one that is pinned.
     """
-    return asyncio.run(_fetch(package, into / "unpacked"))
-
-
-async def _fetch(package: Package, folder: Path) -> Path:
-    from rattler import Channel, Client, Gateway, MatchSpec, Subdir
+    from rattler import Channel, Client
     from rattler.package_streaming import download_and_extract
 
-    client = Client.default_client()
-    gateway = Gateway(cache_dir=cache_folder() / "conda-forge", client=client)
-    spec = MatchSpec(f"{package.name}=={package.version}={package.build}")
-    subdir = Subdir(_PLATFORMS[platform.system(), platform.machine()])
+    folder = into / "unpacked"
+    url = f"{Channel(channel).base_url}{package.subdir}/{package.file}"
     try:
-        answers = await gateway.query([Channel("conda-forge")], [subdir], [spec], recursive=False)
-        for record in (record for answer in answers for record in answer):
-            if record.sha256 is not None and record.sha256.hex() == package.sha256:
-                await download_and_extract(client, record.url, folder, record.sha256)
-                return folder
+        digest, _ = asyncio.run(download_and_extract(Client.default_client(), url, folder))
     except Exception as error:  # rattler has a class for each kind, and no common one
-        raise RuntimeError(f"{package.name} {package.version} can't be fetched from conda-forge: {error}") from error
-    raise RuntimeError(f"conda-forge has no {package.name} {package.version} with the pinned hash {package.sha256}")
+        raise RuntimeError(f"{package.file} can't be fetched from {channel}: {error}") from error
+    # rattler takes an expected hash, but doesn't compare it with the file's.
+    if digest.hex() != package.sha256:
+        raise RuntimeError(f"{package.file} from {channel} has the hash {digest.hex()}, but {package.sha256} is pinned")
+    return folder
