@@ -48,7 +48,9 @@ class Build(build_py):
             "-Wextra",
             "-Werror",
         ]
-        subprocess.run([*command, *target, "-o", str(half), SOURCE], check=True)
+        # zig would take ten seconds to compile a runtime that isn't used; the linker refuses should that change.
+        lean = ["-rtlib=none", "-Wl,-z,defs"] if linux else []
+        subprocess.run([*command, *target, *lean, "-o", str(half), SOURCE], check=True)
         half.rename(library)
 
 
