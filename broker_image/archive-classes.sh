@@ -47,6 +47,8 @@ ssl.client.auth=required
 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:CN=node
 log.dirs=$work/$1/data
+group.initial.rebalance.delay.ms=0
+initial.broker.registration.timeout.ms=600000
 offsets.topic.num.partitions=4
 offsets.topic.replication.factor=2
 transaction.state.log.num.partitions=4
@@ -80,9 +82,9 @@ tool() {
 
 start 0 broker,controller "-XX:TieredStopAtLevel=1 -XX:ArchiveClassesAtExit=$archive"
 kept=$!
-started 0 "$kept"
 start 1 broker -XX:TieredStopAtLevel=1
 other=$!
+started 0 "$kept"
 started 1 "$other"
 tool TopicCommand --create --topic events --partitions 4 --replication-factor 2
 tool ProducerPerformance --topic events --num-records 100 --record-size 100 --throughput 100 \

@@ -37,8 +37,9 @@ class Demo:
     def __init__(self, steps: Steps) -> None:
         self._steps = steps
         self._commands = ExitStack()
-        self._building: Command
-        self._loading: Command
+        self._building_operator: Command
+        self._building_broker: Command
+        self._loading_broker: Command | None = None
         self._environment: Environment
         self._kubectl: Kubectl
         self._events: Future[list[flights.Event]]
@@ -53,11 +54,12 @@ class Demo:
         """
         with self._background, self._commands:
             self._events = self._background.submit(flights.load)
-            # Beside the build of Kubernetes: one mostly compiles, the other mostly fetches and writes.
-            self._building = self._begin(environment.images_command("operator", f"broker:{quickstart.kafka_version()}"))
+            # Beside the start of Kubernetes. Kafka's image takes longest, and the operator is installed meanwhile.
+            self._building_broker = self._begin(environment.images_command(f"broker:{quickstart.kafka_version()}"))
+            self._building_operator = self._begin(environment.images_command("operator"))
             self.kubernetes()
-            self.images()
             self.operator()
+            self.broker_image()
             self.manifests()
             self.ready()
             self.produce()
@@ -77,22 +79,23 @@ class Demo:
             version = nodes[0]["status"]["nodeInfo"]["kubeletVersion"]
             step.result(f"{version}, {len(nodes)} node(s), at {self._environment.node_address}")
 
-    def images(self) -> None:
-        """The operator and its Kafka, built where their inputs have changed. Kafka's is loaded in the background."""
-        with self._steps.step("Images") as step:
-            step.follow(self._building)
-            broker = environment.image_archive(f"-kafka-{quickstart.kafka_version()}")
-            self._loading = self._begin(environment.load_command(broker))
-            step.command(environment.load_command(environment.image_archive("/operator:")))
-            step.result(f"the operator, and Kafka {quickstart.kafka_version()}")
-
     def operator(self) -> None:
-        """The operator, by its chart."""
+        """The operator: its image, built if its inputs have changed, and its chart."""
         with self._steps.step("Operator") as step:
+            step.follow(self._building_operator)
+            if self._building_broker.poll() == 0:
+                self._load_broker()
+            step.command(environment.load_command(environment.image_archive("/operator:")))
             step.say("helm upgrade --install")
             self._environment.install()
-            step.follow(self._loading)
             step.result(f"release {environment.RELEASE} in namespace {environment.SYSTEM_NAMESPACE}")
+
+    def broker_image(self) -> None:
+        """Kafka's image on the nodes, built if its inputs have changed."""
+        with self._steps.step("Broker image") as step:
+            step.follow(self._building_broker)
+            step.follow(self._load_broker())
+            step.result(f"Kafka {quickstart.kafka_version()}")
 
     def manifests(self) -> None:
         """The quickstart, all of it at once."""
@@ -208,6 +211,13 @@ class Demo:
         command = begin(arguments)
         self._commands.callback(command.terminate)
         return command
+
+    def _load_broker(self) -> Command:
+        """The command that brings Kafka's image to the nodes; the first call starts it."""
+        if self._loading_broker is None:
+            archive = environment.image_archive(f"-kafka-{quickstart.kafka_version()}")
+            self._loading_broker = self._begin(environment.load_command(archive))
+        return self._loading_broker
 
     def _cluster(self) -> Body:
         body = self._kubectl.get("messagingcluster", CLUSTER)

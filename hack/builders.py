@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import os
 import resource
 import shutil
@@ -22,13 +23,29 @@ class Base:
     packages: tuple[str, ...]
     """Debian packages of the base that is made where there is no Docker; the Dockerfile names the other one."""
 
+    @property
+    def edition(self) -> str:
+        """A name that changes with what the base is made of."""
+        recipe = "\0".join((*self.packages, *_BOOTSTRAP))
+        return f"{self.name}-{DEBIAN}-{hashlib.sha256(recipe.encode()).hexdigest()[:8]}"
+
 
 JAVA = Base("java-17", ("openjdk-17-jre-headless", "ca-certificates"))
-PYTHON = Base("python-3.11", ("python3", "python3-venv", "ca-certificates"))
+PYTHON = Base("python-3.11", ("python3", "libstdc++6", "ca-certificates"))
+"""Wheels count on the C++ library."""
 DEBIAN = "bookworm"
 GLIBC_MINOR = 36
 """Of the C library of that Debian, 2.36."""
-UNUSED_FILES = ("/usr/share/doc/*", "/usr/share/man/*", "/usr/share/locale/*", "/usr/share/info/*")
+_BOOTSTRAP = (
+    "mmdebstrap",
+    "--variant=essential",
+    # Without it Debian installs all of Perl, 50 MB, to move /bin and /lib into /usr.
+    "--hook-dir=/usr/share/mmdebstrap/hooks/merged-usr",
+    # Without it dpkg waits for the disk after each file. A build that is cut off begins again anyway.
+    "--dpkgopt=force-unsafe-io",
+    # Afterwards: with dpkg's path-exclude, mmdebstrap starts a Python for each package and takes half as long again.
+    '--customize-hook=cd "$1/usr/share" && find doc man locale info ! -type d ! -name copyright -delete',
+)
 
 
 def run(command: Sequence[str], what: str, settings: Mapping[str, str] | None = None) -> str:
@@ -58,8 +75,8 @@ class Builder(Protocol):
 
     name: str
 
-    def sweep(self) -> None:
-        """Remove what a killed build left; no other build may run meanwhile."""
+    def sweep(self, base: Base) -> None:
+        """Remove what a killed build on this base left; no other build on it may run meanwhile."""
 
     def prepare(self, base: Base) -> None:
         """Fetch what a build on this base will need; another build may run meanwhile."""
@@ -75,7 +92,7 @@ class Docker:
 
     name = "docker"
 
-    def sweep(self) -> None:
+    def sweep(self, base: Base) -> None:
         pass  # its daemon does that
 
     def prepare(self, base: Base) -> None:
@@ -120,10 +137,9 @@ class Buildah:
         store = cache_folder() / "buildah" / base.name
         return ["buildah", "--root", str(store / "storage"), "--runroot", str(store / "run")]
 
-    def sweep(self) -> None:
+    def sweep(self, base: Base) -> None:
         # One that can't be removed takes space, and nothing else: no reason not to build.
-        for base in (JAVA, PYTHON):
-            subprocess.run([*self._command(base), "rm", "--all"], capture_output=True)
+        subprocess.run([*self._command(base), "rm", "--all"], capture_output=True)
 
     def prepare(self, base: Base) -> None:
         with locked(f"base-{base.name}"):
@@ -144,18 +160,12 @@ class Buildah:
         run([*self._command(base), "push", "-q", tag, f"docker-archive:{archive}:{tag}"], f"saving {tag}")
 
     def _base(self, base: Base) -> str:
-        tag = f"localhost/sluice/base-{base.name}:{DEBIAN}-1"
+        tag = f"localhost/sluice/base:{base.edition}"
         with locked(f"base-{base.name}"):
-            if self._id(tag, base) is not None:
-                return tag
-            archive = self._bootstrap(base)
-            container = run([*self._command(base), "from", "scratch"], "making a container").strip()
-            try:
-                run([*self._command(base), "add", "-q", container, str(archive), "/"], f"unpacking {archive}")
-                run([*self._command(base), "config", "--cmd", "[]", container], f"configuring {tag}")
-                run([*self._command(base), "commit", "-q", container, tag], f"committing {tag}")
-            finally:
-                run([*self._command(base), "rm", container], "removing a container")
+            if self._id(tag, base) is None:
+                archive = self._bootstrap(base)
+                said = run([*self._command(base), "pull", "-q", f"tarball:{archive}"], f"unpacking {archive}")
+                run([*self._command(base), "tag", said.split()[-1], tag], f"naming {tag}")
         return tag
 
     def _id(self, tag: str, base: Base) -> str | None:
@@ -164,19 +174,13 @@ class Buildah:
         return done.stdout.strip() if done.returncode == 0 else None
 
     def _bootstrap(self, base: Base) -> Path:
-        archive = cache_folder() / f"base-{base.name}-{DEBIAN}.tar"
+        archive = cache_folder() / f"base-{base.edition}.tar"
         if archive.exists():
             return archive
-        print(f"making a Debian {DEBIAN} with {', '.join(base.packages)} (about a minute) …", flush=True)
+        print(f"making a Debian {DEBIAN} with {', '.join(base.packages)} (half a minute) …", flush=True)
         half = archive.with_suffix(".half.tar")
         half.unlink(missing_ok=True)
-        command = ["mmdebstrap", "--variant=minbase", f"--include={','.join(base.packages)}"]
-        # Without it dpkg waits for the disk after each file. A build that is cut off begins again anyway.
-        command.append("--dpkgopt=force-unsafe-io")
-        command += [f"--dpkgopt=path-exclude={path}" for path in UNUSED_FILES]
-        # Java's installation puts a link there.
-        command.append('--setup-hook=mkdir -p "$1/usr/share/man/man1"')
-        run([*command, DEBIAN, str(half)], f"making the base {base.name}")
+        run([*_BOOTSTRAP, f"--include={','.join(base.packages)}", DEBIAN, str(half)], f"making the base {base.name}")
         half.rename(archive)
         return archive
 

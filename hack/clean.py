@@ -8,7 +8,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from hack.builders import Buildah
+from hack.builders import JAVA, PYTHON, Buildah
 from hack.cache import ROOT, cache_folder
 
 
@@ -25,7 +25,8 @@ def main() -> int:
         return 1
     print(f"removing {folder}", flush=True)
     if shutil.which("buildah"):
-        Buildah().sweep()  # its containers may be mounted
+        for base in (JAVA, PYTHON):
+            Buildah().sweep(base)  # its containers may be mounted
         if os.geteuid() != 0:
             # Files of images belong to other users: only in buildah's user namespace they are ours.
             subprocess.run(["buildah", "unshare", "rm", "-rf", str(folder / "buildah")])

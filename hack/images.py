@@ -10,20 +10,20 @@ from __future__ import annotations
 import hashlib
 import json
 import os
-import platform
 import shutil
-import subprocess
 import sys
 import tempfile
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 from e2e.cluster.progress import step
-from hack.builders import DEBIAN, GLIBC_MINOR, JAVA, PYTHON, Base, Builder, find_builder
-from hack.cache import ROOT, cached_folder, locked
+from hack.builders import JAVA, PYTHON, Base, Builder, find_builder
+from hack.cache import ROOT, locked
 from hack.jars import broker_jars
+from hack.libraries import libraries
 from hack.supervisor import supervisor
 
 sys.path.insert(0, str(ROOT / "operator"))
@@ -32,7 +32,6 @@ from sluice import __version__
 from sluice.versions import KAFKA_VERSIONS
 
 OUTPUT = ROOT / "build" / "images"
-LOCK = ROOT / "requirements.lock"
 CODEC = ROOT / "operator" / "sluice" / "worker" / "records" / "libcodec.so"
 REPOSITORY = "localhost/sluice"
 
@@ -54,7 +53,7 @@ class Image:
 
 
 def operator_image() -> Image:
-    """The operator: locked wheels below, Sluice's sources on top.
+    """The operator: locked packages below, Sluice's sources on top.
 
     Raises:
         RuntimeError: what the replay worker needs isn't compiled.
@@ -62,12 +61,7 @@ def operator_image() -> Image:
     folder = ROOT / "operator_image"
     if not CODEC.exists():
         raise RuntimeError(f"{CODEC.relative_to(ROOT)} is missing, without which no replay runs: run `make venv`")
-    files = {
-        "requirements.lock": LOCK,
-        "wheels": _wheels(),
-        "sluice": ROOT / "operator" / "sluice",
-        "entrypoint": folder / "entrypoint",
-    }
+    files = {"libraries": libraries(), "sluice": ROOT / "operator" / "sluice", "entrypoint": folder / "entrypoint"}
     return Image(f"{REPOSITORY}/operator:{__version__}", PYTHON, folder / "Dockerfile", files, {})
 
 
@@ -80,31 +74,6 @@ def broker_image(kafka: str) -> Image:
     }
     name = f"{REPOSITORY}/broker:{__version__}-kafka-{kafka}"
     return Image(name, JAVA, folder / "Dockerfile", files, {"KAFKA_VERSION": kafka})
-
-
-def _wheels() -> Path:
-    """Wheels of ``requirements.lock`` for the image's Python and C library, each checked against its hash.
-
-    The lock file is whole, and nothing is resolved: pip would judge what packages need by the Python that runs it.
-    """
-
-    def fill(folder: Path) -> None:
-        print("fetching the operator's dependencies …", flush=True)
-        command = [sys.executable, "-m", "pip", "download", "-q", "--disable-pip-version-check", "--require-hashes"]
-        command += ["--no-deps", "--only-binary=:all:", "--python-version=3.11", "--implementation=cp"]
-        command += [*(f"--platform={name}" for name in _platforms(platform.machine())), "-r", str(LOCK)]
-        done = subprocess.run([*command, "-d", str(folder)], capture_output=True, text=True)
-        if done.returncode != 0:
-            raise RuntimeError(f"fetching the wheels of {LOCK.name} failed:\n{done.stdout}{done.stderr}")
-
-    return cached_folder("wheels-3.11", hashlib.sha256(LOCK.read_bytes()).hexdigest(), fill)
-
-
-def _platforms(machine: str) -> list[str]:
-    """What a wheel may be built for, the best first: this machine's C library may be newer than the image's."""
-    processor = machine.replace("arm64", "aarch64")
-    newest = [f"manylinux_2_{minor}_{processor}" for minor in range(GLIBC_MINOR, 16, -1)]
-    return [*newest, f"manylinux2014_{processor}"]
 
 
 def _contents(path: Path) -> Iterable[tuple[str, Path]]:
@@ -124,7 +93,7 @@ def inputs_hash(image: Image, builder: str) -> str:
     def add(*words: str) -> None:
         digest.update("\0".join(words).encode() + b"\n")
 
-    add(image.name, builder, DEBIAN, image.base.name, *image.base.packages, json.dumps(image.arguments, sort_keys=True))
+    add(image.name, builder, image.base.edition, json.dumps(image.arguments, sort_keys=True))
     for name, path in {"Dockerfile": image.dockerfile, **image.files}.items():
         for relative, file in _contents(path):
             executable = str(bool(file.stat().st_mode & 0o100))
@@ -164,7 +133,7 @@ def ensure(image: Image, builder: Builder) -> dict[str, str]:
     else:
         stamp.unlink(missing_ok=True)
         with step(f"building {image.name} with {builder.name}"):
-            with tempfile.TemporaryDirectory(prefix=".context-", dir=OUTPUT) as context:
+            with tempfile.TemporaryDirectory(prefix=f".context-{image.base.name}-", dir=OUTPUT) as context:
                 _make_context(image, Path(context))
                 builder.build(image.name, image.base, image.dockerfile, Path(context), image.arguments)
             half = image.archive.with_suffix(".half")
@@ -176,6 +145,20 @@ def ensure(image: Image, builder: Builder) -> dict[str, str]:
     return {"name": image.name, "archive": str(image.archive.relative_to(ROOT)), "inputs": inputs}
 
 
+def build_on(base: Base, builder: Builder, recipes: Iterable[Callable[[], Image]]) -> list[dict[str, str]]:
+    """`ensure` images of one base in turn; builds on another base may run meanwhile, also in another process."""
+    OUTPUT.mkdir(parents=True, exist_ok=True)
+    with locked(f"images-{base.name}"), ThreadPoolExecutor(1) as beside:
+        # What a killed run left: with the lock held, nobody's build is disturbed.
+        for context in OUTPUT.glob(f".context-{base.name}-*"):
+            shutil.rmtree(context, ignore_errors=True)
+        builder.sweep(base)
+        prepared = beside.submit(builder.prepare, base)
+        images = [recipe() for recipe in recipes]  # they fetch and compile what goes into the images
+        prepared.result()
+        return [ensure(image, builder) for image in images]
+
+
 def main(arguments: list[str]) -> int:
     """Build what ``arguments`` name."""
     brokers = {f"broker:{version}": version for version in KAFKA_VERSIONS}
@@ -184,41 +167,29 @@ def main(arguments: list[str]) -> int:
         there = ", ".join(("operator", "broker", *brokers))
         print(f"unknown image {', '.join(sorted(unknown))}: there are {there}", file=sys.stderr)
         return 2
-    OUTPUT.mkdir(parents=True, exist_ok=True)
+    recipes: dict[Base, list[Callable[[], Image]]] = {
+        JAVA: [partial(broker_image, version) for name, version in brokers.items() if wanted & {"broker", name}],
+        PYTHON: [operator_image] if "operator" in wanted else [],
+    }
     try:
-        with locked("images"), ThreadPoolExecutor(3) as beside:
-            builder = find_builder()
-            _sweep(builder)
-            versions = [version for name, version in brokers.items() if wanted & {"broker", name}]
-            bases = [beside.submit(builder.prepare, JAVA)] if versions else []
-            bases += [beside.submit(builder.prepare, PYTHON)] if "operator" in wanted else []
-            # Brokers take turns, since they share a base. The operator is built beside them.
-            of_brokers = beside.submit(lambda: [ensure(broker_image(version), builder) for version in versions])
-            lines = [ensure(operator_image(), builder)] if "operator" in wanted else []
-            for base in bases:
-                base.result()
-            lines += of_brokers.result()
-            _write_list({line["name"]: line for line in lines})
+        builder = find_builder()
+        with ThreadPoolExecutor() as beside:
+            runs = [beside.submit(build_on, base, builder, made) for base, made in recipes.items() if made]
+        _write_list({line["name"]: line for run in runs for line in run.result()})
     except RuntimeError as error:
         print(f"images: {error}", file=sys.stderr)
         return 1
     return 0
 
 
-def _sweep(builder: Builder) -> None:
-    """Remove what a killed run left; with the lock held, nobody's build is disturbed."""
-    for context in OUTPUT.glob(".context-*"):
-        shutil.rmtree(context, ignore_errors=True)
-    builder.sweep()
-
-
 def _write_list(built: dict[str, dict[str, str]]) -> None:
     target = OUTPUT / "images.json"
-    known = {line["name"]: line for line in json.loads(target.read_text())} if target.exists() else {}
-    lines = [line for line in (known | built).values() if (ROOT / line["archive"]).exists()]
-    half = target.with_suffix(".half")
-    half.write_text(json.dumps(lines, indent=2) + "\n")
-    half.rename(target)
+    with locked("images"):
+        known = {line["name"]: line for line in json.loads(target.read_text())} if target.exists() else {}
+        lines = [line for line in (known | built).values() if (ROOT / line["archive"]).exists()]
+        half = target.with_suffix(".half")
+        half.write_text(json.dumps(lines, indent=2) + "\n")
+        half.rename(target)
 
 
 if __name__ == "__main__":

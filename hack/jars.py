@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import os
 import shutil
 import subprocess
 from pathlib import Path
@@ -56,6 +57,8 @@ def _resolve(pom: Path, wanted: str, version: str, folder: Path) -> None:
     print(f"resolving {wanted} and what it needs (some 40 MB) …", flush=True)
     command = ["mvn", "-q", "-B", "-f", str(pom), f"-Dkafka.version={version}", "dependency:copy-dependencies"]
     command += ["-DincludeScope=runtime", f"-DoutputDirectory={folder}"]
-    done = subprocess.run(command, capture_output=True, text=True)
+    # A run of seconds doesn't gain what the JVM's second compiler costs.
+    options = f"-XX:TieredStopAtLevel=1 {os.environ.get('MAVEN_OPTS', '')}"
+    done = subprocess.run(command, env={**os.environ, "MAVEN_OPTS": options}, capture_output=True, text=True)
     if done.returncode != 0 or not (folder / wanted).exists():
         raise RuntimeError(f"`{' '.join(command)}` failed:\n{done.stdout[-4000:]}{done.stderr[-4000:]}")

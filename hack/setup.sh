@@ -88,6 +88,8 @@ find_python() {
     done
 }
 
+install_by_uv() { hack/uv-install.sh "$venv/bin/python" "$@"; }
+
 python() {
     codec=operator/sluice/worker/records/codec.c library=operator/sluice/worker/records/libcodec.so
     stamp=$(cat hack/uv.lock requirements-dev.lock pyproject.toml setup.py $codec | sha256sum | cut -d ' ' -f 1)
@@ -109,16 +111,11 @@ python() {
     echo "setup: making the Python environment $venv from requirements-dev.lock"
     # One whose making was killed has a Python without pip.
     "$venv/bin/python" -m pip --version >/dev/null 2>&1 || "$program" -m venv --clear "$venv"
-    # uv needs a tenth of pip's time for the rest, and is told of pip's registry, if one is set.
+    # uv needs a tenth of pip's time for the rest.
     "$venv/bin/python" -m pip install -q --disable-pip-version-check --require-hashes -r hack/uv.lock
-    index=$("$venv/bin/python" -m pip config get global.index-url 2>/dev/null || true)
-    index=${PIP_INDEX_URL:-$index}
-    [ -z "$index" ] || export UV_DEFAULT_INDEX="${UV_DEFAULT_INDEX:-$index}"
-    cache=${SLUICE_CACHE:-$HOME/.cache/sluice}
-    export UV_CACHE_DIR="$cache/uv" ZIG_GLOBAL_CACHE_DIR="$cache/zig" ZIG_LOCAL_CACHE_DIR="$cache/zig"
-    "$venv/bin/uv" pip install -q --python "$venv/bin/python" --require-hashes -r requirements-dev.lock
+    install_by_uv --require-hashes -r requirements-dev.lock
     # With the locked setuptools and compiler, rather than with whatever is the newest today.
-    "$venv/bin/uv" pip install -q --python "$venv/bin/python" --no-deps --no-build-isolation -e .
+    install_by_uv --no-deps --no-build-isolation -e .
     echo "$stamp" >"$venv/.stamp"
 }
 

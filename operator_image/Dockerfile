@@ -1,18 +1,15 @@
-# The operator, which is also the replay worker. Wheels are fetched beforehand with their hashes (hack/images): no network here.
+# The operator, which is also the replay worker. Its packages are checked against their hashes and unpacked beforehand
+# (hack/libraries.py): no network here.
 ARG BASE=python:3.11-slim-bookworm
-FROM ${BASE} AS dependencies
-COPY requirements.lock /tmp/requirements.lock
-COPY wheels/ /tmp/wheels/
-RUN python3 -m venv /opt/sluice \
-    && /opt/sluice/bin/pip install --no-cache-dir --no-index --find-links /tmp/wheels --require-hashes -r /tmp/requirements.lock \
-    && /opt/sluice/bin/pip uninstall -y pip setuptools
-
 FROM ${BASE}
-COPY --from=dependencies /opt/sluice /opt/sluice
+COPY libraries/ /opt/sluice/lib/python3.11/site-packages/
+# The root file system is read-only at run time: what Python would write there is made now. Packages' tests and the
+# Kubernetes client's models aren't worth it.
+RUN python3 -m venv --without-pip /opt/sluice \
+    && /opt/sluice/bin/python -m compileall -q -x '/tests/|/client/models/v' /opt/sluice/lib/python3.11/site-packages
 # Last, so that a change of the sources makes only this layer anew.
 COPY sluice/ /opt/sluice/lib/python3.11/site-packages/sluice/
 COPY entrypoint /opt/sluice/bin/sluice
-# The root file system is read-only at run time: what Python would write there is made now.
 RUN /opt/sluice/bin/python -m compileall -q /opt/sluice/lib/python3.11/site-packages/sluice
 LABEL org.opencontainers.image.title="Sluice operator" \
       org.opencontainers.image.licenses="Apache-2.0"

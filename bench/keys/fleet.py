@@ -24,7 +24,7 @@ from e2e.support.environment import load_command, run
 from e2e.support.kubectl import Body
 from e2e.support.waiting import wait_until
 from hack import builders, images
-from hack.cache import cached_folder, locked
+from hack.cache import cached_folder
 
 RATE: Final = 35
 """Records a second of each client."""
@@ -44,8 +44,7 @@ def client_image() -> str:
     here = Path(__file__).parent
     files = {"wheels": cached_folder("wheels-bench-client", wanted, fetch), "client.py": here / "client.py"}
     image = images.Image(f"{images.REPOSITORY}/bench-client:1", builders.PYTHON, here / "Dockerfile", files, {})
-    with locked("images"):
-        images.ensure(image, builders.find_builder())
+    images.build_on(image.base, builders.find_builder(), [lambda: image])
     run(load_command(image.archive))
     return image.name
 

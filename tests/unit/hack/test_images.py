@@ -4,16 +4,20 @@ from __future__ import annotations
 
 import os
 import resource
+import subprocess
+import sys
 from collections.abc import Mapping
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from hack import images
-from hack.builders import PYTHON, Base, Docker, modest_limits
-from hack.cache import cached_folder, cached_state
+from hack.builders import JAVA, PYTHON, Base, Docker, modest_limits
+from hack.cache import cached_folder, cached_state, locked
 from hack.clean import removable
 from hack.images import Image, ensure, inputs_hash
+from hack.libraries import LEFT_OUT
 
 
 class Recorder:
@@ -23,10 +27,13 @@ class Recorder:
 
     def __init__(self) -> None:
         self.built: list[list[str]] = []
-        self.swept = 0
+        self.swept: list[Base] = []
 
-    def sweep(self) -> None:
-        self.swept += 1
+    def sweep(self, base: Base) -> None:
+        self.swept.append(base)
+
+    def prepare(self, base: Base) -> None:
+        pass
 
     def build(self, tag: str, base: Base, dockerfile: Path, context: Path, arguments: Mapping[str, str]) -> None:
         self.built.append(sorted(str(file.relative_to(context)) for file in context.rglob("*") if file.is_file()))
@@ -39,6 +46,7 @@ class Recorder:
 def image(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Image:
     monkeypatch.setattr(images, "OUTPUT", tmp_path / "build")
     monkeypatch.setattr(images, "ROOT", tmp_path)
+    monkeypatch.setenv("SLUICE_CACHE", str(tmp_path / "cache"))
     images.OUTPUT.mkdir()
     sources = tmp_path / "sources"
     (sources / "__pycache__").mkdir(parents=True)
@@ -162,12 +170,38 @@ def test_what_a_killed_run_left_in_the_cache_goes_with_the_next(
     assert {path.name for path in tmp_path.iterdir()} == {"jars", ".jars.lock", ".jars-2.work-running"}
 
 
-def test_what_a_killed_build_left_is_removed_before_the_next(image: Image) -> None:
+def test_what_a_killed_build_left_goes_and_a_build_on_another_base_is_not_disturbed(image: Image) -> None:
     builder = Recorder()
-    (images.OUTPUT / ".context-killed" / "wheels").mkdir(parents=True)
-    images._sweep(builder)
-    assert list(images.OUTPUT.iterdir()) == []
-    assert builder.swept == 1
+    killed, running = (images.OUTPUT / f".context-{base.name}-x" for base in (PYTHON, JAVA))
+    (killed / "libraries").mkdir(parents=True)
+    running.mkdir()
+    with locked(f"images-{JAVA.name}"):
+        images.build_on(PYTHON, builder, [lambda: image])
+    assert list(images.OUTPUT.glob(".context-*")) == [running]
+    assert builder.swept == [PYTHON]
+    assert image.archive.exists()
+
+
+def test_a_base_with_other_packages_is_not_taken_for_the_one_in_the_cache(image: Image) -> None:
+    other = replace(PYTHON, packages=(*PYTHON.packages, "curl"))
+    assert other.edition != PYTHON.edition
+    assert inputs_hash(replace(image, base=other), "recorder") != inputs_hash(image, "recorder")
+
+
+WHOLE_PACKAGE = """
+import importlib, pkgutil, sys, sluice
+for module in pkgutil.walk_packages(sluice.__path__, "sluice."):
+    if not module.name.endswith(("__main__", "libcodec")):
+        importlib.import_module(module.name)
+print(*sys.modules)
+"""
+
+
+def test_no_module_of_sluice_imports_what_is_left_out_of_the_operators_image() -> None:
+    done = subprocess.run([sys.executable, "-c", WHOLE_PACKAGE], capture_output=True, text=True, check=True)
+    imported = set(done.stdout.split())
+    assert {"sluice.handlers.process", "sluice.cli.kubernetes", "kubernetes.aio.client"} <= imported
+    assert imported.isdisjoint(LEFT_OUT)
 
 
 @pytest.mark.parametrize(
