@@ -16,6 +16,7 @@ from sluice.plan.importing.owners import owner_of
 from sluice.plan.importing.temporary import as_in_a_window, is_of_an_erasure
 from sluice.plan.kafka_types import SHARE, AclBinding
 from sluice.plan.ownership import has_in_kafka, name_in_kafka
+from sluice.plan.tenant.limits import folded
 from sluice.plan.text import count, some
 from sluice.plan.topic.changes import is_reserved
 from sluice.plan.user.acl_names import problems_of
@@ -76,11 +77,7 @@ class Importer:
     def _tenants(self) -> None:
         """Name the manifests that would take names of a tenant into the cluster's namespace."""
         for prefix, tenant in sorted(self._inventory.tenants.items()):
-            names = [
-                f"{body['kind']} {name}"
-                for body in self.made.manifests
-                if (name := name_in_kafka(body)).startswith(prefix)
-            ]
+            names = [f"{body['kind']} {name_in_kafka(body)}" for body in self.made.manifests if _is_under(prefix, body)]
             if names and tenant != self._namespace:
                 self.made.of_tenants.append(
                     f"{some(names)}: the prefix {prefix!r} belongs to namespace {tenant}, whose own objects would"
@@ -300,3 +297,9 @@ def _undeclarable(key: str, value: str | None, topic: TopicFacts) -> str | None:
     # Without spec.replicas, the API server takes the default to be their number.
     replicas = topic.replicas[0] if len(topic.replicas) == 1 else min(*topic.replicas, DEFAULT_REPLICAS)
     return undeclarable(key, value, replicas)
+
+
+def _is_under(prefix: str, body: Body) -> bool:
+    """Whether a manifest takes a name of a tenant's, as `Limits` judges it."""
+    name = name_in_kafka(body)
+    return folded(name).startswith(folded(prefix)) if body["kind"] == "Topic" else name.startswith(prefix)

@@ -63,3 +63,11 @@ def test_the_report_says_which_names_are_a_tenants() -> None:
     told = "\n".join(report(imported(), ""))
     assert "Topic shop.orders, User shop.app: the prefix 'shop.' belongs to namespace shop" in told
     assert "plain" not in told
+
+
+def test_a_topic_that_kafka_confuses_with_a_tenants_is_named_and_such_a_user_is_not() -> None:
+    taken = Inventory(
+        cluster_id="id", topics={"shop_a": topic()}, acls=(acl("User:shop_a"),), tenants={"shop.": "shop"}
+    )
+    (note,) = Importer(taken, "shared", "data", []).run().of_tenants
+    assert note.startswith("Topic shop_a: the prefix 'shop.' belongs to namespace shop")
