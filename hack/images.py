@@ -20,6 +20,7 @@ from functools import partial
 from pathlib import Path
 
 from e2e.cluster.progress import step
+from e2e.cluster.state import ClusterError
 from hack.builders import JAVA, PYTHON, Base, Builder, find_builder
 from hack.cache import ROOT, locked
 from hack.jars import broker_jars
@@ -176,7 +177,7 @@ def main(arguments: list[str]) -> int:
         with ThreadPoolExecutor() as beside:
             runs = [beside.submit(build_on, base, builder, made) for base, made in recipes.items() if made]
         _write_list({line["name"]: line for run in runs for line in run.result()})
-    except RuntimeError as error:
+    except (RuntimeError, ClusterError) as error:
         print(f"images: {error}", file=sys.stderr)
         return 1
     return 0

@@ -26,6 +26,8 @@ def libraries() -> Path:
         command = [str(ROOT / "hack" / "uv-install.sh"), sys.executable, "--target", str(folder), "-r", str(LOCK)]
         # The lock file is whole, so nothing is resolved.
         command += ["--require-hashes", "--no-deps", "--only-binary=:all:", "--python-version=3.11"]
+        # uv links .venv to its cache, so a file that was edited in .venv would come from there unchecked.
+        command += ["--no-cache"]
         run([*command, f"--python-platform={processor}-manylinux_2_{GLIBC_MINOR}"], f"unpacking {LOCK.name}")
         # The scripts in bin name this machine's Python.
         for unused in ("bin", *(name.replace(".", "/") for name in LEFT_OUT)):

@@ -1,6 +1,6 @@
 #!/bin/sh
 # `hack/uv-install.sh PYTHON ARGUMENTS` runs `uv pip install ARGUMENTS` by the uv of that Python's environment. It uses
-# pip's registry, if one is set, and the project's cache: the operator's image gets the files that `make setup` fetched.
+# pip's registry, if one is set, and the project's cache.
 set -eu
 python=$1
 shift

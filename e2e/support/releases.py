@@ -51,7 +51,7 @@ def is_known(commit: str) -> bool:
 
 
 def release(commit: str) -> Release:
-    """The release of a commit. Most layers of its image are those of today's, so that it is built soon."""
+    """The release of a commit. Its image is built by its own tools, which takes minutes the first time."""
     folder, version = ROOT / "build" / "releases" / commit, f"0.1.0-{commit}"
     with locked(f"release-{commit}"):
         if not (folder / ".whole").exists():
