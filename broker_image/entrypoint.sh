@@ -3,6 +3,9 @@
 # the operator has written that down in the identity (a mounted Secret). README.md has the contract.
 # -f: options of java are words and not file names, whatever characters they have.
 set -euf
+# The kernel drops a signal that process 1 has no handler for. A format that has begun is finished first.
+stopping=false
+trap 'stopping=true' TERM
 
 home=${KAFKA_HOME:-/opt/kafka}
 properties=${KAFKA_PROPERTIES:-/etc/kafka/config/server.properties}
@@ -21,6 +24,10 @@ refuse() {
     [ ! -w "$last_words" ] || echo "refused to start: $*" >"$last_words"
     exit 1
 }
+hand_over() {
+    [ "$stopping" = false ] || { say "asked to stop before Kafka started"; exit 143; }
+    exec "$home/bin/supervisor" "$@"
+}
 property() { sed -n "s/^$1=//p" "$2" | tail -n 1 | tr -d '\r'; }
 word() { tr -d ' \n\r' <"$identity/$1"; }
 
@@ -36,7 +43,7 @@ configured=$(property node.id "$properties")
 [ "$configured" = "$NODE_ID" ] || refuse "NODE_ID is $NODE_ID, but $properties says node.id=$configured"
 
 # A disk that is full or can't be written is waited for, by the supervisor in this place, which then comes back here.
-[ "${1:-}" = disk-works ] || exec "$home/bin/supervisor" --with-disk "${data%/*}" /bin/sh "$0" disk-works
+[ "${1:-}" = disk-works ] || hand_over --with-disk "${data%/*}" /bin/sh "$0" disk-works
 
 format() {
     # A killed format leaves only what it wrote before meta.properties, which it writes last. Anything else that lies
@@ -95,7 +102,7 @@ say "starting Kafka node $NODE_ID ($PROCESS_ROLES) of cluster $cluster_id"
 # The supervisor takes this process over: it is PID 1, and passes SIGTERM on, at which Kafka hands its leaderships over
 # before it ends. A broker that dies otherwise is fenced by its last will.
 # shellcheck disable=SC2086
-exec "$home/bin/supervisor" "$properties" java ${archived:-} ${KAFKA_HEAP_OPTS:--Xms512m -Xmx512m} \
+hand_over "$properties" java ${archived:-} ${KAFKA_HEAP_OPTS:--Xms512m -Xmx512m} \
     -server -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35 -XX:+ExplicitGCInvokesConcurrent \
     -XX:+ExitOnOutOfMemoryError -Djava.awt.headless=true \
     "-Djava.security.properties=$home/config/java.security" \

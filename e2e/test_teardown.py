@@ -11,6 +11,7 @@ from e2e.support import objects
 from e2e.support.cluster import KafkaCluster, numbered
 from e2e.support.environment import Environment
 from e2e.support.kubectl import Body, Kubectl
+from e2e.support.waiting import wait_until
 
 LIMIT = 60.0
 """Seconds in which a namespace with everything in it must be gone."""
@@ -48,10 +49,19 @@ def test_a_namespace_with_everything_in_it_goes_within_a_minute(
     if state == "dead":
         _kill_kafka_for_good(space)
     begun = time.monotonic()
-    environment.kubectl.delete("namespace", space.namespace, timeout=LIMIT * 2)
+    last_seen: dict[str, int] = {}
+
+    def pods_are_gone() -> bool:
+        names = [pod["metadata"]["name"] for pod in space.list("pods")]
+        last_seen.update(dict.fromkeys(names, round(time.monotonic() - begun)))
+        return not names
+
+    environment.kubectl.run("delete", "namespace", space.namespace, "--wait=false")
+    wait_until(pods_are_gone, "the pods to end", every=2)
+    environment.kubectl.wait_gone("namespace", space.namespace)
     took = time.monotonic() - begun
     print(f"gone after {took:.0f} s")
-    assert took <= LIMIT
+    assert took <= LIMIT, f"second at which each pod was last seen: {last_seen}"
 
 
 def _kill_kafka_for_good(space: Kubectl) -> None:

@@ -46,6 +46,9 @@ if TYPE_CHECKING:
 log = logging.getLogger(__name__)
 
 TERMINATION_LOG: Final = Path("/dev/termination-log")
+STOP_SECONDS: Final = 20.0
+"""Time for the last commit after SIGTERM. Kubernetes would kill the worker after 30 s, which can use up a try."""
+_STOP_SIGNALS: Final = (signal.SIGTERM, signal.SIGINT)
 
 
 def connection_settings(access: Access, credentials: Path) -> ConnectionSettings:
@@ -160,9 +163,30 @@ class Worker:
 
 async def _run(worker: Worker) -> Counts | None:
     loop = asyncio.get_running_loop()
-    for number in (signal.SIGTERM, signal.SIGINT):
-        loop.add_signal_handler(number, worker.stop)
-    return await worker.run()
+    patience = asyncio.timeout(None)
+
+    def stop() -> None:
+        worker.stop()
+        if patience.when() is None:
+            patience.reschedule(loop.time() + STOP_SECONDS)
+
+    try:
+        async with patience:
+            for number in _STOP_SIGNALS:
+                loop.add_signal_handler(number, stop)
+            return await worker.run()
+    except TimeoutError:
+        if not patience.expired():
+            raise
+        log.warning(
+            "stopping without a last commit: Kafka didn't answer in %.0f s. If a transaction is open, readers of the "
+            "target wait until the next worker or its timeout aborts it",
+            STOP_SECONDS,
+        )
+        return None
+    finally:
+        for number in _STOP_SIGNALS:
+            loop.add_signal_handler(number, worker.stop)  # the timeout can't be moved any more
 
 
 def main(plan: Path, credentials: Path, shard: int, pace: Path | None = None, plan_digest: str | None = None) -> int:

@@ -1,0 +1,41 @@
+"""A worker that is asked to stop."""
+
+from __future__ import annotations
+
+import json
+import os
+import signal
+import socket
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+
+from sluice.worker import process
+from sluice.worker.assignment import Access, Assignment, Slice, TopicRoute
+from sluice.worker.errors import ExitCode
+
+
+def test_it_stops_in_time_though_kafka_doesnt_answer(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture, caplog: pytest.LogCaptureFixture
+) -> None:
+    monkeypatch.setattr(process, "STOP_SECONDS", 0.05)
+    monkeypatch.setattr(process, "TERMINATION_LOG", tmp_path / "absent")
+    with socket.create_server(("127.0.0.1", 0)) as silent, ThreadPoolExecutor() as beside:
+        silent.settimeout(30)
+        access = Access((f"127.0.0.1:{silent.getsockname()[1]}",))
+        route = TopicRoute("s", "id-s", "t", "id-t", "s", 1000)
+        plan = Assignment("job", access, access, "g", "g", (route,), (Slice(0, 0, 0, 10, 0),))
+        (tmp_path / "plan.json").write_text(plan.to_json())
+
+        def stop_when_connected() -> socket.socket:
+            connection, _ = silent.accept()
+            os.kill(os.getpid(), signal.SIGTERM)
+            return connection
+
+        stopping = beside.submit(stop_when_connected)
+        code = process.main(tmp_path / "plan.json", tmp_path, 0)
+        stopping.result().close()
+    assert code == ExitCode.STOPPED
+    assert json.loads(capsys.readouterr().out) == {"result": "stopped", "code": "STOPPED"}
+    assert "stopping without a last commit: Kafka didn't answer" in caplog.text
