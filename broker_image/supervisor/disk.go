@@ -153,6 +153,9 @@ func startWithDisk(folder string, command []string) {
 		case <-time.After(lookAgain):
 		}
 	}
-	signal.Reset()
+	signal.Stop(signals)
+	if len(signals) > 0 { // it came while the disk was examined, and the command wouldn't hear of it
+		os.Exit(exitTerminated)
+	}
 	fail("%s can't be started: %v", command[0], syscall.Exec(command[0], command, os.Environ()))
 }

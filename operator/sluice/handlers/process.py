@@ -22,7 +22,10 @@ _LOG = logging.getLogger(__name__)
 
 
 def run(operator_type: type[Operator] = Operator) -> int:
-    """Run until SIGTERM or SIGINT; returns the exit code: 0 if asked to stop, 1 after a failure, 2 for bad settings."""
+    """Run until SIGTERM or SIGINT; returns the exit code: 0 if asked to stop, 1 after a failure, 2 for bad settings.
+
+    Until kopf has set its signal handlers, the image's entrypoint answers SIGTERM, with the exit code 15.
+    """
     try:
         settings = Settings.from_environment()
     except ValueError as error:

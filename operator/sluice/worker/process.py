@@ -3,7 +3,7 @@
 It needs Kafka and two folders of files, and no right in Kubernetes. The last line on stdout, also written to the
 container's termination log, is JSON: ``{"result": "done", "records": …, "bytes": …,
 "filtered": …, "superseded": …, "present": …, "invalid": …, "seconds": …}``, or ``"result": "failed"`` with
-``"code"`` and the sentence in ``"error"``.
+``"code"`` and the sentence in ``"error"``. A worker that is stopped while it imports writes none.
 """
 
 from __future__ import annotations
@@ -48,7 +48,6 @@ log = logging.getLogger(__name__)
 TERMINATION_LOG: Final = Path("/dev/termination-log")
 STOP_SECONDS: Final = 20.0
 """Time for the last commit after SIGTERM. Kubernetes would kill the worker after 30 s, which can use up a try."""
-_STOP_SIGNALS: Final = (signal.SIGTERM, signal.SIGINT)
 
 
 def connection_settings(access: Access, credentials: Path) -> ConnectionSettings:
@@ -164,15 +163,16 @@ class Worker:
 async def _run(worker: Worker) -> Counts | None:
     loop = asyncio.get_running_loop()
     patience = asyncio.timeout(None)
+    running = True
 
     def stop() -> None:
         worker.stop()
-        if patience.when() is None:
+        if running and patience.when() is None:
             patience.reschedule(loop.time() + STOP_SECONDS)
 
     try:
         async with patience:
-            for number in _STOP_SIGNALS:
+            for number in (signal.SIGTERM, signal.SIGINT):
                 loop.add_signal_handler(number, stop)
             return await worker.run()
     except TimeoutError:
@@ -185,8 +185,7 @@ async def _run(worker: Worker) -> Counts | None:
         )
         return None
     finally:
-        for number in _STOP_SIGNALS:
-            loop.add_signal_handler(number, worker.stop)  # the timeout can't be moved any more
+        running = False
 
 
 def main(plan: Path, credentials: Path, shard: int, pace: Path | None = None, plan_digest: str | None = None) -> int:

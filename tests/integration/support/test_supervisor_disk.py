@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import signal
 from pathlib import Path
 
 from e2e.support.waiting import wait_until
@@ -59,3 +60,15 @@ def test_told_to_stop_while_it_waits_for_its_disk_it_ends_and_says_again_why(
     waiting.stop()
     assert waiting.exit_code == 143
     assert termination_message.read_text().startswith("disk unwritable: ")
+
+
+def test_told_to_stop_while_it_looks_at_a_good_disk_it_doesnt_start_kafka(tmp_path: Path, scratch: Path) -> None:
+    volume = tmp_path / "volume"
+    volume.mkdir()
+    slow = scratch / "sluice-disk.json"
+    os.mkfifo(slow)  # it waits here after it has written to the disk
+    process = with_disk(volume)
+    with slow.open("w"):
+        os.kill(process.pid, signal.SIGTERM)
+    process.wait()
+    assert "Kafka starts" not in process.tail()
