@@ -4,7 +4,7 @@
 to read is in ``artifacts/<test>/``.
 
 They mostly wait, so that groups run side by side, three at a time, on the one Kubernetes: modules of the three-node
-cluster, of the one-node cluster, and each that needs neither. What changes the operator's installation is alone.
+cluster, of the one-node cluster, and each that needs neither. Those marked ``alone`` run alone.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ GROUPS = {
 
 def pytest_configure(config: pytest.Config) -> None:
     """Say what the marks are."""
-    config.addinivalue_line("markers", f"{ALONE}: installs, removes or restricts the operator; runs alone")
+    config.addinivalue_line("markers", f"{ALONE}: changes the operator's installation, or checks a promised time")
 
 
 def group_of(module: str) -> str:

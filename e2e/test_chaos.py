@@ -17,7 +17,7 @@ SECONDS = 60.0
 """No round of faults begins after that."""
 
 # The operator and the API server are among the victims.
-pytestmark = pytest.mark.changes_operator
+pytestmark = pytest.mark.alone
 
 
 def test_no_acknowledged_record_is_lost_doubled_or_disordered_whatever_fails(trio: KafkaCluster) -> None:

@@ -15,7 +15,7 @@ from e2e.support.waiting import PATIENCE
 from tests.support.certificates import issuer_among
 
 
-@pytest.mark.changes_operator
+@pytest.mark.alone
 def test_keys_are_replaced_under_traffic_without_a_restart(environment: Environment, space: Kubectl) -> None:
     pools = [objects.pool("nodes", "controller", "broker"), objects.pool("more", "broker")]
     space.apply(

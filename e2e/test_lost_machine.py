@@ -18,7 +18,7 @@ from e2e.support.quorum import until_replaced, voters
 from e2e.support.traffic import Traffic, lost_or_disordered
 
 # Whatever else is on the machine is gone, too.
-pytestmark = pytest.mark.changes_operator
+pytestmark = pytest.mark.alone
 
 DELETED, OFF = "deleted", "out-of-service"
 """What somebody says of the machine, by way of its Node object."""

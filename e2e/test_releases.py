@@ -27,7 +27,7 @@ from e2e.support.releases import FIRST, Release, is_known, release
 from e2e.support.replays import completed, copied, workers
 from e2e.support.waiting import wait_until
 
-pytestmark = pytest.mark.changes_operator
+pytestmark = pytest.mark.alone
 
 OWN: Final = {"name": "shop"}
 RECORDS: Final = 6_000

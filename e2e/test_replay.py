@@ -37,7 +37,7 @@ def test_a_range_of_time_is_copied_and_nothing_else(solo: KafkaCluster, space: K
     check(by_partition(solo.read("calls-again")), by_partition(source))
 
 
-@pytest.mark.changes_operator
+@pytest.mark.alone
 def test_it_is_exactly_once_though_worker_and_operator_are_killed_and_the_worker_once_more(
     solo: KafkaCluster, space: Kubectl
 ) -> None:

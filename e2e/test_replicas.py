@@ -12,7 +12,7 @@ from e2e.support.environment import SYSTEM_NAMESPACE, Environment
 from e2e.support.kubectl import Kubectl, documents
 from e2e.support.waiting import wait_until
 
-pytestmark = pytest.mark.changes_operator
+pytestmark = pytest.mark.alone
 
 
 @pytest.fixture

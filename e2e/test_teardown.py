@@ -35,6 +35,8 @@ def _moves(body: Body | None) -> bool:
     return body is not None and (body.get("status") or {}).get("phase") in ("Running", "Completed")
 
 
+# Most of the time is Kubernetes' own waits and sweeps. Beside other scenarios, they take half as long again.
+@pytest.mark.alone
 @pytest.mark.parametrize(("state", "pools"), [("alive", APART), ("dead", TOGETHER)], ids=["alive", "dead"])
 def test_a_namespace_with_everything_in_it_goes_within_a_minute(
     state: str, pools: Sequence[Body], environment: Environment, space: Kubectl
@@ -72,7 +74,7 @@ def _kill_kafka_for_good(space: Kubectl) -> None:
         space.run("delete", "pod", pod["metadata"]["name"], "--grace-period=0", "--force", "--ignore-not-found")
 
 
-@pytest.mark.changes_operator
+@pytest.mark.alone
 def test_upgrade_uninstall_and_install_of_the_operator_lose_and_restart_nothing(
     environment: Environment, solo: KafkaCluster, space: Kubectl
 ) -> None:
@@ -98,7 +100,7 @@ def test_upgrade_uninstall_and_install_of_the_operator_lose_and_restart_nothing(
     assert len(solo.read("kept")) == 200
 
 
-@pytest.mark.changes_operator
+@pytest.mark.alone
 def test_a_namespace_goes_though_the_operator_was_uninstalled(
     environment: Environment, solo: KafkaCluster, space: Kubectl
 ) -> None:

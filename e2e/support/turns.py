@@ -15,7 +15,7 @@ import pytest
 
 from hack.cache import locked
 
-ALONE: Final = "changes_operator"
+ALONE: Final = "alone"
 """Mark of scenarios that nothing may run beside."""
 LOCK: Final = "e2e-operator"
 

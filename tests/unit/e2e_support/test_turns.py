@@ -58,7 +58,7 @@ def test_second(of_module): ...
 DESTRUCTIVE = """
 import pytest
 
-@pytest.mark.changes_operator
+@pytest.mark.alone
 def test_destructive(of_module, of_function): ...
 """
 
