@@ -65,6 +65,7 @@ def test_it_is_exactly_once_though_worker_and_operator_are_killed_and_the_worker
     check(again, orders, "2 workers and the operator killed")
 
 
+@pytest.mark.alone
 def test_revoked_credentials_stop_it_within_ten_seconds(solo: KafkaCluster, space: Kubectl) -> None:
     topics(space, solo, "parcels", "parcels-again")
     solo.produce("parcels", numbered(20_000))
