@@ -58,7 +58,7 @@ def test_a_namespace_with_everything_in_it_goes_within_a_minute(
         last_seen.update(dict.fromkeys(names, round(time.monotonic() - begun)))
         return not names
 
-    environment.kubectl.run("delete", "namespace", space.namespace, "--wait=false")
+    environment.kubectl.delete("namespace", space.namespace, wait=False)
     wait_until(pods_are_gone, "the pods to end", every=2)
     environment.kubectl.wait_gone("namespace", space.namespace)
     took = time.monotonic() - begun

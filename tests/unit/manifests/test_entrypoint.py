@@ -6,9 +6,9 @@ import subprocess
 import sys
 from pathlib import Path
 
+from hack.cache import ROOT
 from sluice.worker.errors import ExitCode
 
-ROOT = Path(__file__).resolve().parents[3]
 ENTRYPOINT = ROOT / "broker_image" / "entrypoint.sh"
 
 
