@@ -212,6 +212,9 @@ async def test_an_object_that_still_gets_its_name_is_judged_too() -> None:
     nameless = body("Topic", "x", generateName="orders-")
     del nameless["metadata"]["name"]
     judged(rig.edge, nameless, None)
+    nameless["spec"] = {**TOPIC_SPEC, "schema": {"format": "JSONSchema", "definition": "{"}}
+    with pytest.raises(kopf.AdmissionError, match="schema"):
+        judged(rig.edge, nameless, None)
 
 
 @pytest.mark.parametrize(

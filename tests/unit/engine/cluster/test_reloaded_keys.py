@@ -25,7 +25,7 @@ from sluice.engine.runtime.errors import UserError
 from sluice.kafka.handshake import shake_hands
 from sluice.kube import pki
 from sluice.kube.pki import KeyPair
-from sluice.manifests.metadata import encode
+from sluice.manifests.metadata import decode, encode
 from sluice.plan.cluster.identity import Identity
 from sluice.plan.cluster.keys.rotations import without_effect
 from tests.unit.engine.cluster.keys_fakes import CLUSTER, Rig
@@ -321,6 +321,14 @@ async def test_a_ca_that_is_renewed_with_the_same_key_takes_over(secret: str, re
     for version in sorted((signed_again(own, serial) for serial in (1, 2)), reverse=reverse):
         rig.put(secret, ca_crt=version, ca_key=own.key_pem)
         await rig.settle()
+        of_nodes = {
+            CAS[0]: [files["cluster-ca.pem"] for files in rig.loaded.values()],
+            CAS[1]: [files["clients-ca.pem"] for files in rig.loaded.values()],
+            CAS[2]: [decode(body)["cluster-ca.pem"] for body in rig.started.values()],
+        }
+        assert [version in trusted for trusted in of_nodes[secret]] == [True, True]
+        if issuer := {CAS[0]: "demo-cluster-issuer", CAS[1]: "demo-clients-issuer"}.get(secret):
+            assert rig.api.secret(issuer)["ca.crt"] == version
 
 
 def signed_again(authority: KeyPair, serial: int) -> str:
