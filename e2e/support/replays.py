@@ -8,12 +8,14 @@ from typing import Final
 from cryptography import x509
 
 from e2e.support import kafka, objects
-from e2e.support.cluster import KafkaCluster
+from e2e.support.cluster import KafkaCluster, numbered
 from e2e.support.kubectl import Body, Kubectl, condition
 from e2e.support.waiting import PATIENCE
 
 PARTITIONS: Final = 4
 """Of each topic."""
+SLOW_RECORDS: Final = 20_000
+"""Of a slow replay, which copies 100 a second."""
 _FINISHED: Final = ("Completed", "AlreadyCompleted", "Cancelled", "Failed", "Refused")
 
 
@@ -22,6 +24,18 @@ def topics(space: Kubectl, cluster: KafkaCluster, *names: str) -> None:
     space.apply([objects.topic(name, cluster.reference, partitions=PARTITIONS) for name in names])
     for name in names:
         space.wait_ready("topic", name)
+
+
+def begin_slow_replay(space: Kubectl, cluster: KafkaCluster, name: str, source: str) -> str:
+    """Replay a new topic to ``<source>-again``, and wait for the first records; the name of its workers' Secret."""
+    topics(space, cluster, source, f"{source}-again")
+    cluster.produce(source, numbered(SLOW_RECORDS))
+    space.apply(objects.replay(name, cluster.reference, source, f"{source}-again", pace={"recordsPerSecond": 100}))
+    space.wait("replayjob", name, lambda body: copied(body) > 0)
+    (job,) = space.list("jobs", labels={"sluice.dev/replayjob": name})
+    volumes = job["spec"]["template"]["spec"]["volumes"]
+    (secret,) = [volume["secret"]["secretName"] for volume in volumes if "secret" in volume]
+    return str(secret)
 
 
 def finished(body: Body | None) -> bool:

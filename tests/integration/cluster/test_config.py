@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from e2e.support.waiting import PATIENCE
 from sluice.api.broker_config import is_owned
 from sluice.engine.cluster.controllers import change_voters
 from sluice.kafka.admin.client import KafkaAdmin
@@ -28,7 +29,7 @@ LEFT_OUT = frozenset({"config.providers", "cordoned.log.dirs"})
 """Dynamic keys that aren't for all brokers (``cordoned.log.dirs``), or load code (``config.providers``)."""
 
 
-async def _until(holds: Callable[[], Awaitable[bool]], what: str, seconds: float = 60) -> None:
+async def _until(holds: Callable[[], Awaitable[bool]], what: str, seconds: float = PATIENCE) -> None:
     end = asyncio.get_running_loop().time() + seconds
     last = ""
     while asyncio.get_running_loop().time() < end:
@@ -132,7 +133,11 @@ async def _dynamic_keys_are_as_the_table_says(version: str, admin: KafkaAdmin) -
         return broker_config.dynamic_changes(wanted, await admin.describe_broker_defaults()) == {}
 
     await _until(settled, "nothing is left to change")
-    assert (await admin.describe_topic_configs({"orders": None}))["orders"]["min.insync.replicas"].value == "2"
+
+    async def inherited() -> bool:
+        return (await admin.describe_topic_configs({"orders": None}))["orders"]["min.insync.replicas"].value == "2"
+
+    await _until(inherited, "the topic has the new default, also on a broker that hears of it later")
 
 
 async def _nodes_tell_their_load(cluster: RunningCluster) -> None:

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from e2e.support.waiting import PATIENCE
 from sluice.engine.cluster.controllers import change_voters
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError
@@ -42,7 +43,7 @@ def voters(quorum: QuorumDescription) -> set[int]:
 async def changed(cluster: RunningCluster, admin: KafkaAdmin, *wanted: int, until: str) -> list[str]:
     """Change the voters as a reconciler does, again and again, until nothing but ``until`` is waited for."""
     done: list[str] = []
-    end, last = asyncio.get_running_loop().time() + 60, ""
+    end, last = asyncio.get_running_loop().time() + PATIENCE, ""
     while asyncio.get_running_loop().time() < end:
         try:
             running = [

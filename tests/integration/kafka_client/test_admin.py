@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections import Counter
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
@@ -17,6 +17,7 @@ from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.cluster.upgrade.feature_levels import pending
 from sluice.plan.kafka_types import NewTopic, OffsetAndTime, TopicPartition
 from sluice.versions import KAFKA_VERSIONS, METADATA_LEVELS
+from tests.integration.support.world import eventually
 from tests.support.kafka import KafkaCluster, start_cluster
 
 
@@ -33,13 +34,6 @@ async def admin(kafka: KafkaCluster) -> AsyncIterator[KafkaAdmin]:
     made = KafkaAdmin(settings(kafka))
     yield made
     await made.close()
-
-
-async def eventually(holds: Callable[[], Awaitable[bool]], seconds: float = 20.0) -> None:
-    end = time.monotonic() + seconds
-    while not await holds():
-        assert time.monotonic() < end
-        await asyncio.sleep(0.05)
 
 
 async def made_topic(admin: KafkaAdmin, name: str, partitions: int = 1) -> None:
@@ -87,13 +81,14 @@ async def test_open_transactions_are_found(admin: KafkaAdmin, kafka: KafkaCluste
             producer.produce("open", b"v", b"k", partition=0, timestamp=1_000_000 + number)
         producer.flush()
 
+    before_ms = int(time.time() * 1000)
     await asyncio.to_thread(begin)
     (state,) = (await admin.describe_producers([place]))[place]
     assert state.transaction_start == 0
     assert "open" in {found.transactional_id for found in await admin.list_transactions(["Ongoing"])}
     (known,) = await admin.open_transactions({state.producer_id})
     assert (known.transactional_id, known.partitions, known.timeout_ms) == ("open", {place}, 60_000)
-    assert 0 <= time.time() * 1000 - known.start_ms < 60_000
+    assert before_ms <= known.start_ms <= time.time() * 1000
     assert (await admin.stable_offsets([place]), await admin.latest_offsets([place])) == ({place: 0}, {place: 10})
     await asyncio.to_thread(producer.commit_transaction)
 

@@ -60,7 +60,7 @@ async def running(prober: Prober) -> AsyncIterator[None]:
         yield
     finally:
         prober.stop()
-        await asyncio.wait_for(task, 20)
+        await asyncio.wait_for(task, PATIENCE)
 
 
 @pytest.fixture(scope="module")

@@ -5,8 +5,10 @@ from __future__ import annotations
 import asyncio
 import csv
 import io
+import re
 import time
 from collections.abc import AsyncIterator, Iterator
+from itertools import pairwise
 from pathlib import Path
 from typing import Any, Final
 
@@ -14,11 +16,12 @@ import pytest
 import yaml
 from confluent_kafka import KafkaError, Message, Producer
 
+from e2e.support.waiting import PATIENCE
 from sluice.engine.runtime.errors import UserError
 from sluice.plan.kafka_types import TopicPartition
 from tests.integration.external.test_import import sluice
 from tests.integration.support.guides import text_of
-from tests.integration.support.world import CLUSTER, World, world
+from tests.integration.support.world import CLUSTER, World, eventually, world
 from tests.support.docs import blocks
 from tests.support.kafka import KafkaCluster, start_cluster
 
@@ -27,6 +30,7 @@ QUICK: Final = {
     "log.segment.delete.delay.ms": "500",
     "log.initial.task.delay.ms": "100",
 }
+CHECK: Final = int(QUICK["log.retention.check.interval.ms"]) / 1000
 AT_MOST: Final = 10.0
 AT_LEAST: Final = 5.0
 CLASSES: Final = [
@@ -60,14 +64,16 @@ class Writer:
         self._producer = Producer({"bootstrap.servers": kafka.bootstrap, "linger.ms": 0})
         self._topic = topic
         self.written: dict[int, float] = {}
+        self.sent: list[tuple[float, float]] = []
+        """When each record was sent, and its timestamp."""
         self.errors: list[KafkaError] = []
 
     def write(self, shift: float = 0.0) -> None:
         """Write a record whose timestamp is so many seconds ahead, or back."""
-        self._producer.produce(
-            self._topic, b"value", timestamp=int((time.time() + shift) * 1000), on_delivery=self._delivered
-        )
-        assert self._producer.flush(20) == 0
+        now = time.time()
+        self.sent.append((now, now + shift))
+        self._producer.produce(self._topic, b"value", timestamp=int((now + shift) * 1000), on_delivery=self._delivered)
+        assert self._producer.flush(PATIENCE) == 0
 
     def write_for(self, seconds: float, shift: float) -> None:
         """Write all the time, every other record with a timestamp ahead."""
@@ -92,30 +98,34 @@ async def first(here: World, topic: str) -> int:
     return (await here.admin.earliest_offsets([place]))[place]
 
 
-async def test_no_record_can_be_read_after_the_ceiling_though_others_are_written_all_the_time(
+async def test_every_record_is_due_before_the_ceiling_though_others_are_written_all_the_time(
     here: World, quick: KafkaCluster
 ) -> None:
     classed = await here.apply("Topic", "people", {"replicas": 1, "retention": {"class": "personal"}})
     plain = await here.apply("Topic", "plain", {"replicas": 1, "config": {"retention.ms": "2000"}})
     await here.settle(classed, plain)
-    key = "message.timestamp.after.max.ms"
-    ahead = int((await here.admin.describe_topic_configs({"people": [key]}))["people"][key].value or 0) / 1000
+    keys = ["message.timestamp.after.max.ms", "retention.ms"]
+    settings = (await here.admin.describe_topic_configs({"people": keys}))["people"]
+    ahead, keep = (int(settings[key].value or 0) / 1000 for key in keys)
     assert ahead > 1
     people, others = Writer(quick, "people"), Writer(quick, "plain")
-    writing = [
-        asyncio.create_task(asyncio.to_thread(one.write_for, 1.6 * AT_MOST, ahead - 0.5)) for one in (people, others)
-    ]
-    oldest = 0.0
-    while not all(task.done() for task in writing):
-        asked = time.monotonic()
-        offset = await first(here, "people")
-        if offset in people.written:
-            oldest = max(oldest, asked - people.written[offset])
-        await asyncio.sleep(0.05)
-    assert not people.errors
-    assert 2 < oldest <= AT_MOST
-    # With the same retention.ms alone, Kafka has deleted nothing: each segment has new records.
+    others.write(PATIENCE)
+    await asyncio.to_thread(people.write_for, 1.6 * AT_MOST, ahead - 0.5)
+    # With the same retention.ms alone, Kafka has deleted nothing: a segment stays for its newest timestamp.
     assert await first(here, "plain") == 0
+    assert not people.errors
+
+    # Kafka deletes a segment by its newest timestamp. That tells when a record is due, however busy the machine is.
+    rolled = re.findall(r"partition=people-0,.* Rolled new log segment at offset (\d+)", quick.nodes[0].log.read_text())
+    starts = sorted({0, *map(int, rolled), len(people.sent)})
+    for start, end in pairwise(starts):
+        sent, timestamps = zip(*people.sent[start:end], strict=True)
+        assert max(timestamps) + keep + CHECK <= sent[0] + AT_MOST
+
+    async def deleted() -> bool:
+        return await first(here, "people") >= starts[1]
+
+    await eventually(deleted)
 
 
 async def test_every_record_stays_as_long_as_the_floor_says_or_its_producer_gets_an_error(
@@ -132,7 +142,7 @@ async def test_every_record_stays_as_long_as_the_floor_says_or_its_producer_gets
         writer.write(-1.5)
         [(offset, written)] = writer.written.items()
         while await first(here, "paid") <= offset:
-            assert time.monotonic() < written + 30
+            assert time.monotonic() < written + PATIENCE
             await asyncio.sleep(0.05)
         assert time.monotonic() - written >= AT_LEAST
     finally:

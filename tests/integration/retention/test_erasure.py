@@ -103,7 +103,7 @@ async def reach(here: World, key: Key, phase: str, *topics: str) -> dict[str, An
         status = await here.status(key)
         return status if status.get("phase") == phase else None
 
-    found: dict[str, Any] = await eventually(reached, f"the erasure is {phase}", seconds=120, pause=0.3)
+    found: dict[str, Any] = await eventually(reached, f"the erasure is {phase}", pause=0.3)
     return found
 
 

@@ -15,6 +15,7 @@ from typing import Any
 import aiohttp
 import pytest
 
+from e2e.support.waiting import PATIENCE
 from sluice.api.base import API_VERSION
 from sluice.api.objects import KINDS
 from sluice.engine.runtime.index import Index
@@ -155,7 +156,7 @@ async def test_a_deletion_that_no_event_told_of_is_found_by_the_resync(world: Wo
     assert {key.name for key in index.keys("Topic")} == {"kept"}
 
 
-async def test_only_the_leader_acts_and_another_follows_within_the_lease(world: World) -> None:
+async def test_only_the_leader_acts_and_another_follows_when_it_is_killed(world: World) -> None:
     with world.operator("one") as one, world.operator("two") as two:
         for replica in (one, two):
             await eventually(replica.ready, "both replicas are ready")
@@ -190,14 +191,15 @@ async def test_only_the_leader_acts_and_another_follows_within_the_lease(world: 
 
 
 async def test_a_leader_that_stops_hands_over_at_once(world: World) -> None:
-    patience = 30  # of a follower whose leader went without a word
-    with world.operator("one", lease_seconds=patience) as one:
+    with world.operator("one", lease_seconds=30) as one:
         await eventually(one.leads, "the first replica leads")
-        with world.operator("two", lease_seconds=patience) as two:
+        with world.operator("two", lease_seconds=30) as two:
             await eventually(two.ready, "the second one is ready")
             one.process.send_signal(signal.SIGTERM)
-            assert one.process.wait(40) == 0
-            await eventually(two.leads, "the second one leads", seconds=patience * 2 / 3)
+            assert one.process.wait(PATIENCE) == 0
+            (lease,) = await world.kube.list("coordination.k8s.io/v1", "Lease", world.namespace)
+            assert lease["spec"].get("holderIdentity") != "one", "nobody has to wait until its Lease expires"
+            await eventually(two.leads, "the second one leads")
 
 
 async def test_a_conflict_is_tried_again(world: World) -> None:

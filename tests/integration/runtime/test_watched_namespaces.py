@@ -17,6 +17,7 @@ import pytest
 from kubernetes import client, config
 
 from e2e.cluster.embedded import binaries
+from e2e.support.waiting import PATIENCE
 from sluice.api.base import API_VERSION, GROUP, VERSION
 from sluice.engine.runtime.index import Index
 from sluice.engine.runtime.loop import Workers
@@ -218,7 +219,7 @@ async def test_uninstalling_lets_the_objects_of_the_others_go(watching: Watching
     for namespace in (watching.stays, elsewhere):
         await watching.topic(namespace, "held", finalizers=["sluice.dev/topic"])
     await watching.delete_namespace()
-    uninstalled = asyncio.create_task(asyncio.to_thread(watching.release.uninstall, "--timeout=30s"))
+    uninstalled = asyncio.create_task(asyncio.to_thread(watching.release.uninstall, f"--timeout={PATIENCE:g}s"))
     await watching.run_job(f"{watching.release.name}-sluice-uninstall")
     await uninstalled
     assert await watching.finalizers(watching.stays, "held") == []

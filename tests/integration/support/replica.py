@@ -17,6 +17,7 @@ from typing import Any
 
 import aiohttp
 
+from e2e.support.waiting import PATIENCE
 from tests.support.processes import free_port
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -24,7 +25,9 @@ LEASE_SECONDS = 3
 _WRITE = re.compile('verb="(POST|PATCH|DELETE)"')
 
 
-async def eventually(holds: Callable[[], Awaitable[Any]], what: str, seconds: float = 60.0, pause: float = 0.1) -> Any:
+async def eventually(
+    holds: Callable[[], Awaitable[Any]], what: str, seconds: float = PATIENCE, pause: float = 0.1
+) -> Any:
     """Wait until something holds; its (true) value."""
     end = time.monotonic() + seconds
     while time.monotonic() < end:

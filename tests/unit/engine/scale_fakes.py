@@ -1,13 +1,9 @@
-"""Thousands of objects over fakes, with the real index, edge, queue and reconcilers, and a clock on the event loop."""
+"""Thousands of objects over fakes, with the real index, edge, queue and reconcilers."""
 
 from __future__ import annotations
 
 import asyncio
-import gc
-import statistics
-import time
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import Mapping, Sequence
 from types import SimpleNamespace
 from typing import Any
 
@@ -40,55 +36,6 @@ STATUS = {
     "replicas": 1,
     "origin": "Created",
 }
-LONGEST = 0.1
-"""Seconds of CPU time for which one step may keep all others waiting, on a machine that does nothing else."""
-USUAL = 0.008
-"""CPU time that ``_piece_of_work`` takes there."""
-
-
-@contextmanager
-def uncollected() -> Iterator[None]:
-    """The fakes' memory isn't the operator's, and its garbage collector has none of it to go through."""
-    gc.collect()
-    gc.freeze()
-    try:
-        yield
-    finally:
-        gc.unfreeze()
-
-
-@contextmanager
-def steps() -> Iterator[list[tuple[float, str]]]:
-    """CPU time of the longest steps of the event loop, and what they were: a busy machine doesn't make them longer."""
-    found: list[tuple[float, str]] = []
-    original = asyncio.Handle._run
-
-    def timed(handle: asyncio.Handle) -> None:
-        begun = time.thread_time()
-        said = repr(handle)
-        original(handle)
-        found.append((time.thread_time() - begun, said))
-        if len(found) > 1000:
-            found[:] = sorted(found, reverse=True)[:10]
-
-    asyncio.Handle._run = timed  # type: ignore[method-assign]
-    try:
-        yield found
-    finally:
-        asyncio.Handle._run = original  # type: ignore[method-assign]
-        found.sort(reverse=True)
-
-
-def limit() -> float:
-    """What ``LONGEST`` is at the moment: processors that are shared need more time for the same."""
-    return LONGEST * max(1.0, statistics.median(_piece_of_work() for _ in range(5)) / USUAL)
-
-
-def _piece_of_work() -> float:
-    begun = time.thread_time()
-    made = {f"key {number}": {"name": str(number), "parts": [number, number + 1]} for number in range(10_000)}
-    assert sum(len(found["parts"]) for found in made.values() if str(found["name"]).endswith("7")) == 2_000
-    return time.thread_time() - begun
 
 
 class DistantKube(MemoryKube):
@@ -140,7 +87,12 @@ class DistantKafka(UsersKafka):
 class Veterans(Workers):
     """Workers that have looked at all there is before."""
 
+    queued = 0
     reconciled = 0
+
+    def _enqueue_at(self, key: Key, due: float) -> None:
+        super()._enqueue_at(key, due)
+        self.queued += self._leads and key.kind in self._reconcilers
 
     async def _work(self, batch: Batch) -> None:
         await super()._work(batch)
@@ -196,11 +148,14 @@ class Town(World):
         scan.due = True
         self.workers.enqueue(topic)
 
-    async def look(self) -> list[tuple[float, str]]:
-        """Have the operator do all that is due; the longest steps that it took."""
-        with uncollected(), steps() as longest:
-            task = asyncio.create_task(self.workers.run())
-            await until(lambda: self.workers.reconciled and self.workers.idle)
-            task.cancel()
+    def successes(self, kind: str) -> float:
+        """How many reconciliations of a kind have succeeded."""
+        labels = {"kind": kind, "outcome": "success"}
+        return self.context.metrics.registry.get_sample_value("sluice_reconciles_total", labels) or 0
+
+    async def look(self) -> None:
+        """Have the operator do all that is due."""
+        task = asyncio.create_task(self.workers.run())
+        await until(lambda: self.workers.reconciled and self.workers.idle)
+        task.cancel()
         await self.context.events.flush()
-        return longest

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import json
 from collections.abc import Awaitable, Callable
 from datetime import datetime
@@ -400,7 +399,7 @@ async def test_topics_stay_held_until_the_audit_log_has_their_release(
 
 async def test_holds_wait_for_brokers_that_do_not_know_the_rules_yet(world: World) -> None:
     world.kafka.late_brokers[2] = 5
-    await asyncio.wait_for(world.settle(held(world)), 10)
+    await world.settle(held(world))
     assert world.kafka.late_brokers[2] == 0
     assert policy(world) == ""
 

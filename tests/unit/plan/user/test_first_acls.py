@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-import time
+import cProfile
+import pstats
 
 import pytest
 
@@ -42,13 +43,17 @@ def test_acls_of_replays_do_not_count_as_existing_since_they_go_with_them() -> N
     assert Existing([theirs]).alone([acl("orders")]) == {acl("orders")}
 
 
-def test_thousands_of_users_are_judged_within_a_moment() -> None:
-    """They are at each resync, by one process that has other things to do."""
-    wanted = [[acl(f"team-{n}-{k}")._replace(principal=f"User:{n}") for k in range(5)] for n in range(2000)]
-    begun = time.process_time()
-    existing = Existing(one for acls in wanted for one in acls)
-    assert all(existing.alone(acls) == set(acls) for acls in wanted)
-    assert time.process_time() - begun < 5  # a tenth of a second; each compared with each, it takes minutes
+def test_the_work_of_judging_users_grows_with_their_number_and_not_with_its_square() -> None:
+    """They are judged at each resync, by one process that has other things to do."""
+
+    def calls_for(users: int) -> int:
+        wanted = [[acl(f"team-{n}-{k}")._replace(principal=f"User:{n}") for k in range(5)] for n in range(users)]
+        with cProfile.Profile() as profile:
+            existing = Existing(one for acls in wanted for one in acls)
+            assert all(existing.alone(acls) == set(acls) for acls in wanted)
+        return pstats.Stats(profile).total_calls
+
+    assert calls_for(2000) < 20 * calls_for(200)
 
 
 def test_the_name_to_ask_about_has_no_acls() -> None:

@@ -59,21 +59,24 @@ async def test_what_is_held_during_a_proof_fails_with_the_connection() -> None:
             await asked
 
 
-async def test_a_broker_that_pauses_has_that_much_longer_to_answer() -> None:
+async def test_a_broker_that_pauses_has_that_much_longer_to_answer(monkeypatch: pytest.MonkeyPatch) -> None:
+    # Whoever waits until the handshake's requests would have been late outlasts the test.
+    monkeypatch.setattr("sluice.worker.protocol.connection.CONNECT_SECONDS", 3600)
+    monkeypatch.setattr("sluice.worker.protocol.connection.REQUEST_SECONDS", 3600)
     async with FakeKafka() as kafka:
         connection = await Connection.open("127.0.0.1", kafka.port(), lambda: ConnectionSettings(()))
         kafka.script(FetchRequest, Lost.NEVER, Lost.NEVER)
         fetch = fetch_request(13, [], 100, 0)
         before = connection.send(FETCH, 13, (fetch,), 0.05)
+        started = asyncio.get_running_loop().time()
         connection.throttle(200)
         after = connection.send(FETCH, 13, (fetch,), 0.05)
-        assert 0.1 < connection.throttled <= 0.2
-        started = asyncio.get_running_loop().time()
+        left = connection.throttled
+        assert 0.199 - (asyncio.get_running_loop().time() - started) <= left <= 0.2
         for answer in (before, after):
             with pytest.raises(ConnectionLostError, match="in time"):
                 await answer
-        # Not at once, nor when the handshake's requests would have been late.
-        assert 0.2 <= asyncio.get_running_loop().time() - started < 10
+        assert asyncio.get_running_loop().time() - started >= 0.2, "not at once"
         connection.close()
 
 
