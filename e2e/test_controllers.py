@@ -1,4 +1,4 @@
-"""Nobody is stuck with the controllers that a cluster began with: it gets more of them, and others."""
+"""Nobody is stuck with the controllers that a cluster began with: it gets more of them."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from e2e.support import objects
-from e2e.support.cluster import KafkaCluster, numbered
+from e2e.support.cluster import KafkaCluster
 from e2e.support.environment import Environment
 from e2e.support.kubectl import Body, Kubectl
 from e2e.support.quorum import voters
@@ -46,15 +46,3 @@ def test_a_cluster_of_one_node_gets_three_controllers_while_a_client_writes(smal
         assert [voter.id for voter in voters(small.client())] == [0, 1, 2]
     assert not traffic.failed
     assert lost_or_disordered(traffic.acknowledged, small.read("kept")) == []
-
-
-def test_controllers_move_to_another_pool(small: KafkaCluster) -> None:
-    (pool,) = small.body()["spec"]["nodePools"]
-    small.produce("kept", numbered(100))
-    first, second = (objects.pool(name, "controller", replicas=2) for name in ("first", "second"))
-    _have(small, [pool, first], ["small-nodes-0", "small-first-100", "small-first-101"])
-    assert [voter.id for voter in voters(small.client())] == [0, 100, 101]
-    _have(small, [pool, second], ["small-nodes-0", "small-second-200", "small-second-201"])
-    assert [voter.id for voter in voters(small.client())] == [0, 200, 201]
-    small.produce("kept", numbered(100, start=100))
-    assert len(small.read("kept")) == 200

@@ -18,8 +18,8 @@ from e2e.support.kubectl import Body, Kubectl, is_ready
 from e2e.support.traffic import Traffic
 from e2e.support.waiting import PATIENCE
 
-SECONDS = float(os.environ.get("SLUICE_E2E_IDLE_SECONDS", "120"))
-"""How long nothing may be written."""
+SECONDS = float(os.environ.get("SLUICE_E2E_IDLE_SECONDS", "75"))
+"""How long nothing may be written. The operator's regular scans come every 72 seconds at the latest."""
 SETTLING = 5.0
 """Seconds without a write after which what went before is over."""
 NOON = datetime(2013, 2, 14, 17, tzinfo=UTC)

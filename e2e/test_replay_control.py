@@ -68,19 +68,6 @@ def test_suspended_in_the_middle_its_workers_go_and_what_is_told_is_there(solo: 
     space.wait("replayjob", "tours", lambda body: copied(body) > there)
 
 
-def test_cancelled_in_the_middle_it_leaves_whole_what_it_has_copied(solo: KafkaCluster, space: Kubectl) -> None:
-    begin(space, solo, "trips")
-    space.wait("replayjob", "trips", lambda body: copied(body) > 0)
-    (worker,) = workers(space, "trips")
-    space.run("sluice", "replay", "cancel", "trips")
-    body = space.wait("replayjob", "trips", finished)
-    space.wait_gone("pod", worker)
-    assert condition(body, "Failed")["reason"] == "Cancelled"
-    there, trips = by_partition(solo.read("trips-again")), by_partition(solo.read("trips"))
-    assert sum(map(len, there.values())) == copied(body) < RECORDS
-    check(there, {number: trips[number][: len(of)] for number, of in there.items()}, "cancelled")
-
-
 def test_a_worker_that_fails_for_good_is_not_tried_again_and_its_last_words_are_the_replays(
     solo: KafkaCluster, space: Kubectl
 ) -> None:

@@ -52,10 +52,15 @@ def looked_at(trio: KafkaCluster) -> KafkaCluster:
     return trio
 
 
+def different_commands() -> dict[tuple[str, bool], tuple[str, str]]:
+    """One alert and line for each command: many pages have the same one. A comment may allow it to fail."""
+    return {(line.partition("  #")[0].rstrip(), "  # if " in line): (alert, line) for alert, line in commands()}
+
+
 @pytest.mark.parametrize(
-    ("alert", "line"), [pytest.param(*found, id=f"{found[0]}-{n}") for n, found in enumerate(commands())]
+    "line", [pytest.param(line, id=f"{alert}-{n}") for n, (alert, line) in enumerate(different_commands().values())]
 )
-def test_a_command_of_a_runbook_works(looked_at: KafkaCluster, kubectl: Kubectl, alert: str, line: str) -> None:
+def test_a_command_of_a_runbook_works(looked_at: KafkaCluster, kubectl: Kubectl, line: str) -> None:
     command = on(looked_at, line)
     path = f"{kubectl.binary.parent}:{SCRIPTS}:{os.environ['PATH']}"
     environment = {**os.environ, "KUBECONFIG": str(kubectl.kubeconfig), "PATH": path}

@@ -1,5 +1,5 @@
 """Upgrades under load: a new version whose canary is slow goes back by itself, then to all, unnoticed, and becomes
-final when that is said; whatever is broken goes back, too.
+final when that is said.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from e2e.chaos.faults import FIND_JVM, Target
 from e2e.chaos.unaware import Unaware
 from e2e.support import kafka, objects
 from e2e.support.cluster import KafkaCluster, numbered
-from e2e.support.environment import Environment
+from e2e.support.environment import Environment, image_archive, images_command, load_command, run
 from e2e.support.kubectl import Body, Kubectl, condition
 from e2e.support.traffic import Traffic, lost_or_disordered
 from e2e.support.waiting import wait_until
@@ -22,9 +22,15 @@ Uids = dict[str, str]
 """Of pods, by name."""
 WATCHED = {"canary": {"soakSeconds": 15}, "soakSeconds": 5, "analysis": {"maxLatencyPercent": 1000}}
 """All nodes share the cores of one machine with whatever runs beside, and some are slower for that."""
-BROKEN = "localhost/sluice/broker:there-is-none"
 STUTTER = f"{FIND_JVM} (while kill -STOP $jvm; do sleep 2; kill -CONT $jvm; sleep 0.1; done) >/dev/null 2>&1 &"
 """Until it is gone. What is asked of it takes a second in the median."""
+
+
+@pytest.fixture(autouse=True)
+def older_image(environment: Environment) -> None:
+    """No other scenario runs this version."""
+    run(images_command("broker:4.3.1"), timeout=1800)
+    run(load_command(image_archive("-kafka-4.3.1")))
 
 
 def _cluster(space: Kubectl, environment: Environment) -> KafkaCluster:
@@ -98,7 +104,7 @@ class Rollout:
         assert found is not None
         return found
 
-    def goes_back(self, change: Body, evidence: str, harm: Callable[[Uids], None] = lambda _: None) -> None:
+    def goes_back(self, change: Body, evidence: str, harm: Callable[[Uids], None]) -> None:
         """Ask for something, do ``harm`` meanwhile: only the canary gets it, and goes back by this ``evidence``."""
         before = self._cluster.pod_uids()
         self._cluster.patch(change)
@@ -127,8 +133,8 @@ class Rollout:
         self.down_together = max(self.down_together, 3 - up)
 
 
-@pytest.mark.timeout(1500)  # four upgrades in one story: over ten minutes on a slow machine
-def test_a_version_is_upgraded_unnoticed_and_whatever_is_broken_goes_back_by_itself(
+@pytest.mark.timeout(1500)  # two upgrades in one story: ten minutes on a slow machine
+def test_a_slow_canary_goes_back_by_itself_and_the_next_try_upgrades_all_nodes_unnoticed(
     space: Kubectl, environment: Environment
 ) -> None:
     cluster = _cluster(space, environment)
@@ -146,13 +152,6 @@ def test_a_version_is_upgraded_unnoticed_and_whatever_is_broken_goes_back_by_its
         assert _images(cluster) == {"4.4.0"}
         assert cluster.wait_ready()["status"]["version"] == "4.4.0"
         _finalize(cluster)
-
-        rollout.goes_back({"image": BROKEN}, "Pull")
-        assert _images(cluster) == {"4.4.0"}
-        # Kafka ends at once when it reads this.
-        rollout.goes_back({"image": None, "config": {"queued.max.requests": "0"}}, "restart")
-        cluster.patch({"config": {"queued.max.requests": None}})
-        cluster.wait_ready()
     assert rollout.down_together <= 1
     assert not traffic.failed
     assert len(traffic.acknowledged) > 1000

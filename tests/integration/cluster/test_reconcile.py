@@ -397,17 +397,22 @@ async def test_controllers_are_added_and_taken_away_and_most_of_them_always_vote
     told = sorted(event["note"] for event in events if event["reason"] == "VotersChanged")
     assert told == [f"demo-more-{node} votes among the controllers now" for node in (100, 101)]
 
+    async def move_to(wanted: list[dict[str, object]], voters: set[int]) -> None:
+        await world.apply(nodePools=wanted)
+        while {node["id"] for node in (await world.body())["status"]["nodes"]} != voters:
+            await world.look()
+            quorum = await world.kafka.describe_quorum()
+            assert len(quorum.caught_up) >= quorum.majority
+        await world.settle()
+        assert world.kafka.voters == voters
+
+    await move_to([*pools, {**more, "name": "other"}], {0, 1, 2, 200, 201})
     world.most_down = 0
-    await world.apply(nodePools=pools)
-    while len((await world.body())["status"]["nodes"]) > 3:
-        await world.look()
-        quorum = await world.kafka.describe_quorum()
-        assert len(quorum.caught_up) >= quorum.majority
-    await world.settle()
-    assert world.kafka.voters == {0, 1, 2}
+    await move_to(pools, {0, 1, 2})
     assert world.most_down <= 1
     named = str(await world.list("ConfigMap"))
     assert "demo-nodes-0-0.demo-nodes" in named
+    assert "demo-other-200" not in named
     assert "demo-more-100" not in named, "nobody looks for them any more"
 
 

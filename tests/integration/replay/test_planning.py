@@ -103,6 +103,16 @@ async def test_topics_that_are_missing_are_waited_for(outside: World) -> None:
     assert outcome.reason is Reason.TOPIC_NOT_FOUND
 
 
+async def test_a_target_that_is_missing_is_named_and_nothing_runs(outside: World) -> None:
+    source, _ = await topics(outside)
+    key = await apply(outside, source, "no-such-topic")
+    outcome = (await outside.reconcile(key))[key]
+    assert isinstance(outcome, WaitingError)
+    assert outcome.reason is Reason.TOPIC_NOT_FOUND
+    assert "no-such-topic" in outcome.message
+    assert await outside.kube.list("batch/v1", "Job", outside.namespace) == []
+
+
 @pytest.mark.parametrize("live", [True, False])
 async def test_live_and_compacted_targets_are_refused(outside: World, kafka: KafkaCluster, live: bool) -> None:
     config = {} if live else {"cleanup.policy": "compact"}
