@@ -5,18 +5,19 @@ VENV ?= .venv
 PYTHON := $(VENV)/bin/python
 E2E ?=
 BENCH ?=
+SUITE ?=
 export VENV
 # Programs of Python start a third faster from compiled files; __pycache__ isn't committed.
 unexport PYTHONDONTWRITEBYTECODE
-# When this make began: what the demo says of its time has the setup in it.
-export SLUICE_BEGUN := $(shell date +%s)
+# When the outermost make began: the times that demo and tests tell have the setup in them.
+export SLUICE_BEGUN := $(or $(SLUICE_BEGUN),$(shell date +%s))
 
 .DEFAULT_GOAL := help
-.PHONY: help setup venv check binaries images integration cluster-up cluster-down demo demo-down e2e test bench lock generate \
-	clean clean-cache
+.PHONY: help setup venv check binaries images e2e-images integration cluster-up cluster-down demo demo-down e2e test bench \
+	lock generate clean clean-cache
 
 help: ## This list
-	@grep -E '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{ printf "  make %-14s %s\n", $$1, $$2 }'
+	@grep -E '^[a-z0-9%-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{ printf "  make %-14s %s\n", $$1, $$2 }'
 
 demo: setup ## From nothing to a first replay of real data, on a local Kubernetes
 	@$(PYTHON) -m demo up
@@ -24,9 +25,11 @@ demo: setup ## From nothing to a first replay of real data, on a local Kubernete
 demo-down: venv ## Remove everything that the demo made
 	@$(PYTHON) -m demo down
 
-test: ## Everything: check, integration and e2e, and where the time went (KEEP=1: the local Kubernetes stays)
-	@hack/setup.sh
-	@$(PYTHON) -m hack.phases
+test: setup ## check, and every kind once with real servers, in 20 minutes (KEEP=1: the local Kubernetes stays)
+	@$(PYTHON) -m hack.run_suites core
+
+test-%: setup ## The other tests of a subject (hack/suites.py), such as test-replay or test-keys; test-all: every test
+	@$(PYTHON) -m hack.run_suites $*
 
 check: venv ## Static checks and unit tests (the inner loop, under 2 minutes)
 	$(VENV)/bin/ruff format --check -q .
@@ -37,19 +40,24 @@ check: venv ## Static checks and unit tests (the inner loop, under 2 minutes)
 	$(PYTHON) -m sluice.api.generate --check
 	$(VENV)/bin/pytest -n auto --timeout=60 tests/unit
 
-# What takes minutes is made before the tests, where it can be seen, and not in a fixture of the first one. They mostly
-# wait for others, so that three share two cores well; each has an API server and Kafkas of its own.
-integration: binaries ## Tests with a real API server and real Kafka processes
-	$(VENV)/bin/pytest -n 3 --dist loadfile --no-loadscope-reorder --durations=15 tests/integration
+# Tests mostly wait for servers, so that three workers share two cores well; each starts servers of its own.
+# make test runs both targets at once, with two workers each. Two groups of scenarios are all that most suites have.
+CHOSEN = $(if $(SUITE),--suite=$(SUITE)) --no-loadscope-reorder
 
-e2e: binaries images cluster-up ## Scenarios on the local Kubernetes; some of them: make e2e E2E=replay
-	$(VENV)/bin/pytest --durations=15 $(if $(E2E),e2e/test_$(subst -,_,$(E2E))*.py,-n 3 --dist loadscope --no-loadscope-reorder e2e)
+integration: binaries ## Tests with a real API server and real Kafka processes; those of a suite: SUITE=replay
+	$(VENV)/bin/pytest --durations=15 $(CHOSEN) -n $(if $(filter core,$(SUITE)),2,3) --dist loadfile tests/integration
+
+e2e: binaries e2e-images cluster-up ## Scenarios on the local Kubernetes; some of them: E2E=replay, or SUITE=replay
+	$(VENV)/bin/pytest --durations=15 $(if $(E2E),e2e/test_$(subst -,_,$(E2E))*.py,$(CHOSEN) -n $(if $(SUITE),2,3) --dist loadscope e2e)
 
 binaries: setup ## Programs of the tests and of the local Kubernetes, built into the cache
 	@$(PYTHON) -m e2e.cluster binaries
 
 images: setup ## Operator and broker images, as archives in build/images
 	@$(PYTHON) -m hack.images
+
+e2e-images: setup
+	@$(PYTHON) -m hack.images operator broker:default
 
 cluster-up: setup ## The local Kubernetes: kind where Docker is, else the embedded one (NODES=3: of three nodes)
 	@$(PYTHON) -m e2e.cluster up $(if $(NODES),--nodes $(NODES))

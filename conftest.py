@@ -8,7 +8,12 @@ from pathlib import Path
 
 from hypothesis import HealthCheck, settings
 
-pytest_plugins = ["tests.support.shared_brokers", "tests.support.fixtures", "tests.support.checks"]
+pytest_plugins = [
+    "tests.support.shared_brokers",
+    "tests.support.fixtures",
+    "tests.support.checks",
+    "tests.support.suites",
+]
 
 # Tests use the dependencies and the compiled code that this tree asks for. If nothing changed, this takes milliseconds.
 if (Path(sys.prefix) / ".stamp").exists() and "PYTEST_XDIST_WORKER" not in os.environ:
@@ -16,7 +21,7 @@ if (Path(sys.prefix) / ".stamp").exists() and "PYTEST_XDIST_WORKER" not in os.en
     subprocess.run([root / "hack/setup.sh", "python"], env={**os.environ, "VENV": sys.prefix}, check=True)
 
 # How fast an example is depends on what else the machine does, and is nothing that a test may fail for. Each run draws
-# others, so that a few each time come to many; what is rare has a number of its own at the test.
+# others, so that a few each time come to many; with CI set, always the same. What is rare has a number at its test.
 settings.register_profile("sluice", max_examples=50, deadline=None, suppress_health_check=[HealthCheck.too_slow])
 settings.load_profile("sluice")
 

@@ -3,8 +3,8 @@
 ``make e2e`` runs all of them, ``make e2e E2E=replay`` those of ``e2e/test_replay*.py``. What a failed scenario leaves
 to read is in ``artifacts/<test>/``.
 
-They mostly wait, so that groups run side by side, three at a time, on the one Kubernetes: modules of the three-node
-cluster, of the one-node cluster, and each that needs neither. Those marked ``alone`` run alone.
+They mostly wait, so that groups run side by side on the one Kubernetes: modules of the three-node cluster, of the
+one-node cluster, and each that needs neither. Those marked ``alone`` run beside no other scenario.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from xdist.scheduler import LoadScopeScheduling
 from e2e.cluster.state import kubeconfig_path
 from e2e.support import artifacts, objects
 from e2e.support.cluster import KafkaCluster
-from e2e.support.environment import SYSTEM_NAMESPACE, Environment, connect, prepare
+from e2e.support.environment import SYSTEM_NAMESPACE, USUAL_IMAGES, Environment, connect, prepare
 from e2e.support.kubectl import Kubectl
 from e2e.support.turns import ALONE, runs_alone
 from e2e.support.turns import alone_if_marked as alone_if_marked
@@ -42,7 +42,7 @@ GROUPS = {
 
 def pytest_configure(config: pytest.Config) -> None:
     """Say what the marks are."""
-    config.addinivalue_line("markers", f"{ALONE}: changes the operator's installation, or checks a promised time")
+    config.addinivalue_line("markers", f"{ALONE}: stops or changes the operator, the API server or a machine")
 
 
 def group_of(module: str) -> str:
@@ -95,7 +95,7 @@ def pytest_runtest_makereport(
 def environment() -> Environment:
     """Kubernetes up, images in it, operator installed and ready. Replays get credentials that live for a minute."""
     with locked("e2e-prepare"):
-        return prepare({"replays": {"credentialsSeconds": 60}})
+        return prepare({"replays": {"credentialsSeconds": 60}}, USUAL_IMAGES)
 
 
 @pytest.fixture(scope="session")

@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import secrets
+import subprocess
+import sys
 import time
 import urllib.request
 from collections.abc import Iterator
+from tempfile import TemporaryDirectory
 from typing import Any
 
 import pytest
 
 from e2e.cluster.provider import choose
-from e2e.support.environment import connect, image_names, prepare_kubernetes
+from e2e.support.environment import USUAL_IMAGES, connect, image_names, prepare_kubernetes, run
 from e2e.support.kubectl import Body, Kubectl
 from e2e.support.objects import namespace
 from e2e.support.waiting import PATIENCE
@@ -23,7 +26,7 @@ SERVE = "import http.server as h; h.ThreadingHTTPServer(('', 8000), h.SimpleHTTP
 @pytest.fixture(scope="module")
 def kubernetes() -> Kubectl:
     """The local Kubernetes with our images, whether or not the operator is installed."""
-    prepare_kubernetes()
+    prepare_kubernetes(USUAL_IMAGES)
     return connect().kubectl
 
 
@@ -159,11 +162,39 @@ print(json.load(u.urlopen(request, review, context=tls))['status']['userInfo']['
     assert (phase, said.strip()) == ("Succeeded", f"system:serviceaccount:{home.namespace}:default")
 
 
-def test_a_pod_reaches_nothing_outside(home: Kubectl) -> None:
-    """203.0.113.0/24 is nobody's (RFC 5737); what is refused at once here isn't sent anywhere."""
+@pytest.fixture
+def neighbour() -> Iterator[str]:
+    """The address of a web server outside of the pods' network: a network namespace of this machine."""
     if not embedded():
         pytest.skip("only the embedded Kubernetes keeps pods inside")
-    script = "import socket; socket.create_connection(('203.0.113.1', 443), timeout=5)"
+    name, near, far = "e2e-neighbour", "10.245.0.1", "10.245.0.2"
+    for kind in ("link", "netns"):  # what a killed run left
+        subprocess.run(["ip", kind, "delete", name], capture_output=True, check=False)
+    run(["ip", "netns", "add", name])
+    try:
+        for command in (
+            f"link add {name} type veth peer name eth0 netns {name}",
+            f"address add {near}/30 dev {name}",
+            f"link set {name} up",
+            f"-n {name} address add {far}/30 dev eth0",
+            f"-n {name} link set eth0 up",
+            f"-n {name} route add default via {near}",
+        ):
+            run(["ip", *command.split()])
+        with TemporaryDirectory() as empty:
+            server = subprocess.Popen(["ip", "netns", "exec", name, sys.executable, "-c", SERVE], cwd=empty)
+            try:
+                yield far
+            finally:
+                server.kill()
+                server.wait()
+    finally:
+        run(["ip", "netns", "delete", name])
+
+
+def test_a_pod_reaches_nothing_outside(home: Kubectl, neighbour: str) -> None:
+    assert fetched(f"http://{neighbour}:8000/") == 200
+    script = f"import socket; socket.create_connection(('{neighbour}', 8000), timeout=60)"
     phase, said = finished(home, pod("runaway", script))
     assert phase == "Failed"
     assert "ConnectionRefusedError" in said

@@ -1,5 +1,7 @@
 """Builds the images: ``python -m hack.images [operator] [broker] [broker:VERSION]``; all of them unless some are named.
 
+The version ``default`` is that of a cluster that names none.
+
 Writes ``build/images/<image>.tar`` (for ``ctr -n k8s.io images import`` and ``kind load image-archive``) and
 ``build/images/images.json``: a list of ``{"name", "archive", "inputs"}``, where ``inputs`` is a hash that changes when
 what the image is made of does. An image whose inputs haven't changed isn't built again.
@@ -30,7 +32,7 @@ from hack.supervisor import supervisor
 sys.path.insert(0, str(ROOT / "operator"))
 
 from sluice import __version__
-from sluice.versions import KAFKA_VERSIONS
+from sluice.versions import DEFAULT_KAFKA_VERSION, KAFKA_VERSIONS
 
 OUTPUT = ROOT / "build" / "images"
 CODEC = ROOT / "operator" / "sluice" / "worker" / "records" / "libcodec.so"
@@ -163,7 +165,8 @@ def build_on(base: Base, builder: Builder, recipes: Iterable[Callable[[], Image]
 def main(arguments: list[str]) -> int:
     """Build what ``arguments`` name."""
     brokers = {f"broker:{version}": version for version in KAFKA_VERSIONS}
-    wanted = set(arguments) or {"operator", "broker"}
+    named = {f"broker:{DEFAULT_KAFKA_VERSION}" if name == "broker:default" else name for name in arguments}
+    wanted = named or {"operator", "broker"}
     if unknown := wanted - {"operator", "broker", *brokers}:
         there = ", ".join(("operator", "broker", *brokers))
         print(f"unknown image {', '.join(sorted(unknown))}: there are {there}", file=sys.stderr)

@@ -4,6 +4,11 @@ on:
   push:
     branches: [main]
   pull_request:
+  workflow_call: # a release runs every suite
+    inputs:
+      command:
+        type: string
+        required: true
 permissions:
   contents: read
 concurrency:
@@ -12,11 +17,11 @@ concurrency:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 120 # with nothing in the cache, about half of it
+    timeout-minutes: 150 # make test-all takes about half of it with nothing in the cache
     steps:
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0 # a scenario runs the first release, from the history
+          fetch-depth: 0 # the history chooses the suites, and a scenario runs the first release
       - uses: actions/setup-python@v5
         with:
           python-version: "3.11"
@@ -34,7 +39,7 @@ jobs:
           path: ~/.cache/sluice
           key: sluice-${{ runner.os }}-${{ hashFiles('e2e/cluster/**/go.sum', 'broker_image/pom.xml', 'requirements.lock') }}
           restore-keys: sluice-${{ runner.os }}-
-      - run: .ci/run
+      - run: ${{ inputs.command || '.ci/run' }}
       # What was built is kept although a test fails. It may not be all then, and a key is never written to again: such a
       # cache has a name of its own, which begins with the key and so is found by it.
       - if: always() && steps.cache.outputs.cache-hit != 'true'

@@ -11,7 +11,7 @@ import os
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Final
@@ -30,6 +30,8 @@ from hack.cache import locked
 ROOT: Final = Path(__file__).resolve().parents[2]
 CHART: Final = ROOT / "helm" / "sluice"
 IMAGES: Final = ROOT / "build" / "images" / "images.json"
+USUAL_IMAGES: Final = ("operator", "broker:default")
+"""Scenarios build any other image themselves."""
 SYSTEM_NAMESPACE: Final = marks.SYSTEM_NAMESPACE
 RELEASE: Final = marks.RELEASE
 OPERATOR_LABELS: Final = {"app.kubernetes.io/name": "sluice", "app.kubernetes.io/instance": RELEASE}
@@ -98,8 +100,8 @@ def connect() -> Environment:
     )
 
 
-def prepare_kubernetes() -> None:
-    """The local Kubernetes with our images.
+def prepare_kubernetes(images: Sequence[str] = ()) -> None:
+    """The local Kubernetes with our images; all of them are built unless some are named.
 
     One of several workers of pytest never starts it: ``up`` would replace one that is slow to answer, under the others.
 
@@ -108,11 +110,11 @@ def prepare_kubernetes() -> None:
     """
     if "PYTEST_XDIST_WORKER" not in os.environ:
         run(up_command(), timeout=1800)
-    run(images_command(), timeout=1800)
+    run(images_command(*images), timeout=1800)
     run(load_command())
 
 
-def prepare(values: Mapping[str, Any] | None = None) -> Environment:
+def prepare(values: Mapping[str, Any] | None = None, images: Sequence[str] = ()) -> Environment:
     """Everything up to an operator that is ready; what is there already is left as it is.
 
     ``values`` are the chart's, of this installation and of those that scenarios make later.
@@ -120,7 +122,7 @@ def prepare(values: Mapping[str, Any] | None = None) -> Environment:
     Raises:
         SetupError: a part of it failed.
     """
-    prepare_kubernetes()
+    prepare_kubernetes(images)
     found = replace(connect(), values=values or {})
     found.install()
     return found

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import json
-import os
 import subprocess
 from collections.abc import AsyncIterator
 from pathlib import Path
@@ -14,6 +13,7 @@ import pytest
 
 from e2e.cluster.embedded import control_plane
 from e2e.cluster.embedded.binaries import go, kubectl
+from e2e.support.waiting import PATIENCE
 from hack.go_program import go_program
 from sluice.kube.pki import certificates_in
 from sluice.manifests.cert_manager import API_VERSION, KIND
@@ -30,8 +30,6 @@ from tests.integration.support.company_broker import (
 from tests.support.certificates import issuer_among
 from tests.support.company_pki import authority
 from tests.support.processes import Process
-
-pytestmark = pytest.mark.skipif(not os.environ.get("SLUICE_TEST_CERT_MANAGER"), reason="SLUICE_TEST_CERT_MANAGER=1")
 
 SOURCES: Final = Path(__file__).parents[1] / "cert_manager"
 ROOT: Final = authority("Company root")
@@ -83,7 +81,7 @@ async def test_cert_manager_issues_and_renews_up_to_the_handshake(world: World, 
         await asyncio.sleep(0.2)
         return "waits for Issuer company (Referenced issuer does not have a Ready" in str(raised.value)
 
-    async with asyncio.timeout(90):
+    async with asyncio.timeout(PATIENCE):
         while not await says_that_the_issuer_is_not_ready():
             pass
         await provide(world, "ca", authority("Company issuing", ROOT, days=1000).files())

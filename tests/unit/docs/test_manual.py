@@ -12,6 +12,7 @@ import jsonschema_rs
 import pytest
 import yaml
 
+from hack.suites import BY_NAME
 from sluice.api.base import API_VERSION
 from sluice.api.objects import KINDS, parse
 from tests.support import docs
@@ -19,7 +20,10 @@ from tests.support.docs import PAGES, ROOT
 
 Schema = dict[str, Any]
 VALUES: Final = yaml.safe_load((ROOT / "helm" / "sluice" / "values.yaml").read_text(encoding="utf-8"))
-TARGETS: Final = set(re.findall(r"^([a-z0-9-]+):", (ROOT / "Makefile").read_text(encoding="utf-8"), re.MULTILINE))
+TARGETS: Final = {
+    *re.findall(r"^([a-z0-9-]+):", (ROOT / "Makefile").read_text(encoding="utf-8"), re.MULTILINE),
+    *(f"test-{name}" for name in ("all", *BY_NAME)),
+}
 ASSIGNMENTS: Final = r"(?:[A-Z_]+=(?:'[^']*'|\S*) ?)*"
 ELISIONS: Final = ("…", "...")
 every_page = pytest.mark.parametrize("page", PAGES, ids=docs.name)

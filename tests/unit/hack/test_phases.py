@@ -1,9 +1,7 @@
-"""What ``make test`` runs, removes, and says at its end."""
+"""Phases of ``make test``: what is kept of their words, and what is said at the end."""
 
 from __future__ import annotations
 
-import signal
-from collections.abc import Sequence
 from pathlib import Path
 
 import pytest
@@ -33,53 +31,17 @@ def test_other_lines_are_not(line: str) -> None:
 
 
 def test_a_failed_phase_is_named_with_where_to_look(capsys: pytest.CaptureFixture[str]) -> None:
-    report([Result("check", 61.2, 0, ["500 passed in 20.00s"]), Result("e2e", 30, 2, ["1 failed in 29.00s"])], 91.2)
+    passed = Result("check", 61.2, 0, ["500 passed in 20.00s"])
+    report([passed, Result("e2e SUITE=keys", 30, 2, ["1 failed in 29.00s"])])
     said = capsys.readouterr().out
-    assert "The phase e2e failed. All it said: artifacts/logs/e2e.log" in said
-    assert "Alone again: make e2e" in said
+    assert "`make e2e SUITE=keys` failed. All it said: artifacts/logs/e2e-keys.log" in said
     assert said.rstrip().splitlines()[-2:] == ["check: 500 passed in 20.00s", "e2e: 1 failed in 29.00s"]
-
-
-class Runs:
-    """Phases that only note that they ran; those in ``failing`` fail."""
-
-    def __init__(self, *failing: str) -> None:
-        self.ran: list[str] = []
-        self._failing = failing
-
-    def __call__(self, names: Sequence[str]) -> list[Result]:
-        self.ran += names
-        return [Result(name, 1, int(name in self._failing), []) for name in names]
 
 
 @pytest.fixture
 def logs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.setattr(phases, "LOGS", tmp_path)
-    monkeypatch.setattr(signal, "signal", lambda *_: None)
-    monkeypatch.delenv("KEEP", raising=False)
     return tmp_path
-
-
-@pytest.mark.parametrize(
-    ("before", "failing", "code", "ran"),
-    [
-        (False, (), 0, "setup check binaries images integration cluster-up e2e cluster-down"),
-        (True, (), 0, "setup check binaries images integration cluster-up e2e"),
-        (False, ("setup",), 1, "setup"),
-        (False, ("check",), 1, "setup check binaries images"),
-        (False, ("binaries",), 1, "setup check binaries images"),
-        (False, ("cluster-up",), 1, "setup check binaries images integration cluster-up cluster-down"),
-        (True, ("e2e",), 1, "setup check binaries images integration cluster-up e2e"),
-    ],
-)
-def test_a_cluster_is_removed_at_the_end_only_if_this_run_made_it(
-    before: bool, failing: tuple[str, ...], code: int, ran: str, logs: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    runs = Runs(*failing)
-    monkeypatch.setattr(phases, "run_phases", runs)
-    monkeypatch.setattr(phases, "cluster_runs", lambda: before)
-    assert phases.main() == code
-    assert " ".join(runs.ran) == ran
 
 
 def test_phases_side_by_side_say_which_line_is_whose(
@@ -95,5 +57,4 @@ def test_phases_side_by_side_say_which_line_is_whose(
     assert "images │ 3 passed in 1.0s" in said
     assert (slow.code, slow.closing) == (0, [])
     assert (images.code, images.closing) == (2, ["3 passed in 1.0s"])
-    assert slow.seconds >= 0.2
     assert (logs / "slow.log").read_text() == "built\n"

@@ -1,0 +1,238 @@
+"""The table of the suites: which tests each has, which sources it is about, and how long it takes."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from dataclasses import dataclass
+from fnmatch import fnmatchcase
+from typing import Final
+
+LEVELS: Final = {"integration": "tests/integration/", "e2e": "e2e/"}
+"""Folders of the tests that need servers, by the target of the Makefile that runs them."""
+BUDGET_MINUTES: Final = {"test": 20, "test-all": 68}
+"""On two cores; ``make test`` with empty caches."""
+
+
+@dataclass(frozen=True)
+class Suite:
+    """Tests of one subject.
+
+    Attributes:
+        minutes: on two cores, after ``make test``; ``bench/README.md`` says how they were measured.
+        tests: folders, files, or ``file::function``. A test belongs to the suite that names it most closely.
+        sources: patterns of the files that it is about. They decide which suites CI runs first.
+    """
+
+    name: str
+    minutes: float
+    tests: tuple[str, ...]
+    sources: tuple[str, ...]
+
+    @property
+    def levels(self) -> list[str]:
+        """Those of ``LEVELS`` at which it has tests."""
+        return [level for level, folder in LEVELS.items() if any(name.startswith(folder) for name in self.tests)]
+
+    def concerns(self, files: Collection[str]) -> bool:
+        """Whether one of these files is a source of it, or has tests of it."""
+        return any(self.may_have(file) or any(fnmatchcase(file, one) for one in self.sources) for file in files)
+
+    def may_have(self, file: str) -> bool:
+        """Whether it names the file, a folder above it, or a test in it, and no other suite takes the whole file."""
+        return suite_of(file) is self or any(name.startswith(f"{file}::") for name in self.tests)
+
+
+def _integration(*names: str) -> tuple[str, ...]:
+    return tuple(f"tests/integration/{name}" for name in names)
+
+
+def _scenarios(*names: str) -> tuple[str, ...]:
+    return tuple(f"e2e/{name}" for name in names)
+
+
+def _package(*patterns: str) -> tuple[str, ...]:
+    return tuple(f"operator/sluice/{pattern}" for pattern in patterns)
+
+
+CORE: Final = Suite(
+    "core",
+    minutes=16,
+    tests=(
+        "tests/unit/",
+        # None of these starts a Kafka of its own: they share three brokers, and the clusters `solo` and `trio`.
+        *_integration(
+            "crds/",
+            "cluster/test_reconcile.py",
+            "topic/test_topics.py",
+            "user/test_users.py",
+            "group/test_groups.py",
+            "replay/test_job.py",
+            "replay/test_rewind.py::test_to_a_time_once_and_back",
+            "worker/test_redrive.py::test_connects_dead_letters_go_back_to_where_they_come_from",
+            "worker/test_worker.py::test_copies_all_codecs_whole_and_opened_at_the_edges",
+        ),
+        *_scenarios(
+            "test_admission.py",
+            "test_passwords.py",
+            "test_quickstart.py",
+            "test_replay.py::test_it_is_exactly_once_though_worker_and_operator_are_killed_and_the_worker_once_more",
+            "test_retention.py",
+            "test_rolling.py::test_a_static_configuration_rolls_node_by_node_under_load_and_no_client_notices",
+        ),
+    ),
+    sources=(),
+)
+"""``make test``: every kind once. Its minutes are with empty caches."""
+
+SUITES: Final = (
+    Suite(
+        "replay",
+        minutes=22,
+        tests=(
+            *_integration(
+                "replay/",
+                "replay/test_job.py::test_an_operator_killed_after_each_single_effect_goes_on_where_it_was",
+                "worker/",
+            ),
+            *_scenarios(
+                "test_replay.py",
+                "test_replay_approval.py",
+                "test_replay_control.py",
+                "test_replay_rewind.py",
+                "test_replay_shop.py",
+            ),
+        ),
+        sources=(*_package("*replay*", "worker/*", "journal/*", "plan/schema/*"), "*/support/replay*"),
+    ),
+    Suite(
+        "cluster",
+        minutes=15,
+        tests=(
+            *_integration(
+                "cluster/",
+                "kafka_client/",
+                "probe/",
+                "topic/test_topics.py::test_a_dead_cluster_is_told_apart_from_a_refusal",
+                "topic/test_topics.py::test_a_thousand_topics_take_a_handful_of_requests",
+                "topic/test_topics.py::test_replicas_are_raised_and_lowered_and_the_object_says_that_it_is_on_its_way",
+            ),
+            *_scenarios(
+                "test_controllers.py",
+                "test_idempotence.py",
+                "test_identity.py",
+                "test_lost_namespace.py",
+                "test_rolling.py",
+                "test_runbooks.py",
+            ),
+        ),
+        sources=(
+            *_package("*/cluster*", "*/topic*", "*/probe*", "plan/replicas/*", "manifests/*"),
+            *("operator/sluice/kafka/admin/*", "docs/runbooks/*", "examples/quickstart/*"),
+        ),
+    ),
+    Suite(
+        "upgrade",
+        minutes=19,
+        tests=(*_integration("cluster/test_upgrade.py"), *_scenarios("test_releases.py", "test_upgrade.py")),
+        sources=(*_package("*/upgrade*", "*/restart_gate.py", "manifests/*", "versions.py"), "crds/*", "helm/*"),
+    ),
+    Suite(
+        "failover",
+        minutes=12,
+        tests=(
+            *_integration(
+                "cluster/test_broker_fencing.py",
+                "cluster/test_leaders.py",
+                "support/test_broker_entrypoint.py",
+                "support/test_kafka_harness.py",
+                "support/test_processes.py",
+                "support/test_supervisor.py",
+                "support/test_supervisor_disk.py",
+            ),
+            *_scenarios("test_chaos.py", "test_lost_disk.py", "test_lost_machine.py", "test_node_died.py"),
+        ),
+        sources=(*_package("*/failover*", "kafka/controller.py"), "broker_image/*", "e2e/chaos/*"),
+    ),
+    Suite(
+        "install",
+        minutes=12,
+        tests=(
+            *_integration("chart/", "cli/", "crds/test_new_rules.py", "external/", "runtime/"),
+            *_scenarios(
+                "test_cluster.py",
+                "test_dashboards.py",
+                "test_outage.py",
+                "test_replicas.py",
+                "test_teardown.py",
+            ),
+        ),
+        sources=(
+            *_package("engine/runtime/*", "handlers/*", "kube/*", "observability/*", "*doctor*", "*import*"),
+            *("*/external.py", "*/read_only.py", "crds/*", "helm/*", "operator_image/*", "e2e/cluster/*"),
+            *("pyproject.toml", "requirements.lock", "setup.py"),
+        ),
+    ),
+    Suite(
+        "keys",
+        minutes=8,
+        tests=(
+            *_integration("user/", "cluster/test_certificates_reloaded.py", "cluster/test_company_pki.py"),
+            *_integration("cluster/test_logins_turned_on.py"),
+            *_scenarios("test_keys.py"),
+        ),
+        sources=(
+            *_package("*/user*", "*keys*", "*certificate*", "*pki*", "*rotate*", "*token*", "*tenant*"),
+            "broker_image/logins/*",
+        ),
+    ),
+    Suite(
+        "retention",
+        minutes=3,
+        tests=_integration("retention/"),
+        sources=_package("*retention*", "*/hold*", "*/window/*", "*erasure*", "*/topic/*", "api/deleted_topic.py"),
+    ),
+    Suite(
+        "groups",
+        minutes=4,
+        tests=(*_integration("group/"), *_scenarios("test_groups.py")),
+        sources=_package("*group*", "*backpressure*", "*snapshot*"),
+    ),
+    Suite(
+        "cert-manager",
+        minutes=7,
+        tests=_integration("cluster/test_cert_manager.py"),
+        sources=(*_package("*/cert_manager.py", "*company*"), "tests/integration/cert_manager/*"),
+    ),
+)
+"""``make test-<name>``."""
+
+BY_NAME: Final = {suite.name: suite for suite in (CORE, *SUITES)}
+
+SKIPS: Final = {
+    "without root": _integration(
+        "cluster/test_broker_fencing.py::"
+        "test_a_broker_whose_disk_is_full_is_fenced_at_once_and_comes_back_when_the_volume_has_grown",
+        "cluster/test_broker_fencing.py::"
+        "test_a_broker_whose_disk_becomes_read_only_is_fenced_at_once_and_comes_back_when_it_is_mounted_anew",
+        "worker/test_faults.py::test_a_disk_that_is_full_in_the_middle_and_has_room_again",
+    ),
+    "in a shallow clone": ("tests/unit/api/test_released_imports.py", "e2e/test_releases.py"),
+    "on another Kubernetes than the embedded one": _scenarios(
+        "test_cluster.py::test_a_limited_volume_runs_full_and_is_gone_with_its_claim",
+        "test_cluster.py::test_a_pod_reaches_nothing_outside",
+        "test_dashboards.py",
+        "test_lost_machine.py",
+    ),
+}
+"""Tests that CI may skip, and where. Any other skip fails there."""
+
+
+def names_test(name: str, test: str) -> bool:
+    """Whether a folder, file or function is this test, or has it; ``test`` is an id of pytest's, or a file."""
+    return test == name or test.startswith(name if name.endswith("/") else (f"{name}::", f"{name}["))
+
+
+def suite_of(test: str) -> Suite | None:
+    """The suite that names a test most closely."""
+    naming = {name: suite for suite in BY_NAME.values() for name in suite.tests if names_test(name, test)}
+    return naming[max(naming, key=len)] if naming else None

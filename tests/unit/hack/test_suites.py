@@ -1,0 +1,107 @@
+"""Every test is in a suite, the table names only what exists, and CI fails on a skip that it doesn't list."""
+
+import os
+import subprocess
+import sys
+from fnmatch import filter as matching
+
+import pytest
+
+from hack.cache import ROOT
+from hack.suites import BY_NAME, CORE, LEVELS, SKIPS, SUITES, names_test, suite_of
+
+FILES = [
+    str(path.relative_to(ROOT))
+    for top in ROOT.iterdir()
+    if not top.name.startswith(".") and top.name not in ("artifacts", "build") and not (top / "pyvenv.cfg").exists()
+    for path in (top, *top.rglob("*"))
+    if path.is_file() and "__pycache__" not in path.parts
+]
+NAMES = [name for suite in BY_NAME.values() for name in suite.tests]
+
+
+def run_pytest(*arguments, folder=ROOT, **settings):
+    inherited = {name: value for name, value in os.environ.items() if name != "CI"}
+    command = [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", *arguments]
+    return subprocess.run(command, cwd=folder, env=inherited | settings, capture_output=True, text=True)
+
+
+@pytest.mark.timeout(600)  # it imports all slow tests, and so finds their broken imports, too
+def test_every_slow_test_is_in_a_suite_and_every_name_in_the_table_is_of_a_test():
+    done = run_pytest("--collect-only", *LEVELS.values())
+    assert done.returncode == 0, done.stdout
+    tests = [line for line in done.stdout.splitlines() if line.startswith(tuple(LEVELS.values())) and "::" in line]
+    assert [test for test in tests if suite_of(test) is None] == [], "add them to a suite in hack/suites.py"
+    names = [*NAMES, *(name for names in SKIPS.values() for name in names)]
+    assert [name for name in names if not any(names_test(name, test) for test in (*tests, *FILES))] == []
+
+
+def test_no_file_of_tests_lies_where_no_suite_looks():
+    files = matching(FILES, "*/test_*.py") + matching(FILES, "test_*.py")
+    assert len(files) > 300
+    assert [file for file in files if not any(suite.may_have(file) for suite in BY_NAME.values())] == []
+    assert [name for name in NAMES if not name.startswith(tuple(LEVELS.values()))] == ["tests/unit/"]
+
+
+def test_no_two_suites_have_the_same_name_of_tests():
+    assert sorted(NAMES) == sorted(set(NAMES))
+
+
+def test_every_pattern_of_sources_matches_a_file():
+    assert [pattern for suite in SUITES for pattern in suite.sources if not matching(FILES, pattern)] == []
+
+
+@pytest.mark.parametrize(
+    ("test", "suite"),
+    [
+        ("tests/integration/cluster/test_new.py::test_it", "cluster"),
+        ("tests/integration/cluster/test_leaders.py::test_it", "failover"),
+        ("tests/integration/replay/test_rewind.py::test_to_a_time_once_and_back[utc]", "core"),
+        ("tests/integration/replay/test_rewind.py::test_to_a_time_once_and_back_again", "replay"),
+        ("tests/integration/archive/test_new.py::test_it", None),
+        ("e2e/test_new.py::test_it", None),
+    ],
+)
+def test_a_test_belongs_to_the_suite_that_names_it_most_closely(test, suite):
+    assert suite_of(test) is BY_NAME.get(suite)
+
+
+def test_two_suites_that_share_a_file_get_each_of_its_tests_once(tmp_path):
+    for file, tests in {"rewind": ["to_a_time_once_and_back", "other"], "new": ["new"]}.items():
+        path = tmp_path / f"tests/integration/replay/test_{file}.py"
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text("".join(f"def test_{test}(): ...\n" for test in tests))
+
+    def collected(suite):
+        said = with_the_plugin(tmp_path, "--collect-only", f"--suite={suite}").stdout
+        return {line.partition("::test_")[2] for line in said.splitlines() if "::" in line}
+
+    assert collected(CORE.name) == {"to_a_time_once_and_back"}
+    assert collected("replay") == {"other", "new"}
+
+
+def with_the_plugin(folder, *arguments, **settings):
+    own = {"PYTHONPATH": str(ROOT), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "SLUICE_STATE": str(folder / "state")}
+    return run_pytest("-q", "-p", "tests.support.suites", *arguments, folder=folder, **own, **settings)
+
+
+SKIPPING = "import pytest\ndef test_it(): pytest.skip('no such program')\n"
+
+
+@pytest.mark.parametrize(
+    ("file", "text", "settings", "fails"),
+    [
+        ("test_any.py", SKIPPING, {}, False),
+        ("test_any.py", SKIPPING, {"CI": "true"}, True),
+        ("test_any.py", "import pytest\npytest.importorskip('no_such_module')\n", {"CI": "true"}, True),
+        ("test_any.py", "import pytest\n@pytest.mark.xfail\ndef test_it(): 1 / 0\n", {"CI": "true"}, True),
+        ("e2e/test_dashboards.py", SKIPPING, {"CI": "true", "SLUICE_CLUSTER": "kind"}, False),
+        ("e2e/test_dashboards.py", SKIPPING, {"CI": "true", "SLUICE_CLUSTER": "embedded"}, True),
+    ],
+    ids=["outside of CI", "not listed", "a whole file", "an expected failure", "listed", "listed for other machines"],
+)
+def test_in_ci_a_skip_fails_unless_it_is_listed_for_such_a_machine(file, text, settings, fails, tmp_path):
+    (tmp_path / file).parent.mkdir(exist_ok=True)
+    (tmp_path / file).write_text(text)
+    done = with_the_plugin(tmp_path, **settings)
+    assert (done.returncode != 0, "CI allows only the skips" in done.stdout) == (fails, fails), done.stdout
