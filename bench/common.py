@@ -6,7 +6,9 @@ import asyncio
 import json
 import os
 import platform
+import re
 from collections.abc import Awaitable, Callable, Mapping
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Final, Protocol
 
@@ -60,6 +62,19 @@ def keep(file: Path, written: Mapping[str, Any]) -> None:
     draft = file.with_suffix(".part")
     draft.write_text(json.dumps(written, indent=2) + "\n")
     draft.replace(file)
+
+
+def keep_part(file: Path, part: str, figures: Mapping[str, float], measured: object) -> None:
+    """Write the figures of one part of a benchmark, and what they were made of; the file keeps the other parts."""
+    before = json.loads(file.read_text()) if file.exists() else {"figures": {}}
+    processor = re.search(r"^model name\s*: (.*)", Path("/proc/cpuinfo").read_text(), re.MULTILINE)
+    this = {
+        "measured": measured,
+        "versions": versions(),
+        "machine": {"cores": os.cpu_count(), "processor": processor[1] if processor else platform.machine()},
+        "date": datetime.now(UTC).date().isoformat(),
+    }
+    keep(file, {**before, "figures": {**before["figures"], **figures}, part: this})
 
 
 def tell(console: Console, results: Results, file: Path) -> None:

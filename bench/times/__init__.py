@@ -1,0 +1,1 @@
+"""Times that Sluice promises, and that no test asserts."""

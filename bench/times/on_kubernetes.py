@@ -1,0 +1,51 @@
+"""How long a namespace takes to go, and a replay's credentials to end, on the local Kubernetes."""
+
+from __future__ import annotations
+
+import secrets
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from e2e.support import objects
+from e2e.support.cluster import KafkaCluster
+from e2e.support.environment import Environment
+from e2e.support.kubectl import Kubectl
+from e2e.support.replays import begin_slow_replay
+from e2e.support.teardown import fill_namespace
+from e2e.support.waiting import PATIENCE
+
+
+@contextmanager
+def _namespace(environment: Environment) -> Iterator[Kubectl]:
+    """A new namespace; whatever is measured next finds it gone."""
+    name = f"e2e-times-{secrets.token_hex(2)}"
+    environment.kubectl.apply(objects.namespace(name))
+    try:
+        yield environment.kubectl.within(name)
+    finally:
+        environment.kubectl.delete("namespace", name, timeout=PATIENCE)
+
+
+def deletion_seconds(environment: Environment, state: str) -> float:
+    """From ``kubectl delete namespace`` until it is gone, with everything in it and Kafka in ``state``."""
+    with _namespace(environment) as space:
+        fill_namespace(environment, space, state)
+        begun = time.monotonic()
+    return round(time.monotonic() - begun, 1)
+
+
+def revocation_seconds(environment: Environment, times: int) -> list[float]:
+    """For so many running replays: from ``kubectl annotate`` until the Secret goes, which waits for Kafka's ACLs."""
+    found = []
+    with _namespace(environment) as space:
+        space.apply([objects.cluster("own", host=environment.node_address), objects.user("tester", {"name": "own"})])
+        space.wait_ready("messagingcluster", "own")
+        space.wait_ready("user.sluice.dev", "tester")
+        for name in (f"leaked-{number}" for number in range(times)):
+            secret = begin_slow_replay(space, KafkaCluster(space, "own", "tester"), name, name)
+            begun = time.monotonic()
+            space.run("annotate", "replayjob", name, "sluice.dev/revoke=its key leaked")
+            space.wait_gone("secret", secret)
+            found.append(round(time.monotonic() - begun, 1))
+    return found
