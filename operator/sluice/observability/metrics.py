@@ -57,6 +57,13 @@ class Metrics:
             ["kind", "namespace", "name", "reason"],
             registry=registry,
         )
+        self.condition_failing = BulkGauge(
+            "sluice_object_condition_failing",
+            "1 for each condition other than Ready that reports a problem, or is Unknown. Other conditions have no"
+            " series.",
+            ["kind", "namespace", "name", "type", "status", "reason"],
+            registry=registry,
+        )
         self.certificate_end = Gauge(
             "sluice_certificate_not_after_timestamp_seconds",
             "When the first of the certificates in a Secret of a cluster or a User expires.",
@@ -232,7 +239,10 @@ class Metrics:
         if not self._speaks:  # what was under way when the lead was lost
             return
         if isinstance(gauge, BulkGauge):
-            gauge.set(owner, (), tuple(values), tuple(values.values()))
+            if values:
+                gauge.set(owner, (), tuple(values), tuple(values.values()))
+            else:
+                gauge.forget(owner)
             return
         owned = self._owned.setdefault(owner, {})
         for labels, value in values.items():

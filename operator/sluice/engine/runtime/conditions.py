@@ -19,6 +19,10 @@ AnyResource = Resource[Any, Any]
 
 _TRIES: Final = 5
 """Attempts to write a status that is being changed concurrently."""
+_OF_PROGRESS: Final = frozenset({"Ready", "Reconciling", "Stalled", "Planned", "Suspended", "Complete", "Failed"})
+"""Types of conditions that say how far an object has come. The metric of ``Ready`` covers them."""
+_TRUE_IN_TROUBLE: Final = frozenset({ConditionType.STUCK, ConditionType.BACKPRESSURE, ConditionType.SLOWED})
+"""Types of conditions that are False while all is well. All others are True then."""
 
 
 def condition(type_: ConditionType, holds: bool | None, reason: Reason, message: str = "") -> Condition:
@@ -68,6 +72,14 @@ def _not_ready(
 def is_ready(resource: AnyResource) -> bool:
     """Whether the object's conditions say that it is as it should be."""
     return any(c.type == "Ready" and c.status == "True" for c in resource.status.conditions)
+
+
+def is_failing(stored: Mapping[str, Any]) -> bool:
+    """Whether a condition in an object's body reports a problem or is Unknown, beyond what ``Ready`` says."""
+    if stored["type"] in _OF_PROGRESS:
+        return False
+    well = "False" if stored["type"] in _TRUE_IN_TROUBLE else "True"
+    return bool(stored["status"] != well or stored["reason"] == Reason.CANNOT_SLOW)
 
 
 def settle(resource: AnyResource, now: datetime, conditions: Sequence[Condition]) -> list[Condition]:

@@ -296,13 +296,16 @@ class Workers:
             metrics.replace(key, metrics.last_success, {labels: self.context.clock().timestamp()})
 
     def _show(self, key: Key) -> None:
-        """Measure whether the object is ready, as its condition says by now, as long as there is one."""
+        """Measure whether the object is ready and what fails in it, as its conditions say, as long as it exists."""
         conditions = ((self.context.index.get(key) or {}).get("status") or {}).get("conditions") or ()
         metrics = self.context.metrics
         for condition in conditions:
             if condition["type"] == "Ready":
                 labels = (key.kind, key.namespace, key.name, condition["reason"])
                 metrics.replace(key, metrics.object_ready, {labels: float(condition["status"] == "True")})
+        failing = filter(status.is_failing, conditions)
+        series = {(key.kind, key.namespace, key.name, one["type"], one["status"], one["reason"]): 1 for one in failing}
+        metrics.replace(key, metrics.condition_failing, series)
 
     async def _tell(self, key: Key, reason: Reason, message: str, *, stalled: bool) -> None:
         """Write the condition of an object that isn't as it should be, and an Event if that is news."""

@@ -345,6 +345,39 @@ async def test_metrics_tell_whether_an_object_is_ready_and_why_not() -> None:
         assert value("sluice_object_ready", labels | {"reason": "TooFewBrokers"}) is None
 
 
+@pytest.mark.parametrize("state", ["ready", "paused", "failing"])
+async def test_only_conditions_that_report_a_problem_have_a_series_until_it_is_over(state: str) -> None:
+    def body(*conditions: tuple[str, str, str]) -> dict[str, Any]:
+        stored = [
+            {"type": type_, "status": status, "reason": reason, "lastTransitionTime": "2026-12-24T00:00:00Z"}
+            for type_, status, reason in conditions
+        ]
+        made = topic("a") | {"status": {"conditions": stored}}
+        made["metadata"]["annotations"] = {"sluice.dev/paused": "true"} if state == "paused" else {}
+        return made
+
+    async def series(made: dict[str, Any]) -> set[tuple[str, str, str]]:
+        rig.put(made)
+        rig.workers.enqueue(topic_key("a"))
+        await rig.settle()
+        (family,) = rig.context.metrics.condition_failing.collect()
+        return {(one.labels["type"], one.labels["status"], one.labels["reason"]) for one in family.samples}
+
+    well = [("Ready", "True", "Ready"), ("CeilingKept", "True", "Kept"), ("Slowed", "False", "NotNeeded")]
+    bad = [
+        ("FloorKept", "False", "DeletedEarly"),
+        ("KeptUntilConsumed", "Unknown", "LagUnknown"),
+        ("Stuck", "True", "NoCommits"),
+        ("Backpressure", "False", "CannotSlow"),
+    ]
+    async with running() as rig:
+        if state == "failing":
+            rig.reconciler.answer = lambda _: UserError(Reason.TOO_FEW_BROKERS, "x")
+        assert {one[0] for one in await series(body(*well, *bad))} == {one[0] for one in bad}
+        assert await series(body(*well, bad[0])) == {bad[0]}
+        assert await series(body(*well)) == set()
+
+
 async def test_a_raised_exception_counts_for_every_key_and_the_lane_is_given_back() -> None:
     async with running() as rig:
 
