@@ -1,4 +1,4 @@
-"""A topic that Sluice keeps for itself on a cluster: made when it is needed, appended to, read as a whole."""
+"""A topic that Sluice keeps for itself on a cluster: made when it is needed, appended to, read from its start."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import asyncio
 import json
 import logging
 import time
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
@@ -18,7 +18,7 @@ from sluice.plan.replicas.placement import place
 from sluice.worker.errors import DeniedError, DoubtError, ReplayError
 from sluice.worker.protocol.supported import require, require_id
 from sluice.worker.records.batch import split
-from sluice.worker.records.records import Record, content_of, key_and_value, read_records, write_batch
+from sluice.worker.records.records import Record, content_of, each_record, key_and_value, write_batch
 
 logger = logging.getLogger(__name__)
 
@@ -30,7 +30,13 @@ _COPIES: Final = 3
 _LOOKS: Final = 20
 _LOOK_SECONDS: Final = 0.1
 """Until the broker that is asked has heard of a topic that another one has just made."""
-_FETCH_BYTES: Final = 4 * 1024 * 1024
+_FETCH_BYTES: Final = 1024 * 1024
+_STEP_BYTES: Final = 128 * 1024
+_RECORD_BYTES: Final = 512
+"""A read gives the event loop back after `_STEP_BYTES`. Each record counts as this much more than it has."""
+_EMPTY_SECONDS: Final = 0.2
+"""Pause after a Fetch that brought nothing."""
+_STALLED_SECONDS: Final = 60.0
 _BATCH_BYTES: Final = 512 * 1024
 _MAX_RECORD: Final = 8 * 1024 * 1024
 _CONFIG: Final = (
@@ -178,19 +184,22 @@ class InternalTopic:
         return offsets[0]
 
     async def read(self, wanted: Wanted = lambda _key, _value: True) -> list[KeyAndValue]:
-        """Every record that is ``wanted``, in order; none, if there is no such topic.
+        """Every record that is ``wanted``, in order. Raises as `records`."""
+        return [one async for one in self.records() if wanted(*one)]
 
-        The topic may be kept for ever, and become larger than memory: only what is wanted stays there.
+    async def records(self) -> AsyncGenerator[KeyAndValue]:
+        """Every record that the topic has now, in order; none, if there is no such topic.
+
+        The topic may be kept for ever, and become larger than memory. One Fetch is held at a time, and other tasks run
+        in between. A caller that may stop early uses `contextlib.aclosing`, which closes the connections.
 
         Raises:
-            KafkaUnreachableError: it can't be read now.
+            KafkaUnreachableError: it can't be read to its end now.
         """
         topics = await self._admin.describe_topics([self.name])
-        return await self._scan(topics, wanted) if self.name in topics else []
-
-    async def _scan(self, topics: Mapping[str, TopicDescription], wanted: Wanted) -> list[KeyAndValue]:
-        records: list[KeyAndValue] = []
-        topic_id = topics[self.name].id
+        if self.name not in topics:
+            return
+        topic_id, clock = topics[self.name].id, asyncio.get_running_loop().time
         try:
             async with opened(self._admin, self.name, topic_id) as cluster:
                 leader = cluster.leader(self._place)
@@ -198,15 +207,28 @@ class InternalTopic:
                 # A new leader tells the end once it has heard of all that the one before has acknowledged (KIP-207).
                 # Until then, the high watermark in its answers to Fetch may be less, and the newest would be missed.
                 end = (await self._admin.stable_offsets([self._place], topics))[self._place]
+                moved_at, step_bytes = clock(), 0
                 while position < end:
                     part = await fetch(cluster, leader, self._place, topic_id, position, _FETCH_BYTES)
                     check(part.error, f"reading {self.name}")
+                    before = position
                     for batch in split(part.records, self.name):
-                        if not batch.control:
-                            read = (key_and_value(r.content) for r in read_records(batch) if r.offset >= position)
-                            records += [one for one in read if wanted(*one)]
+                        for record in () if batch.control else each_record(batch):
+                            if record.offset >= position:
+                                yield key_and_value(record.content)
+                            if (step_bytes := step_bytes + len(record.content) + _RECORD_BYTES) >= _STEP_BYTES:
+                                step_bytes = 0
+                                await asyncio.sleep(0)
                         position = max(position, batch.next_offset)
-                return records
+                    if position > before:
+                        moved_at = clock()
+                    elif clock() - moved_at < _STALLED_SECONDS:
+                        await asyncio.sleep(_EMPTY_SECONDS)
+                    else:
+                        raise KafkaUnreachableError(
+                            f"reading {self.name}: broker {leader} has returned no records from offset {position} on "
+                            f"for {_STALLED_SECONDS:.0f} s. Check whether a quota throttles the operator's user"
+                        )
         except (DoubtError, ReplayError) as error:
             raise KafkaUnreachableError(f"reading {self.name}: {error}") from error
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from typing import Final
@@ -21,6 +22,7 @@ from sluice.worker.protocol.fetch_produce import (
     WantedPartition,
     fetch_request,
     fetch_response,
+    fetch_throttle,
     produce_request,
     produce_response,
 )
@@ -66,6 +68,8 @@ async def fetch(
 ) -> FetchedPartition:
     """About ``size`` bytes of a broker's replica from an offset on, or the partition's error.
 
+    A broker that throttles answers without any partition. Then there are no records, and the next call waits first.
+
     Raises:
         KafkaError, DoubtError: the broker doesn't answer, or refuses the whole request.
     """
@@ -73,7 +77,9 @@ async def fetch(
     version = min(connection.api_versions[FETCH][1], FETCH_VERSIONS[1])
     partitions = [(kafka_uuid(topic_id), [WantedPartition(place.partition, offset, size)])]
     request = fetch_request(version, partitions, size, _MAX_WAIT_MS)
-    error, parts = fetch_response(await connection.send(FETCH, version, (request,), REQUEST_SECONDS))
+    await asyncio.sleep(connection.throttled)
+    body = await connection.send(FETCH, version, (request,), REQUEST_SECONDS)
+    connection.throttle(fetch_throttle(body))
+    error, parts = fetch_response(body)
     check(error, f"reading {place.topic}")
-    (part,) = parts
-    return part
+    return parts[0] if parts else FetchedPartition(kafka_uuid(topic_id), place.partition, 0, (), body[:0], 0)

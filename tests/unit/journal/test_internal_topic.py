@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import asyncio
 from typing import Any
 
 import pytest
+from kafka.protocol.consumer import FetchResponse
 from kafka.protocol.producer import ProduceRequest
 
+from sluice.journal import internal_topic
 from sluice.journal.internal_topic import InternalTopic
-from sluice.kafka.errors import KafkaRefusedError
+from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.kafka_types import PartitionDescription, TopicDescription, TopicPartition
 from tests.support.fake_kafka import SOURCE, FakeKafka, kafka_id
@@ -77,3 +80,50 @@ async def test_only_what_is_wanted_of_a_topic_is_kept() -> None:
         topic = InternalTopic(admin, lambda: None, SOURCE, ())
         assert await topic.read(lambda _, value: value in (b"7", b"93")) == [(None, b"7"), (None, b"93")]
         assert len(await topic.read()) == 100
+
+
+async def test_other_tasks_run_in_the_middle_of_one_fetch() -> None:
+    async with FakeKafka() as kafka:
+        kafka.source = [batch(0, 5_000)]
+        admin: Any = Admin(kafka, 5_000)
+        in_step, most = [], 0
+        async for record in InternalTopic(admin, lambda: None, SOURCE, ()).records():
+            if not in_step:
+                asyncio.get_running_loop().call_soon(in_step.clear)
+            in_step.append(record)
+            most = max(most, len(in_step))
+        assert 1 < most <= 256
+
+
+def throttle(monkeypatch, times):
+    """The first Fetches are answered as a broker does that throttles; returns the times at which all came."""
+    asked, answer = [], FakeKafka._fetch
+
+    def fetch(self, *request):
+        asked.append(asyncio.get_running_loop().time())
+        if len(asked) > times:
+            return answer(self, *request)
+        return FetchResponse(throttle_time_ms=50, error_code=0, session_id=0, responses=[])
+
+    monkeypatch.setattr(FakeKafka, "_fetch", fetch)
+    monkeypatch.setattr(internal_topic, "_EMPTY_SECONDS", 0.0)
+    return asked
+
+
+async def test_a_throttled_read_waits_and_misses_nothing(monkeypatch) -> None:
+    asked = throttle(monkeypatch, 2)
+    async with FakeKafka() as kafka:
+        kafka.source = [batch(0, 10)]
+        admin: Any = Admin(kafka, 10)
+        assert len(await InternalTopic(admin, lambda: None, SOURCE, ()).read()) == 10
+    assert len(asked) == 3
+    assert asked[2] - asked[0] >= 0.09
+
+
+async def test_a_read_that_gets_nothing_fails_rather_than_end_early(monkeypatch) -> None:
+    throttle(monkeypatch, 1_000)
+    monkeypatch.setattr(internal_topic, "_STALLED_SECONDS", 0.01)
+    async with FakeKafka() as kafka:
+        admin: Any = Admin(kafka, 10)
+        with pytest.raises(KafkaUnreachableError, match="no records from offset 0 on"):
+            await InternalTopic(admin, lambda: None, SOURCE, ()).read()

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from sluice.api.replay_plan import PartitionRange, ReplayPlan, Sharing
-from sluice.journal.internal_topic import InternalTopic, KeyAndValue, Wanted
+from sluice.journal.internal_topic import InternalTopic
 from sluice.journal.ledger import Ledger, LedgerEntry, LedgerState
 from sluice.plan.replay.planning.earlier_replays import Likeness
 
@@ -78,11 +78,12 @@ class Admin:
 async def written_to(monkeypatch: pytest.MonkeyPatch, topic: str, *records: tuple[str, str]) -> Any:
     """What is found when these stand in the ledger, in this order."""
 
-    async def scan(self: InternalTopic, topics: Any, wanted: Wanted) -> list[KeyAndValue]:
+    async def scan(self):
         there = [(key.encode(), text.encode()) for key, text in records]
-        return [one for one in there if wanted(*one)]
+        for one in there:
+            yield one
 
-    monkeypatch.setattr(InternalTopic, "_scan", scan)
+    monkeypatch.setattr(InternalTopic, "records", scan)
     client: Any = Admin()
     return await Ledger(client, lambda: None).written_to([topic])
 

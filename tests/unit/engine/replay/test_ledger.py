@@ -15,7 +15,7 @@ from kafka.protocol.consumer import FetchResponse
 from sluice.api.replay_plan import PartitionRange, ReplayPlan
 from sluice.engine.runtime.errors import NotLeaderError
 from sluice.journal import single_requests
-from sluice.journal.internal_topic import InternalTopic, KeyAndValue, Wanted
+from sluice.journal.internal_topic import InternalTopic
 from sluice.journal.ledger import TOPIC, Ledger, LedgerEntry, LedgerState
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.kafka_types import (
@@ -100,10 +100,11 @@ def ledger(admin: Admin, fence: Any = lambda: None) -> Ledger:
 async def read_of(monkeypatch: pytest.MonkeyPatch, *entries: LedgerEntry) -> LedgerEntry | None:
     """What is read when the entries stand in the topic in this order."""
 
-    async def scan(self: InternalTopic, topics: Any, wanted: Wanted) -> list[KeyAndValue]:
-        return [one for e in entries if wanted(*(one := (e.record_key.encode(), e.to_json().encode())))]
+    async def scan(self):
+        for one in entries:
+            yield one.record_key.encode(), one.to_json().encode()
 
-    monkeypatch.setattr(InternalTopic, "_scan", scan)
+    monkeypatch.setattr(InternalTopic, "records", scan)
     return await ledger(Admin({})).read(KEY)
 
 
@@ -132,11 +133,12 @@ async def test_others_entries_are_none_of_ours(monkeypatch: pytest.MonkeyPatch) 
 async def test_what_somebody_else_wrote_hides_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
     kept = entry(LedgerState.PLANNED)
 
-    async def scan(self: InternalTopic, topics: Any, wanted: Wanted) -> list[KeyAndValue]:
+    async def scan(self):
         there = [(b"\xff", b"\xff"), (None, b"x"), (kept.record_key.encode(), kept.to_json().encode())]
-        return [one for one in there if wanted(*one)]
+        for one in there:
+            yield one
 
-    monkeypatch.setattr(InternalTopic, "_scan", scan)
+    monkeypatch.setattr(InternalTopic, "records", scan)
     assert await ledger(Admin({})).read(KEY) == kept
     assert kept.record_key in await ledger(Admin({})).values()
 
@@ -152,7 +154,7 @@ def connect(monkeypatch: pytest.MonkeyPatch, send: Any, did: list[str]) -> None:
 
     async def broker(*_: Any) -> Any:
         did.append("connected")
-        return SimpleNamespace(api_versions={0: (0, 13), 1: (0, 17)}, send=send)
+        return SimpleNamespace(throttled=0.0, throttle=lambda _: None, api_versions={0: (0, 13), 1: (0, 17)}, send=send)
 
     async def nothing(*_: Any) -> None:
         pass
