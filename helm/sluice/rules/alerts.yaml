@@ -373,3 +373,22 @@ groups:
             Within the last hour, somebody started the replay without the approvals that it needs. The replay's conditions
             and the audit log say who it was, and why. This alert ends after one hour.
           runbook_url: docs/runbooks/SluiceGlassBroken.md
+      # A counter that comes with its first count, like the one above.
+      - alert: SluiceAuditIncomplete
+        expr: |
+          sum by (namespace, cluster, cause) (max_over_time(sluice_audit_failures_total[1h]))
+          >
+          (
+            sum by (namespace, cluster, cause) (max_over_time(sluice_audit_failures_total[1h] offset 1h))
+            or
+            0 * sum by (namespace, cluster, cause) (max_over_time(sluice_audit_failures_total[1h]))
+          )
+        labels:
+          severity: warning
+        annotations:
+          summary: "MessagingCluster {{ $labels.namespace }}/{{ $labels.cluster }}: the audit log has a gap: {{ $labels.cause }}"
+          description: >-
+            Within the last hour, Sluice found that somebody had shortened, emptied or deleted the audit log (FactsLost),
+            or it deleted records and couldn't write the entry (NotRecorded). An Event has the details. This alert ends
+            after one hour.
+          runbook_url: docs/runbooks/SluiceAuditIncomplete.md

@@ -20,6 +20,8 @@ class Reason(StrEnum):
     KAFKA_UNREACHABLE = "KafkaUnreachable"
     KAFKA_REFUSED = "KafkaRefused"
     READ_ONLY = "ReadOnly"
+    FACTS_LOST = "FactsLost"
+    NOT_RECORDED = "NotRecorded"
     CONFLICT = "Conflict"
     INTERNAL_ERROR = "InternalError"
     # MessagingCluster

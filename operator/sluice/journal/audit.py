@@ -1,4 +1,4 @@
-"""The audit log: the facts about each replay, and about unclean elections, in a topic that is only ever appended to.
+"""The audit log: who did what to records, offsets and keys, in a topic that is only ever appended to.
 
 A fact may be written more than once: whoever comes after an operator that died can't know whether it was written, and
 writes it again under the same id. Readers take the first of each id.
@@ -13,11 +13,11 @@ from dataclasses import replace
 from typing import Any, Final
 
 from sluice.journal.audit_entries import AuditRecord, Fact
-from sluice.journal.internal_topic import InternalTopic, keep_others_out
-from sluice.journal.ledger import TOPIC as LEDGER
+from sluice.journal.internal_topic import InternalTopic, Kept
 from sluice.journal.ledger import Ledger
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.errors import KafkaRefusedError
+from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.text import count
 
 logger = logging.getLogger(__name__)
 
@@ -28,46 +28,69 @@ _CONFIG: Final = (("cleanup.policy", "delete"), ("retention.ms", "-1"), ("retent
 class Audit:
     """The audit of one cluster. Only the leading operator writes to it."""
 
-    def __init__(self, admin: KafkaAdmin, fence: Callable[[], None]) -> None:
-        """``fence`` raises if we may not write (any more)."""
+    def __init__(
+        self, admin: KafkaAdmin, fence: Callable[[], None], report_loss: Callable[[str], None] = logger.warning
+    ) -> None:
+        """``fence`` raises if we may not write (any more). ``report_loss`` gets a sentence on each loss of entries."""
         self._admin = admin
+        self._report_loss = report_loss
         self._topic = InternalTopic(admin, fence, TOPIC, _CONFIG)
         self._ledger = Ledger(admin, fence)
 
-    async def write(self, records: Sequence[AuditRecord]) -> str | None:
+    async def write(self, records: Sequence[AuditRecord]) -> None:
         """Write facts; they are there when this returns. What somebody did to the topic's retention is undone first.
-
-        Returns:
-            A sentence about facts that may be missing, since somebody changed, emptied or deleted the topic; or None.
 
         Raises:
             KafkaUnreachableError: whether they were written isn't known.
             KafkaRefusedError: the topic can't be made or kept as it has to be.
         """
         kept = await self._topic.ensure()
-        undone = {key: kept.config.get(key) for key, wanted in _CONFIG if kept.config.get(key) != wanted}
-        if undone:
-            problem = (await self._admin.alter_topic_configs({TOPIC: dict(_CONFIG)})).get(TOPIC)
-            if problem is not None:
-                raise problem
-        first = await self._append(kept.topic_id, records)
-        # Each replay is told of before the ledger has it as begun.
+        losses = await self._repair(kept, records[0])
+        first = await self._append(kept.topic_id, [*records, *losses])
+        # Each replay is in the audit log before the ledger has it as begun.
         if first == 0 and await self._ledger.has_begun():
             lost = (
                 f"topic {TOPIC} was empty, though replays have run on this cluster: it or its records were "
                 "deleted, and those entries are lost"
             )
-            logger.warning(lost)
-            fact = replace(records[0], fact=Fact.FACTS_LOST, plan_hash="", distinct="", detail={"message": lost})
-            await self._append(kept.topic_id, [fact])
-            return lost
-        if not undone:
-            return None
-        settings = ", ".join(f"{key}={value}" for key, value in undone.items())
-        return (
-            f"topic {TOPIC} had {settings}, so entries may be missing from it. Sluice has restored its settings, and it"
-            " keeps all entries again"
+            await self._append(kept.topic_id, [self._note_loss(records[0], "", lost)])
+
+    async def check(self, about: AuditRecord, known_start: int) -> int:
+        """Repair the topic, if there is one, and record under the name of ``about`` what it has lost.
+
+        Returns:
+            The topic's first offset, which is the ``known_start`` of the next check. Raises as `write`.
+        """
+        topics = await self._admin.describe_topics([TOPIC])
+        if TOPIC not in topics:
+            return 0
+        kept, place = await self._topic.ensure(), TopicPartition(TOPIC, 0)
+        if losses := await self._repair(kept, about):
+            await self._append(kept.topic_id, losses)
+        start = (await self._admin.earliest_offsets([place], topics))[place]
+        if start not in (0, known_start):
+            lost = f"topic {TOPIC} has lost its first {count(start, 'record')}: somebody deleted or expired them"
+            if not any(one.get("message") == lost for one in await self.of_kinds([Fact.FACTS_LOST])):
+                await self._append(kept.topic_id, [self._note_loss(about, f"{kept.topic_id} {start}", lost)])
+        return start
+
+    async def _repair(self, kept: Kept, about: AuditRecord) -> list[AuditRecord]:
+        """Restore the topic's retention. Returns the entry that says so, if somebody had changed it."""
+        changed = [f"{key}={kept.config.get(key)}" for key, wanted in _CONFIG if kept.config.get(key) != wanted]
+        if not changed:
+            return []
+        if (problem := (await self._admin.alter_topic_configs({TOPIC: dict(_CONFIG)})).get(TOPIC)) is not None:
+            raise problem
+        lost = (
+            f"topic {TOPIC} had {', '.join(changed)}, so entries may be missing from it. Sluice has restored its"
+            " settings, and it keeps all entries again"
         )
+        return [self._note_loss(about, f"repaired {about.at}", lost)]
+
+    def _note_loss(self, about: AuditRecord, distinct: str, message: str) -> AuditRecord:
+        """Report a loss before its entry is written: that write may fail, and a repaired topic shows nothing."""
+        self._report_loss(message)
+        return replace(about, fact=Fact.FACTS_LOST, plan_hash="", distinct=distinct, detail={"message": message})
 
     async def _append(self, topic_id: str, records: Sequence[AuditRecord]) -> int:
         return await self._topic.append(topic_id, [(r.job.encode(), r.to_json().encode()) for r in records])
@@ -91,23 +114,6 @@ class Audit:
         key, named = job.encode(), run.encode()
         records = await self._topic.read(lambda of, value: of == key and named in (value or b""))
         return [fact for fact in once(value for _, value in records) if fact["run"] == run]
-
-
-async def record(
-    admin: KafkaAdmin, fence: Callable[[], None], records: Sequence[AuditRecord], consequence: str, *, own: bool
-) -> None:
-    """Write facts; in a cluster that is Sluice's ``own``, nobody else may write to the audit log afterwards.
-
-    Raises:
-        KafkaError: as `Audit.write`; a refusal begins with its ``consequence``.
-    """
-    try:
-        if own:
-            await keep_others_out(admin, (TOPIC, LEDGER))
-        await Audit(admin, fence).write(records)
-    except KafkaRefusedError as error:
-        message = f"{consequence}: Sluice can't write to the audit log: {error.message}"
-        raise KafkaRefusedError(error.reason, message, code=error.code) from error
 
 
 def once(values: Iterable[bytes | None]) -> list[dict[str, Any]]:

@@ -16,7 +16,7 @@ _ID_DIGITS: Final = 16
 
 
 class Fact(StrEnum):
-    """Kinds of audit log entries about a replay or a cluster."""
+    """Kinds of audit log entries."""
 
     PLANNED = "Planned"
     APPROVED = "Approved"
@@ -37,7 +37,7 @@ class Fact(StrEnum):
     DELETED = "Deleted"
     """The object was deleted before the replay had ended."""
     FACTS_LOST = "FactsLost"
-    """Earlier entries of the audit log are lost (`job` is the job that noticed the loss)."""
+    """Earlier entries of the audit log are lost (`job` is the object for which Sluice noticed the loss)."""
     UNCLEAN_ELECTION_ALLOWED = "UncleanElectionAllowed"
     """Records of a partition are about to be discarded (`job` is the MessagingCluster)."""
     UNCLEAN_ELECTION = "UncleanElection"
@@ -62,6 +62,25 @@ class Fact(StrEnum):
     ERASURE_STARTED = "ErasureStarted"
     """Tombstones are about to be written (`job` is the Erasure)."""
     ERASURE_CERTIFICATE = "ErasureCertificate"
+
+
+@dataclass(frozen=True)
+class AuditEntry:
+    """A fact about an object, before the audit service adds the time and the object's name and UID.
+
+    Attributes:
+        distinct: tells facts of one kind about one object apart.
+        at: when it happened, unless that is now.
+        job: namespace/name, unless it is the object's.
+    """
+
+    fact: Fact
+    detail: Mapping[str, Any]
+    distinct: str = ""
+    run: str = ""
+    plan_hash: str = ""
+    at: str | None = None
+    job: str | None = None
 
 
 @dataclass(frozen=True)

@@ -207,6 +207,13 @@ class Metrics:
             ["namespace", "name"],
             registry=registry,
         )
+        self.audit_failures = Counter(
+            "sluice_audit_failures_total",
+            "Gaps in a cluster's audit log, by cause: FactsLost (somebody shortened, emptied or deleted its topic),"
+            " NotRecorded (records were deleted, and the entry couldn't be written).",
+            ["namespace", "cluster", "cause"],
+            registry=registry,
+        )
         self._owned: dict[Key, dict[Gauge, set[Labels]]] = {}
         self._speaks = True
 

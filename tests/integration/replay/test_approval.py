@@ -171,7 +171,9 @@ async def test_it_waits_for_two_others_and_the_audit_tells_the_whole_story(
         "cleanup.policy": "delete",
     }
     facts = await place.facts()
-    assert [(fact["fact"], fact.get("by", fact.get("requestedBy"))) for fact in facts] == [
+    # Whoever writes next records the repair, and other tests share the log.
+    steps = [fact for fact in facts if fact["fact"] != "FactsLost"]
+    assert [(fact["fact"], fact.get("by", fact.get("requestedBy"))) for fact in steps] == [
         ("Planned", place.user("ann")),
         ("Resume", place.user("dee")),
         ("Approved", place.user("bob")),
@@ -179,8 +181,8 @@ async def test_it_waits_for_two_others_and_the_audit_tells_the_whole_story(
         ("Started", place.user("ann")),
         ("Completed", None),
     ]
-    assert {fact["planHash"] for fact in facts if fact["fact"] != "Resume"} == {plan}
-    assert (facts[0]["partitions"], facts[-1]["records"]) == ([[0, 0, 100]], 100)
+    assert {fact["planHash"] for fact in steps if fact["fact"] != "Resume"} == {plan}
+    assert (facts[0]["partitions"], steps[-1]["records"]) == ([[0, 0, 100]], 100)
 
     config = tmp_path / "librdkafka.json"
     config.write_text(json.dumps({"bootstrap.servers": kafka.bootstrap}))

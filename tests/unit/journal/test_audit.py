@@ -72,7 +72,9 @@ def written(monkeypatch: pytest.MonkeyPatch) -> list[dict[str, Any]]:
 
 async def write(admin: Admin) -> str | None:
     client: Any = admin
-    return await Audit(client, lambda: None).write([fact()])
+    losses: list[str] = []
+    await Audit(client, lambda: None, losses.append).write([fact()])
+    return "; ".join(losses) or None
 
 
 async def test_a_fact_says_what_of_which_job_and_which_plan(written: list[dict[str, Any]]) -> None:
@@ -105,7 +107,7 @@ async def test_a_retention_that_somebody_shortened_is_put_back_and_told(
     said = await write(admin)
     ((key, value),) = config.items()
     assert f"had {key.replace('_', '.')}={value}, so entries may be missing" in str(said)
-    assert (admin.config, len(written)) == (KEPT, 1)
+    assert (admin.config, [one["fact"] for one in written]) == (KEPT, ["Started", "FactsLost"])
 
 
 @pytest.mark.parametrize(("known", "lost"), [("planned:x", False), ("started:x", True), ("completed:x", True)])

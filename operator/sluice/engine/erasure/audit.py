@@ -7,10 +7,8 @@ from typing import Any
 
 from sluice.api.erasure import ErasurePlan, ErasureResult
 from sluice.api.objects import Cluster, Erasure
-from sluice.engine.runtime import conditions
 from sluice.engine.runtime.reconciler import Context
-from sluice.journal.audit import record
-from sluice.journal.audit_entries import AuditRecord, Fact
+from sluice.journal.audit_entries import AuditEntry, Fact
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.erasure.results import found
 from sluice.plan.replay.approval import REQUESTED_BY
@@ -68,9 +66,6 @@ async def _write(
     facts: Sequence[tuple[Fact, str, Mapping[str, Any]]],
     consequence: str,
 ) -> None:
-    at, job = conditions.stamp(context.clock()), f"{erasure.namespace}/{erasure.name}"
     plan_hash = erasure.status.plan.hash if erasure.status.plan else ""
-    records = [
-        AuditRecord(fact, at, job, erasure.uid, "", plan_hash, distinct, detail) for fact, distinct, detail in facts
-    ]
-    await record(admin, context.fence, records, consequence, own=cluster.spec.external is None)
+    entries = [AuditEntry(fact, detail, distinct, plan_hash=plan_hash) for fact, distinct, detail in facts]
+    await context.audit.write(erasure, cluster, admin, entries, consequence)

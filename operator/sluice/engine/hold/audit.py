@@ -7,15 +7,9 @@ from typing import Any, Final
 
 from sluice.api.objects import Cluster, RetentionHold
 from sluice.api.reasons import Reason
-from sluice.engine.runtime import conditions
 from sluice.engine.runtime.reconciler import Context
-from sluice.journal.audit import TOPIC as AUDIT
-from sluice.journal.audit import Audit
-from sluice.journal.audit_entries import AuditRecord, Fact
-from sluice.journal.internal_topic import keep_others_out
-from sluice.journal.ledger import TOPIC as LEDGER
+from sluice.journal.audit_entries import AuditEntry, Fact
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.hold.release import End
 from sluice.plan.replay.approval import REQUESTED_BY
 from sluice.plan.text import named
@@ -24,11 +18,10 @@ _UNKNOWN: Final = "somebody (not recorded)"
 
 
 class HoldAudit:
-    """Writes each fact once, as far as one process knows; readers ignore repetitions."""
+    """Builds and writes the entries about holds."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
-        self._written: set[str] = set()
 
     async def held(self, cluster: Cluster, admin: KafkaAdmin, hold: RetentionHold) -> None:
         """Record that a hold is in place.
@@ -61,22 +54,5 @@ class HoldAudit:
         detail: Mapping[str, Any],
         consequence: str,
     ) -> None:
-        record = AuditRecord(
-            fact=fact,
-            at=conditions.stamp(self._context.clock()),
-            job=f"{hold.namespace}/{hold.name}",
-            uid=hold.uid,
-            run="",
-            plan_hash="",
-            detail={"topics": sorted(hold.spec.topics), **{name: value for name, value in detail.items() if value}},
-        )
-        if record.id in self._written:
-            return
-        try:
-            if cluster.spec.external is None:
-                await keep_others_out(admin, (AUDIT, LEDGER))
-            await Audit(admin, self._context.fence).write([record])
-        except KafkaRefusedError as error:
-            message = f"{consequence}: Sluice can't write to the audit log: {error.message}"
-            raise KafkaRefusedError(error.reason, message, code=error.code) from error
-        self._written.add(record.id)
+        detail = {"topics": sorted(hold.spec.topics), **{name: value for name, value in detail.items() if value}}
+        await self._context.audit.write(hold, cluster, admin, [AuditEntry(fact, detail)], consequence)

@@ -6,18 +6,15 @@ import logging
 from collections.abc import Mapping
 from typing import Any, Final
 
-from sluice.api.objects import Key, ReplayJob
-from sluice.api.reasons import Reason
+from sluice.api.objects import ReplayJob
 from sluice.api.replay import ReplayPhase, ReplayProgress
 from sluice.api.replay_pace import in_words
 from sluice.api.replay_plan import ReplayPlan
-from sluice.engine.runtime import conditions
 from sluice.engine.runtime.errors import ClusterRefusesNamespaceError
 from sluice.engine.runtime.reconciler import Context
 from sluice.journal.audit import TOPIC as AUDIT
 from sluice.journal.audit import Audit
-from sluice.journal.audit_entries import AuditRecord, Fact
-from sluice.journal.internal_topic import keep_others_out
+from sluice.journal.audit_entries import AuditEntry, Fact
 from sluice.journal.ledger import TOPIC as LEDGER
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.replay.approval import REQUESTED_BY, approvals, broken_glass
@@ -67,19 +64,11 @@ class ReplayTrail:
 
     Dry runs move nothing, and nothing is told of them.
 
-    What this process has written it doesn't write again; what another one has, it does, and readers see it once.
-
-    Every method raises what `Audit.write` raises.
+    Every method raises what `AuditService.write` raises.
     """
 
     def __init__(self, context: Context) -> None:
         self._context = context
-        self._written: dict[Key, set[str]] = {}
-        self._guarded: set[Key] = set()
-
-    def forget(self, key: Key) -> None:
-        """The object is gone."""
-        self._written.pop(key, None)
 
     async def planned(self, job: ReplayJob, plan: ReplayPlan) -> None:
         """The range is frozen."""
@@ -194,43 +183,16 @@ class ReplayTrail:
 
     def _record(
         self, job: ReplayJob, fact: Fact, plan_hash: str, detail: Mapping[str, Any], distinct: str = ""
-    ) -> AuditRecord:
-        return AuditRecord(
-            fact=fact,
-            at=conditions.stamp(self._context.clock()),
-            job=f"{job.namespace}/{job.name}",
-            uid=job.uid,
-            run=run_name(ledger_key(job.namespace, job.name, job.spec)),
-            plan_hash=plan_hash,
-            distinct=distinct,
-            detail=detail,
-        )
+    ) -> AuditEntry:
+        return AuditEntry(fact, detail, distinct, run_name(ledger_key(job.namespace, job.name, job.spec)), plan_hash)
 
-    async def _write(self, job: ReplayJob, *records: AuditRecord) -> None:
-        written = self._written.setdefault(job.key, set())
-        new = [record for record in records if record.id not in written]
-        if job.spec.dry_run or not new:
+    async def _write(self, job: ReplayJob, *entries: AuditEntry) -> None:
+        context = self._context
+        if job.spec.dry_run or not any(context.audit.lacks(job, entry) for entry in entries):
             return
-        cluster = self._context.clusters.resolve(destination(job.spec), job.namespace)
-        admin = await self._context.clusters.connect(destination(job.spec), job.namespace)
-        # Once a process and cluster: rights that are there stay, unless an administrator takes them.
-        guard = cluster.spec.external is None and cluster.key not in self._guarded
-        try:
-            if guard:
-                await keep_others_out(admin, (AUDIT, LEDGER))
-            undone = await Audit(admin, self._context.fence).write(new)
-        except KafkaRefusedError as error:
-            raise KafkaRefusedError(
-                Reason.KAFKA_REFUSED,
-                "can't write to the audit log, where each step of a replay is recorded before it is taken:"
-                f" {error.message}",
-                code=error.code,
-            ) from error
-        if guard:
-            self._guarded.add(cluster.key)
-        written.update(record.id for record in new)
-        if undone:
-            self._context.events.publish(job, "Warning", Reason.KAFKA_REFUSED, undone, action="Audit")
+        cluster = context.clusters.resolve(destination(job.spec), job.namespace)
+        admin = await context.clusters.connect(destination(job.spec), job.namespace)
+        await context.audit.write(job, cluster, admin, entries, "the replay's next step waits until it is recorded")
 
 
 def _told(job: ReplayJob, act: str) -> Mapping[str, str]:

@@ -95,7 +95,6 @@ class ReplayJobReconciler:
         job: ReplayJob | None = self._context.index.resource(key)
         if job is None:
             self._forget(key)
-            self._trail.forget(key)
             return Outcome()
         if job.spec.mode is Mode.REWIND and not job.deleting:
             return await self._rewinds.reconcile(job)

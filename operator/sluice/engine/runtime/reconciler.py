@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
 from typing import TYPE_CHECKING, Protocol
 
 from sluice.api.objects import Key
+from sluice.engine.runtime.audit import AuditService
 
 if TYPE_CHECKING:
     from sluice.engine.runtime.index import Index
@@ -80,3 +81,7 @@ class Context:
     clock: Callable[[], datetime]
     enqueue: Callable[[Key], None]
     fence: Callable[[], None]
+    audit: AuditService = field(init=False)
+
+    def __post_init__(self) -> None:
+        self.audit = AuditService(self)

@@ -8,13 +8,9 @@ from datetime import datetime
 from typing import Final
 
 from sluice.api.keys import Cause
-from sluice.api.objects import User
+from sluice.api.objects import Cluster, User
 from sluice.engine.runtime.reconciler import Context
-from sluice.journal.audit import TOPIC as AUDIT
-from sluice.journal.audit import Audit
-from sluice.journal.audit_entries import AuditRecord, Fact
-from sluice.journal.internal_topic import keep_others_out
-from sluice.journal.ledger import TOPIC as LEDGER
+from sluice.journal.audit_entries import AuditEntry, Fact
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError
 from sluice.plan.times import stamp
@@ -27,29 +23,22 @@ _SECONDS: Final = 3.0
 
 
 async def audit(
-    context: Context, admin: KafkaAdmin, user: User, acts: Sequence[Act], ending: Sequence[Verdict], *, own: bool = True
+    context: Context, cluster: Cluster, admin: KafkaAdmin, user: User, acts: Sequence[Act], ending: Sequence[Verdict]
 ) -> str | None:
-    """Record acts, and logins that are about to end. Returns why that isn't possible now; None if it is done.
-
-    ``own``: Sluice runs the cluster, and keeps others from writing to the audit log.
-    """
+    """Record acts, and logins that are about to end. Returns why that isn't possible now; None if it is done."""
     records = [_of_act(user, act) for act in acts] + [_of_end(user, one, context.clock()) for one in ending]
     try:
         async with asyncio.timeout(_SECONDS):
-            if own:
-                await keep_others_out(admin, (AUDIT, LEDGER))
-            lost = await Audit(admin, context.fence).write(records)
+            await context.audit.write(user, cluster, admin, records)
     except (KafkaError, TimeoutError) as error:
         return str(error) or f"no answer within {_SECONDS:g} s"
-    if lost is not None:
-        context.events.publish(user, "Warning", Fact.FACTS_LOST.value, lost)
     urgent = [act.cause is Cause.REVOCATION for act in acts] + [bool(one.login.in_use) for one in ending]
     for record, warning in zip(records, urgent, strict=True):
         context.events.publish(user, "Warning" if warning else "Normal", record.fact.value, record.detail["message"])
     return None
 
 
-def _of_act(user: User, act: Act) -> AuditRecord:
+def _of_act(user: User, act: Act) -> AuditEntry:
     whose, requested_by = principal(user_name(user)), f" at the request of {act.by}" if act.by else ""
     if act.cause is Cause.REVOCATION and user.spec.authentication.by_token:
         fact, what = Fact.LOGINS_REVOKED, f"all tokens and logins of {whose} were revoked{requested_by}"
@@ -63,20 +52,12 @@ def _of_act(user: User, act: Act) -> AuditRecord:
     return _record(user, fact, act.at, act.login, f"{what}: {act.why}", act.by)
 
 
-def _of_end(user: User, verdict: Verdict, now: datetime) -> AuditRecord:
+def _of_end(user: User, verdict: Verdict, now: datetime) -> AuditEntry:
     login = verdict.login.name
     message = f"the former login {login} of {principal(user_name(user))} has ended: {verdict.ends}"
     return _record(user, Fact.LOGIN_ENDED, now, login, message, None)
 
 
-def _record(user: User, fact: Fact, at: datetime, login: str, message: str, by: str | None) -> AuditRecord:
-    return AuditRecord(
-        fact=fact,
-        at=stamp(at),
-        job=f"{user.namespace}/{user.name}",
-        uid=user.uid,
-        run="",
-        plan_hash="",
-        distinct=login,
-        detail={"userName": user_name(user), "login": login, "message": message, **({"by": by} if by else {})},
-    )
+def _record(user: User, fact: Fact, at: datetime, login: str, message: str, by: str | None) -> AuditEntry:
+    detail = {"userName": user_name(user), "login": login, "message": message, **({"by": by} if by else {})}
+    return AuditEntry(fact, detail, distinct=login, at=stamp(at))

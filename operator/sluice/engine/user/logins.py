@@ -127,7 +127,7 @@ class UserLogins:
         ending = [verdict for verdict in verdicts if verdict.ends]
         refused = None
         if issued.unaudited or ending:
-            refused = await audit(self.context, self.admin, user, issued.unaudited, ending)
+            refused = await audit(self.context, self.cluster, self.admin, user, issued.unaudited, ending)
         if refused is None and ending:
             passwords = {**self.observed.logins, name: self.observed.scram}
             await end_logins(self.admin, name, {one.login.name: passwords.get(one.login.name, {}) for one in ending})

@@ -138,7 +138,7 @@ class UserPrincipals(UserLogins):
         """End principals whose time is over. Returns those that stay, and why the audit log can't be written."""
         if not (ending := [one for one in verdicts if one.ends]):
             return list(verdicts), None
-        if (why := await audit(self.context, self.admin, self.user, (), ending, own=False)) is not None:
+        if (why := await audit(self.context, self.cluster, self.admin, self.user, (), ending)) is not None:
             return list(verdicts), why
         for one in ending:
             await end_principal(self.admin, one.login.name, self._of(one.login.name))
@@ -259,7 +259,7 @@ class UserPrincipals(UserLogins):
         """Write the audit log. ``waits``: why a rotation is put off; ``unwritten``: why the audit log has failed."""
         user, issued, now = self.user, present.issued, self.context.clock()
         if issued.unaudited and unwritten is None and not is_read_only(self.cluster):
-            unwritten = await audit(self.context, self.admin, user, issued.unaudited, (), own=False)
+            unwritten = await audit(self.context, self.cluster, self.admin, user, issued.unaudited, ())
             if unwritten is None:
                 await self._store(replace(present, issued=issued.model_copy(update={"unaudited": []})), again=True)
         rotate_at = rotation.rotate_at(user, self.cluster, issued.since, now)

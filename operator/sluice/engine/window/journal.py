@@ -7,9 +7,7 @@ from collections.abc import Mapping
 
 from sluice.api.objects import Cluster, DeletedTopic
 from sluice.engine.runtime.reconciler import Context
-from sluice.journal.audit import TOPIC as AUDIT
-from sluice.journal.audit import Audit
-from sluice.journal.audit_entries import AuditRecord, Fact
+from sluice.journal.audit_entries import AuditEntry, Fact
 from sluice.journal.internal_topic import keep_others_out
 from sluice.journal.ledger import TOPIC as LEDGER
 from sluice.journal.ledger import Ledger
@@ -27,6 +25,7 @@ class Journal:
 
     def __init__(self, context: Context, cluster: Cluster, admin: KafkaAdmin) -> None:
         self._context = context
+        self._cluster = cluster
         self._admin = admin
         self._unprotected = cluster.spec.external is None
         self._ledger = Ledger(admin, context.fence)
@@ -41,28 +40,15 @@ class Journal:
             KafkaError: it can't be written now.
         """
         spec = window.spec
-        record = AuditRecord(
-            fact=fact,
-            at=stamp(self._context.clock()),
-            job=f"{spec.former.namespace}/{spec.former.name}",
-            uid=window.uid,
-            run="",
-            plan_hash="",
-            detail={
-                "topics": [spec.topic_name],
-                "topicId": spec.topic_id,
-                "message": message,
-                **({"by": by} if by else {}),
-            },
-        )
-        try:
-            await self._protect()
-            await Audit(self._admin, self._context.fence).write([record])
-        except KafkaRefusedError as error:
-            explanation = (
-                f"topic {spec.topic_name} stays as it is, because Sluice can't write to the audit log: {error.message}"
-            )
-            raise KafkaRefusedError(error.reason, explanation, code=error.code) from error
+        detail = {
+            "topics": [spec.topic_name],
+            "topicId": spec.topic_id,
+            "message": message,
+            **({"by": by} if by else {}),
+        }
+        entry = AuditEntry(fact, detail, job=f"{spec.former.namespace}/{spec.former.name}")
+        stays = f"topic {spec.topic_name} stays as it is"
+        await self._context.audit.write(window, self._cluster, self._admin, [entry], stays)
 
     async def keep_offsets(self, window: DeletedTopic) -> tuple[int, list[str]]:
         """Save the offsets of the topic's groups, and commit again those that have expired.
@@ -96,7 +82,7 @@ class Journal:
 
     async def _protect(self) -> None:
         if self._unprotected:
-            await keep_others_out(self._admin, (AUDIT, LEDGER))
+            await keep_others_out(self._admin, [LEDGER])
             self._unprotected = False
 
     async def _saved(self, window: DeletedTopic) -> dict[str, Snapshot]:

@@ -1716,6 +1716,19 @@ spec:
         description: Within the last hour, somebody started the replay without the approvals that it needs. The replay's conditions
           and the audit log say who it was, and why. This alert ends after one hour.
         runbook_url: https://docs.example/runbooks/SluiceGlassBroken.md
+    - alert: SluiceAuditIncomplete
+      expr: "sum by (namespace, cluster, cause) (max_over_time(sluice_audit_failures_total[1h]))\n>\n(\n  sum by (namespace,\
+        \ cluster, cause) (max_over_time(sluice_audit_failures_total[1h] offset 1h))\n  or\n  0 * sum by (namespace, cluster,\
+        \ cause) (max_over_time(sluice_audit_failures_total[1h]))\n)\n"
+      labels:
+        severity: warning
+      annotations:
+        summary: 'MessagingCluster {{ $labels.namespace }}/{{ $labels.cluster }}: the audit log has a gap: {{ $labels.cause
+          }}'
+        description: Within the last hour, Sluice found that somebody had shortened, emptied or deleted the audit log (FactsLost),
+          or it deleted records and couldn't write the entry (NotRecorded). An Event has the details. This alert ends after
+          one hour.
+        runbook_url: https://docs.example/runbooks/SluiceAuditIncomplete.md
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor

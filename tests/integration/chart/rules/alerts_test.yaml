@@ -634,6 +634,19 @@ tests:
         exp_samples:
           - labels: '{severity="warning", namespace="demo", name="by-another-replica"}'
             value: 1
+  - name: 'a gap in the audit log is reported for an hour'
+    interval: 1m
+    input_series:
+      - series: 'sluice_audit_failures_total{namespace="demo",cluster="kafka",cause="FactsLost",pod="a"}'
+        values: '_x10 1x190'
+    promql_expr_test:
+      - expr: count by (cause, cluster, namespace, severity) (ALERTS{alertname="SluiceAuditIncomplete", alertstate="firing"})
+        eval_time: 11m
+        exp_samples:
+          - labels: '{severity="warning", namespace="demo", cluster="kafka", cause="FactsLost"}'
+            value: 1
+      - expr: count by (cause, cluster, namespace, severity) (ALERTS{alertname="SluiceAuditIncomplete", alertstate="firing"})
+        eval_time: 80m
   - name: 'another replica takes the lead: nothing begins anew'
     interval: 1m
     input_series:

@@ -17,7 +17,7 @@ import pytest
 
 from sluice.api.erasure import SECRET_TYPE
 from sluice.api.objects import Key
-from sluice.engine.erasure import audit, copies, records
+from sluice.engine.erasure import copies, records
 from sluice.engine.erasure.key import HMAC_SECRET
 from sluice.engine.erasure.reconciler import ErasureReconciler
 from sluice.engine.runtime.errors import WaitingError
@@ -31,6 +31,7 @@ from sluice.worker.protocol.fetch_produce import FetchedPartition
 from sluice.worker.records.batch import FRAME, FRAME_BYTES, split
 from sluice.worker.records.records import Record, content_of, key_and_value, read_records, write_batch
 from tests.unit.engine import kafka_fakes
+from tests.unit.engine.audit_fakes import use_audit_log
 from tests.unit.engine.engine_fakes import NOW
 
 KEY = b"ann@example.com"
@@ -107,7 +108,7 @@ class Scene(kafka_fakes.World):
         monkeypatch.setattr(records, "opened", opened)
         monkeypatch.setattr(records, "fetch", self._fetch)
         monkeypatch.setattr(records, "produce", self._watched(self._produce))
-        monkeypatch.setattr(audit, "record", self._watched(self._record))
+        use_audit_log(monkeypatch, lambda _: SimpleNamespace(write=self._watched(self._record)))
         monkeypatch.setattr(copies, "Audit", lambda *_: SimpleNamespace(of_kinds=facts))
         monkeypatch.setattr(copies, "Ledger", lambda *_: SimpleNamespace(written_to=entries))
         for of, name in ((self.kafka, "alter_topic_configs"), (self.kube, "patch"), (self.kube, "delete")):
@@ -122,7 +123,7 @@ class Scene(kafka_fakes.World):
 
         return watched
 
-    async def _record(self, _admin: Any, _fence: Any, new: Sequence[AuditRecord], *_: Any, **__: Any) -> None:
+    async def _record(self, new: Sequence[AuditRecord]) -> None:
         self.audited += [one for one in new if one.id not in {known.id for known in self.audited}]
 
     async def _produce(self, _cluster: Any, place: TopicPartition, _id: str, data: memoryview, _fence: Any) -> int:

@@ -5,13 +5,14 @@ from __future__ import annotations
 import json
 from collections.abc import Awaitable, Callable
 from datetime import datetime
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
-from sluice.engine.hold import audit, reconciler
+from sluice.engine.hold import reconciler
 from sluice.engine.hold.reconciler import RetentionHoldReconciler
 from sluice.engine.hold.report import CHECK_SECONDS
 from sluice.engine.runtime.errors import UserError, WaitingError
@@ -21,6 +22,7 @@ from sluice.kafka.errors import KafkaError, KafkaRefusedError
 from sluice.plan.hold.release import RELEASED_BY
 from sluice.plan.hold.rules import on_cluster, on_topic
 from sluice.plan.kafka_types import AclBinding
+from tests.unit.engine.audit_fakes import use_audit_log
 from tests.unit.engine.kafka_fakes import CLUSTER, World, refusal
 
 OWN = {"nodePools": [{"name": "kafka", "roles": ["controller", "broker"], "replicas": 3, "storage": {"size": "1Gi"}}]}
@@ -46,11 +48,7 @@ def audited(monkeypatch: pytest.MonkeyPatch) -> Audited:
         async def write(self, new: Audited) -> None:
             records.extend(new)
 
-    async def nothing(*_: Any) -> None:
-        pass
-
-    monkeypatch.setattr(audit, "Audit", Log)
-    monkeypatch.setattr(audit, "keep_others_out", nothing)
+    use_audit_log(monkeypatch, Log)
     monkeypatch.setattr(reconciler, "_PAUSE", 0.0)
     return records
 
@@ -388,7 +386,7 @@ async def test_topics_stay_held_until_the_audit_log_has_their_release(
         raise KafkaRefusedError(Reason.KAFKA_REFUSED, "no", code="POLICY_VIOLATION")
 
     with monkeypatch.context() as broken:
-        broken.setattr("sluice.engine.hold.audit.Audit.write", full)
+        use_audit_log(broken, lambda _: SimpleNamespace(write=full))
         error = (await world.reconcile(key))[key]
     assert isinstance(error, KafkaError)
     assert "stay held" in error.message

@@ -15,6 +15,7 @@ from sluice.engine.replay import audit_trail, cleanup, control, identity, repart
 from sluice.engine.replay import reconciler as engine
 from sluice.engine.replay.planning import continuation, frozen_plan
 from sluice.engine.replay.reconciler import ReplayJobReconciler
+from sluice.engine.runtime import audit as audit_service
 from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.journal.audit import once
 from sluice.plan.kafka_types import (
@@ -70,6 +71,7 @@ class Stage:
 
     def restart(self) -> None:
         """Another operator."""
+        self.context.audit = audit_service.AuditService(self.context)
         self.reconciler = ReplayJobReconciler(self.context)
 
     def topic(self, **spec: Any) -> None:
@@ -216,6 +218,7 @@ def stage(monkeypatch: pytest.MonkeyPatch) -> Stage:
         (continuation, "read_positions", _read_positions),
         (continuation, "hand_over", _hand_over),
         (audit_trail, "Audit", FakeAudit),
+        (audit_service, "Audit", FakeAudit),
         (identity, "read_positions", _read_positions),
         (running, "commit_starts", _commit_starts),
         (control, "recommit", _recommit),

@@ -180,14 +180,13 @@ class FakeLedger:
 class FakeAudit:
     """The audit as `ReplayKafka` has it."""
 
-    def __init__(self, kafka: ReplayKafka, _: Callable[[], None]) -> None:
+    def __init__(self, kafka: ReplayKafka, *_: Any) -> None:
         self._kafka = kafka
 
-    async def write(self, records: Sequence[AuditRecord]) -> str | None:
+    async def write(self, records: Sequence[AuditRecord]) -> None:
         if self._kafka.audit_refusal:
             raise self._kafka.audit_refusal
         self._kafka.audit += records
-        return None
 
     async def of_run(self, job: str, run: str) -> list[dict[str, Any]]:
         facts = once(record.to_json().encode() for record in self._kafka.audit)

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from sluice.engine.user import login_audit
+from tests.unit.engine.audit_fakes import use_audit_log
 
 
 @pytest.fixture(autouse=True)
 def audit_in_memory(monkeypatch: pytest.MonkeyPatch) -> None:
     """Rotations are audited in the log of the Kafka in memory."""
-    monkeypatch.setattr(login_audit, "Audit", lambda kafka, _: kafka.audit_log)
+    use_audit_log(monkeypatch, lambda kafka: kafka.audit_log)

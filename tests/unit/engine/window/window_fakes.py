@@ -10,7 +10,6 @@ from typing import Any
 import pytest
 
 from sluice.api.objects import Key, key_of
-from sluice.engine.hold import audit
 from sluice.engine.hold import reconciler as holds
 from sluice.engine.runtime.reconciler import Outcome, Reconciler
 from sluice.engine.topic.reconciler import TopicReconciler
@@ -20,6 +19,7 @@ from sluice.journal.audit_entries import AuditRecord
 from sluice.kube.errors import AlreadyExistsError, NotFoundError
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.window.opening import restoring_topic
+from tests.unit.engine.audit_fakes import use_audit_log
 from tests.unit.engine.engine_fakes import NOW
 from tests.unit.engine.kafka_fakes import CLUSTER, World
 
@@ -41,9 +41,8 @@ def with_journals_in_memory(monkeypatch: pytest.MonkeyPatch) -> None:
     async def nothing(*_: Any) -> None:
         pass
 
-    for module in (journal, audit):
-        monkeypatch.setattr(module, "Audit", lambda kafka, _: kafka.journal)
-        monkeypatch.setattr(module, "keep_others_out", nothing)
+    use_audit_log(monkeypatch, lambda kafka: kafka.journal)
+    monkeypatch.setattr(journal, "keep_others_out", nothing)
     monkeypatch.setattr(journal, "Ledger", lambda kafka, _: kafka.journal)
     monkeypatch.setattr(holds, "_PAUSE", 0.0)
 

@@ -16,11 +16,7 @@ from sluice.api.reasons import Reason
 from sluice.engine.cluster.step_values import Elections
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.reconciler import Context
-from sluice.journal.audit import TOPIC as AUDIT
-from sluice.journal.audit import Audit
-from sluice.journal.audit_entries import AuditRecord, Fact
-from sluice.journal.internal_topic import keep_others_out
-from sluice.journal.ledger import TOPIC as LEDGER
+from sluice.journal.audit_entries import AuditEntry, Fact
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError
 from sluice.plan.cluster.failover.unclean_elections import Allowed, Refused, judge, kept, outcome, record_of, told
@@ -91,8 +87,7 @@ async def _tell_audit(
 ) -> bool:
     """Write records to the audit log; False if that failed, and the next look has to try again."""
     try:
-        await keep_others_out(admin, (AUDIT, LEDGER))
-        await Audit(admin, context.fence).write([_fact(cluster, record) for record in records])
+        await context.audit.write(cluster, cluster, admin, [_fact(record) for record in records])
     except KafkaError as error:
         _LOG.warning(
             "%s: can't write an unclean election to the audit log, will try again: %s", cluster.key, error.message
@@ -113,14 +108,11 @@ def _recorded(context: Context, consent: UncleanElection, allowed: Allowed) -> U
     )
 
 
-def _fact(cluster: Cluster, record: UncleanElectionRecord) -> AuditRecord:
-    return AuditRecord(
+def _fact(record: UncleanElectionRecord) -> AuditEntry:
+    return AuditEntry(
         fact=Fact.UNCLEAN_ELECTION if record.over else Fact.UNCLEAN_ELECTION_ALLOWED,
         at=record.allowed_at,
-        job=f"{cluster.namespace}/{cluster.name}",
-        uid=cluster.uid,
         run=f"{record.topic_id}-{record.partition}",
-        plan_hash="",
         distinct=str(record.leader_epoch),
         detail={**record.model_dump(mode="json", by_alias=True, exclude={"audited"}), "message": told(record)},
     )

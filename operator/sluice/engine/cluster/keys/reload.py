@@ -14,11 +14,7 @@ from sluice.engine.cluster.keys.view import KeysView
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.runtime.errors import ClusterNotReadyError
 from sluice.engine.runtime.reconciler import Context
-from sluice.journal.audit import TOPIC as AUDIT
-from sluice.journal.audit import Audit
-from sluice.journal.audit_entries import AuditRecord, Fact
-from sluice.journal.internal_topic import keep_others_out
-from sluice.journal.ledger import TOPIC as LEDGER
+from sluice.journal.audit_entries import AuditEntry, Fact
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError
 from sluice.kube.errors import KubeError
@@ -75,18 +71,15 @@ async def _reload(cluster: Cluster, admin: KafkaAdmin, broker: int) -> None:
 
 
 async def _audit(context: Context, cluster: Cluster, admin: KafkaAdmin, keys: KeysView) -> KeysView:
-    records = [_record(cluster, subject, one) for subject, rotations in keys.unaudited.items() for one in rotations]
+    records = [_record(subject, one) for subject, rotations in keys.unaudited.items() for one in rotations]
     if not records or keys.status is None:
         return keys
     try:
         async with asyncio.timeout(_SECONDS):
-            await keep_others_out(admin, (AUDIT, LEDGER))
-            lost = await Audit(admin, context.fence).write(records)
+            await context.audit.write(cluster, cluster, admin, records)
     except (KafkaError, TimeoutError) as error:
         _LOG.warning("%s: a rotation isn't in the audit log yet, and Sluice retries: %r", cluster.key, error)
         return replace(keys, again=min(keys.again, _AUDIT_AGAIN))
-    if lost is not None:
-        context.events.publish(cluster, "Warning", Fact.FACTS_LOST.value, lost)
     for record in records:
         context.events.publish(cluster, "Normal", record.fact.value, record.detail["message"])
     audited = {
@@ -97,16 +90,8 @@ async def _audit(context: Context, cluster: Cluster, admin: KafkaAdmin, keys: Ke
     return replace(keys, status=keys.status.model_copy(update=audited), unaudited={})
 
 
-def _record(cluster: Cluster, subject: Subject, rotation: Rotation) -> AuditRecord:
+def _record(subject: Subject, rotation: Rotation) -> AuditEntry:
     requested = f" at the request of {rotation.by}" if rotation.by else ""
     message = f"Sluice replaces {NOUNS[subject]}{requested}: {rotation.why}"
-    return AuditRecord(
-        fact=Fact.KEYS_ROTATED,
-        at=stamp(rotation.at),
-        job=f"{cluster.namespace}/{cluster.name}",
-        uid=cluster.uid,
-        run="",
-        plan_hash="",
-        distinct=f"{subject.value} {rotation.number}",
-        detail={"keys": subject.value, "message": message, **({"by": rotation.by} if rotation.by else {})},
-    )
+    detail = {"keys": subject.value, "message": message, **({"by": rotation.by} if rotation.by else {})}
+    return AuditEntry(Fact.KEYS_ROTATED, detail, distinct=f"{subject.value} {rotation.number}", at=stamp(rotation.at))

@@ -10,7 +10,6 @@ import pytest
 from sluice.api.failover import UncleanElectionRecord
 from sluice.api.objects import parse
 from sluice.api.reasons import Reason
-from sluice.engine.cluster.failover import unclean_elections
 from sluice.engine.cluster.failover.unclean_elections import elect
 from sluice.engine.cluster.step_values import Elections
 from sluice.journal.audit_entries import AuditRecord
@@ -58,7 +57,7 @@ class Brokers:
 
 @pytest.fixture
 def rig(monkeypatch: pytest.MonkeyPatch) -> Rig:
-    monkeypatch.setattr(unclean_elections, "Audit", FakeAudit)
+    monkeypatch.setattr("sluice.engine.runtime.audit.Audit", FakeAudit)
     return Rig()
 
 

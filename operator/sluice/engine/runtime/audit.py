@@ -1,0 +1,137 @@
+"""The one way into the audit log. A subject builds its entries, and `Context.audit` writes them."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Sequence
+from datetime import datetime, timedelta
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final
+
+from sluice.api.objects import Cluster, Key, Resource
+from sluice.api.reasons import Reason
+from sluice.journal.audit import TOPIC, Audit
+from sluice.journal.audit_entries import AuditEntry, AuditRecord, Fact
+from sluice.journal.internal_topic import keep_others_out
+from sluice.journal.ledger import TOPIC as LEDGER
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.errors import KafkaError, KafkaRefusedError
+from sluice.plan.times import stamp
+
+if TYPE_CHECKING:
+    from sluice.engine.runtime.reconciler import Context
+
+_LOG = logging.getLogger(__name__)
+
+_SECONDS: Final = 10.0
+"""Longest delay of an act that doesn't depend on the audit log."""
+_CHECK_EVERY: Final = timedelta(minutes=5)
+_FEW_OBJECTS: Final = 1000
+
+AnyResource = Resource[Any, Any]
+
+
+class AuditService:
+    """Writes entries to the audit logs of all clusters, and reports what a log has lost or lacks.
+
+    A process writes each entry once. Its successor may write it again with the same id, and readers take the first.
+    """
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self._written: dict[Key, set[str]] = {}
+        self._prune_at = _FEW_OBJECTS
+        self._protected: set[str] = set()
+        self._checked: dict[str, tuple[datetime, int]] = {}
+        """When the log of a cluster (by UID) was last checked, and its first offset then."""
+
+    def lacks(self, about: AnyResource, entry: AuditEntry) -> bool:
+        """Whether this process has yet to write an entry."""
+        return self._record(about, entry).id not in self._written.get(about.key, ())
+
+    async def write(
+        self,
+        about: AnyResource,
+        cluster: Cluster,
+        admin: KafkaAdmin,
+        entries: Sequence[AuditEntry],
+        consequence: str | None = None,
+    ) -> None:
+        """Write entries about an object. They are in the log when this returns.
+
+        Raises:
+            KafkaUnreachableError: whether they were written isn't known.
+            KafkaRefusedError: Kafka refuses. The message begins with ``consequence``, if there is one.
+        """
+        try:
+            await self._append([(about, entry) for entry in entries], cluster, admin)
+        except KafkaRefusedError as error:
+            if consequence is None:
+                raise
+            message = f"{consequence}: Sluice can't write to the audit log: {error.message}"
+            raise KafkaRefusedError(error.reason, message, code=error.code) from error
+
+    async def try_write(
+        self, entries: Sequence[tuple[AnyResource, AuditEntry]], cluster: Cluster, admin: KafkaAdmin
+    ) -> None:
+        """Write entries about acts that don't wait for the log. Each that can't be written becomes a warning.
+
+        Deleting records is the remedy for a full disk, and on an external cluster Sluice may have no right on the log.
+        """
+        try:
+            async with asyncio.timeout(_SECONDS):
+                await self._append(entries, cluster, admin)
+        except (KafkaError, TimeoutError) as error:
+            why = str(error) or f"no answer within {_SECONDS:g} s"
+            for about, entry in entries:
+                if self.lacks(about, entry):
+                    message = (
+                        f"the audit log lacks this entry: {entry.detail['message']}. Sluice can't write to topic"
+                        f" {TOPIC}: {why}"
+                    )
+                    self._warn(about, cluster, Reason.NOT_RECORDED, message)
+
+    async def check(self, cluster: Cluster, admin: KafkaAdmin) -> None:
+        """Repair a cluster's log and report its losses, every few minutes. The next entry may be months away."""
+        now = self._context.clock()
+        last, start = self._checked.get(cluster.uid, (now - _CHECK_EVERY, 0))
+        if now - last < _CHECK_EVERY:
+            return
+        self._protected.discard(cluster.uid)  # an administrator may have deleted the ACLs
+        try:
+            async with asyncio.timeout(_SECONDS):
+                about = self._record(cluster, AuditEntry(Fact.FACTS_LOST, {}))
+                start = await self._open(cluster, cluster, admin).check(about, start)
+        except (KafkaError, TimeoutError) as error:
+            _LOG.info("%s: the audit log can't be checked now: %r", cluster.key, error)
+        self._checked[cluster.uid] = (now, start)
+
+    async def _append(
+        self, entries: Sequence[tuple[AnyResource, AuditEntry]], cluster: Cluster, admin: KafkaAdmin
+    ) -> None:
+        new = [(about, self._record(about, entry)) for about, entry in entries if self.lacks(about, entry)]
+        if not new:
+            return
+        if cluster.spec.external is None and cluster.uid not in self._protected:
+            await keep_others_out(admin, (TOPIC, LEDGER))
+            self._protected.add(cluster.uid)
+        await self._open(new[0][0], cluster, admin).write([record for _, record in new])
+        if len(self._written) >= self._prune_at:
+            index = self._context.index
+            self._written = {key: ids for key, ids in self._written.items() if index.get(key) is not None}
+            self._prune_at = max(_FEW_OBJECTS, 2 * len(self._written))
+        for about, record in new:
+            self._written.setdefault(about.key, set()).add(record.id)
+
+    def _open(self, about: AnyResource, cluster: Cluster, admin: KafkaAdmin) -> Audit:
+        return Audit(admin, self._context.fence, partial(self._warn, about, cluster, Reason.FACTS_LOST))
+
+    def _warn(self, about: AnyResource, cluster: Cluster, reason: Reason, message: str) -> None:
+        _LOG.warning("%s: %s", about.key, message)
+        self._context.events.publish(about, "Warning", reason, message, action="Audit")
+        self._context.metrics.audit_failures.labels(cluster.namespace, cluster.name, reason.value).inc()
+
+    def _record(self, about: AnyResource, entry: AuditEntry) -> AuditRecord:
+        at, job = entry.at or stamp(self._context.clock()), entry.job or f"{about.namespace}/{about.name}"
+        return AuditRecord(entry.fact, at, job, about.uid, entry.run, entry.plan_hash, entry.distinct, entry.detail)

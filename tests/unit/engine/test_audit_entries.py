@@ -1,0 +1,175 @@
+"""Each subject's entries in the audit log: their ids, and the warning about a log that somebody has shortened."""
+
+from __future__ import annotations
+
+import json
+from types import SimpleNamespace
+from unittest.mock import AsyncMock
+
+import pytest
+
+from sluice.api.certificates import KeysStatus, Subject
+from sluice.api.erasure import ErasurePhase, ErasureResult
+from sluice.api.failover import UncleanElectionRecord
+from sluice.api.keys import Cause
+from sluice.api.objects import parse
+from sluice.api.reasons import Reason
+from sluice.engine.cluster.failover import unclean_elections
+from sluice.engine.cluster.keys import reload
+from sluice.engine.cluster.keys.view import KeysView
+from sluice.engine.erasure import audit as erasure_audit
+from sluice.engine.hold.audit import HoldAudit
+from sluice.engine.replay.audit_trail import ReplayTrail
+from sluice.engine.user import login_audit
+from sluice.engine.window.journal import Journal
+from sluice.journal.audit import TOPIC
+from sluice.journal.audit_entries import AuditEntry, Fact
+from sluice.journal.internal_topic import InternalTopic, as_json
+from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
+from sluice.plan.cluster.keys.rotations import Rotation
+from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.user.rotation import Act
+from tests.unit.engine.engine_fakes import NOW, FakeKube, make_context, topic
+from tests.unit.journal.test_audit import Admin
+
+OF_DEMO = {"clusterRef": {"name": "demo"}}
+POOL = {"name": "n", "roles": ["broker", "controller"], "replicas": 3, "storage": {"size": "1Gi"}}
+
+
+def resource(kind, **spec):
+    return parse({**topic(kind.lower()), "kind": kind, "spec": spec})
+
+
+CLUSTER = resource("MessagingCluster", nodePools=[POOL])
+
+
+async def hold(context, admin):
+    held = resource("RetentionHold", **OF_DEMO, topics=["orders"], reason="case 1")
+    await HoldAudit(context).held(CLUSTER, admin, held)
+
+
+async def erasure(context, admin):
+    asked = resource("Erasure", **OF_DEMO, topic="orders", secretName="key")
+    result = ErasureResult(phase=ErasurePhase.KEY_NOT_FOUND, at=NOW, message="no record has this key")
+    await erasure_audit.certify(context, CLUSTER, admin, asked, result)
+
+
+async def window(context, admin):
+    former = {"namespace": "shop", "name": "orders", "uid": "of-orders", "spec": OF_DEMO}
+    spec = {"topicName": "orders", "topicId": "id", "deletedAt": NOW.isoformat(), "window": "1d", "former": former}
+    await Journal(context, CLUSTER, admin).tell(resource("DeletedTopic", **OF_DEMO, **spec), Fact.TOPIC_LOST, "gone")
+
+
+async def login(context, admin):
+    act = Act(cause=Cause.REVOCATION, login="user~1", at=NOW, why="it has leaked")
+    assert await login_audit.audit(context, CLUSTER, admin, resource("User", **OF_DEMO), [act], []) is None
+
+
+async def replay(context, admin):
+    async def connect(*_):
+        return admin
+
+    context.clusters = SimpleNamespace(resolve=lambda *_: CLUSTER, connect=connect)
+    job = resource("ReplayJob", **OF_DEMO, source={"topic": "orders"}, target={"topic": "again"})
+    await ReplayTrail(context).started(job, "hash")
+
+
+async def keys(context, admin):
+    view = KeysView(KeysStatus(), unaudited={Subject.CA: [Rotation(number=2, at=NOW, why="it is due")]})
+    await reload._audit(context, CLUSTER, admin, view)
+
+
+async def election(context, admin):
+    record = UncleanElectionRecord(
+        topic="orders", topic_id="id", partition=1, leader_epoch=7, reason="lost", abandoned=[2], allowed_at="then"
+    )
+    assert await unclean_elections._tell_audit(context, CLUSTER, admin, [record])
+
+
+RELEASED_IDS = {
+    hold: ("ns/retentionhold", "Held", "51053cd3041298ac"),
+    erasure: ("ns/erasure", "ErasureCertificate", "6a0ea69ff4452db6"),
+    window: ("shop/orders", "TopicLost", "1e2b5c24fbfd964d"),
+    login: ("ns/user", "LoginsRevoked", "de662fafcd978b97"),
+    replay: ("ns/replayjob", "Started", "3554e1d3cc2cfd56"),
+    keys: ("ns/messagingcluster", "KeysRotated", "5b2c64aceb132c07"),
+    election: ("ns/messagingcluster", "UncleanElectionAllowed", "8d370a43161a4094"),
+}
+
+
+@pytest.fixture
+def entries(monkeypatch):
+    appended = []
+
+    async def append(_topic, _id, records):
+        appended.extend(json.loads(value) for _, value in records)
+        return 1
+
+    monkeypatch.setattr(InternalTopic, "append", append)
+    return appended
+
+
+@pytest.mark.parametrize("write", RELEASED_IDS)
+async def test_an_entry_has_the_id_that_earlier_releases_gave_it(write, entries):
+    await write(make_context(FakeKube()), Admin())
+    assert [(one["job"], one["fact"], one["id"]) for one in entries] == [RELEASED_IDS[write]]
+
+
+@pytest.mark.parametrize("write", RELEASED_IDS)
+async def test_whoever_finds_the_log_shortened_says_so_in_an_event_a_metric_and_the_log(write, entries):
+    context, warnings = make_context(FakeKube()), []
+    context.events = SimpleNamespace(publish=lambda _about, _type, _reason, message, **_: warnings.append(message))
+    await write(context, Admin(retention_ms="1000"))
+    assert any("had retention.ms=1000, so entries may be missing" in one for one in warnings)
+    assert failures(context, "FactsLost") == 1
+    assert entries[-1]["fact"] == "FactsLost"
+
+
+def failures(context, cause):
+    labels = {"namespace": "ns", "cluster": "messagingcluster", "cause": cause}
+    return context.metrics.registry.get_sample_value("sluice_audit_failures_total", labels)
+
+
+async def test_the_warning_outlives_a_write_that_fails_after_the_repair(monkeypatch):
+    monkeypatch.setattr(InternalTopic, "append", AsyncMock(side_effect=KafkaUnreachableError("no leader")))
+    context = make_context(FakeKube())
+    with pytest.raises(KafkaUnreachableError):
+        await hold(context, Admin(retention_ms="1000"))
+    assert failures(context, "FactsLost") == 1
+
+
+async def test_an_entry_is_written_and_the_log_is_protected_once(entries):
+    context, admin = make_context(FakeKube()), Admin()
+    admin.describe_acls = AsyncMock(return_value=set())
+    for write in (hold, erasure, hold, erasure):
+        await write(context, admin)
+    assert (len(entries), admin.describe_acls.await_count) == (2, 1)
+
+
+async def test_an_act_that_does_not_wait_for_the_log_says_what_is_not_recorded(entries):
+    context, warnings = make_context(FakeKube()), []
+    context.events = SimpleNamespace(publish=lambda _about, _type, reason, message, **_: warnings.append(message))
+    admin = Admin(KafkaRefusedError(Reason.KAFKA_REFUSED, "no right"), retention_ms="1")
+    entry = AuditEntry(Fact.TOPIC_DELETED, {"message": "topic orders is deleted"})
+    await context.audit.try_write([(CLUSTER, entry)], CLUSTER, admin)
+    assert warnings == [
+        "the audit log lacks this entry: topic orders is deleted."
+        " Sluice can't write to topic sluice-replay-audit: no right"
+    ]
+    assert (entries, failures(context, "NotRecorded")) == ([], 1)
+
+
+async def test_a_log_that_nobody_writes_to_is_checked_and_each_loss_is_reported_once(entries, monkeypatch):
+    async def records(_topic):
+        for entry in entries:
+            yield b"", as_json(entry).encode()
+
+    monkeypatch.setattr(InternalTopic, "records", records)
+    admin = Admin(retention_ms="1000")
+    admin.earliest_offsets = AsyncMock(return_value={TopicPartition(TOPIC, 0): 40})
+    first, restarted = make_context(FakeKube()), make_context(FakeKube())
+    for context in (first, restarted):
+        await context.audit.check(CLUSTER, admin)
+    assert admin.config["retention.ms"] == "-1"
+    assert ["retention.ms=1000" in entries[0]["message"], "first 40 records" in entries[1]["message"]] == [True] * 2
+    assert (len(entries), failures(first, "FactsLost"), failures(restarted, "FactsLost")) == (2, 2, None)
