@@ -1,0 +1,56 @@
+"""The product's own client, with the double in the place of its connections."""
+
+from __future__ import annotations
+
+from urllib.parse import parse_qsl, unquote
+
+import orjson
+
+from sluice.kube import client
+
+_AS_JSON_DOES = orjson.OPT_NON_STR_KEYS | orjson.OPT_PASSTHROUGH_DATETIME | orjson.OPT_PASSTHROUGH_DATACLASS
+
+
+def make_client(server, user, **options):
+    """A ``Kube`` whose requests the server answers; ``options`` are those of its constructor."""
+    real = client.Connections
+    client.Connections = lambda _: _MemoryConnections(server, user)  # the real ones load the system's certificates
+    try:
+        return client.Kube(_NoConfiguration(), **options)
+    finally:
+        client.Connections = real
+
+
+class _NoConfiguration:
+    host = ""
+
+    async def get_api_key_with_prefix(self, identifier, alias=None):
+        return None
+
+
+class _MemoryConnections:
+    def __init__(self, server, user):
+        self._server, self._user = server, user
+
+    async def request(self, method, url, *, headers, body, _request_timeout):
+        path, _, query = url.partition("?")
+        answer = await self._server.request(
+            method,
+            unquote(path),
+            query=dict(parse_qsl(query)) if query else {},
+            content_type=headers["Content-Type"],
+            body=None if body is None else orjson.dumps(body, option=_AS_JSON_DOES),
+            user=self._user,
+        )
+        return _MemoryResponse(answer)
+
+    async def close(self):
+        """Nothing is open."""
+
+
+class _MemoryResponse:
+    def __init__(self, answer):
+        self.status, self._data = answer.code, answer.data
+
+    async def read(self):
+        return self._data
