@@ -6,8 +6,10 @@ here that it is done, or where its frozen plan was.
 
 from __future__ import annotations
 
+import asyncio
 import json
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import AsyncGenerator, Callable, Collection, Sequence
+from contextlib import aclosing
 from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import Any, Final
@@ -17,10 +19,10 @@ from sluice.api.record_text import record_texts
 from sluice.api.replay import ReplayProgress
 from sluice.api.replay_plan import ReplayPlan
 from sluice.api.replay_validation import InvalidRecord
-from sluice.journal.internal_topic import InternalTopic, Wanted, as_json
+from sluice.journal.internal_topic import InternalTopic, as_json
 from sluice.journal.ledger_plan import as_stored, from_stored
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.errors import KafkaRefusedError
+from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from sluice.plan.record_text import redacted
 from sluice.plan.replay.planning.earlier_replays import Likeness
 from sluice.plan.replay.position.counts import NOTHING, NUMBERS, Counts
@@ -31,6 +33,8 @@ _ALWAYS: Final = NUMBERS[:3]
 """Counts that are in every entry; others only if there are any."""
 _POLICY: Final = "cleanup.policy"
 _CONFIG: Final = ((_POLICY, "compact"), ("retention.ms", "-1"))
+_LONG: Final = 64 * 1024
+"""Characters of an entry from which it is parsed in a thread."""
 
 
 class LedgerState(StrEnum):
@@ -47,7 +51,7 @@ class LedgerState(StrEnum):
     COMPLETED = "completed"
 
 
-_STATES: Final = frozenset(state.value for state in LedgerState)
+_RANKS: Final = {state.value: rank for rank, state in enumerate(LedgerState)}
 
 
 @dataclass(frozen=True)
@@ -164,6 +168,27 @@ class Known:
     begun: bool
 
 
+@dataclass(frozen=True)
+class UnreadableEntry:
+    """A replay whose highest entry this release can't read."""
+
+    key: str
+
+
+async def _parse(key: str, text: str) -> LedgerEntry:
+    if len(text) < _LONG:
+        return LedgerEntry.from_json(key, text)
+    return await asyncio.to_thread(LedgerEntry.from_json, key, text)
+
+
+def _is_rewind(text: str) -> bool:
+    """Whether an entry that is no copy's is a Rewind's, which has no ``plan``."""
+    try:
+        return "plan" not in json.loads(text)
+    except ValueError:
+        return False
+
+
 def _kept(record: InvalidRecord) -> dict[str, Any]:
     """The ledger's form of an invalid record, without the record's contents, since entries stay for ever."""
     return redacted(record.manifest(), record_texts(InvalidRecord))
@@ -193,66 +218,88 @@ class Ledger:
             KafkaUnreachableError: it can't be read now.
             ValueError: the entry can't be understood; it needs a person.
         """
-        mine = {_record_key(state, key).encode() for state in LedgerState}
-        values = await self._last(lambda of, _: of in mine)
+        mine = {_record_key(state, key) for state in LedgerState}
+        values = await self.values(lambda of, _: of in mine)
         for state in reversed(LedgerState):
             if value := values.get(_record_key(state, key)):
-                return LedgerEntry.from_json(key, value)
+                return await _parse(key, value)
         return None
 
-    async def written_to(self, topic_ids: Collection[str]) -> tuple[list[Known], list[str]]:
-        """Every replay whose plan has one of these topics, by Kafka's ids, and the keys of those that can't be read.
+    async def written_to(
+        self, topic_ids: Collection[str], wanted: Callable[[str], bool] = lambda _key: True
+    ) -> AsyncGenerator[Known | UnreadableEntry]:
+        """Every replay whose key is ``wanted`` and whose plan has one of these topics, by Kafka's ids.
 
-        Only these are parsed: the ledger keeps every replay that there ever was. Raises `KafkaUnreachableError` as
-        `read`.
+        The ledger keeps every replay that there ever was. So a first read finds the highest entry of each, and a second
+        one parses only those, one at a time. Raises `KafkaUnreachableError` as `read`.
         """
-        ids = [one.encode() for one in topic_ids]
-        keys: set[bytes] = set()
+        highest, begun = await self._find_highest(topic_ids, wanted)
+        if not highest:
+            return
+        async with aclosing(self._texts()) as texts:
+            async for record_key, text in texts:
+                if record_key not in highest or highest[record_key] != hash(text):
+                    continue
+                del highest[record_key]
+                key = record_key.partition(":")[2]
+                try:
+                    entry = await _parse(key, text)
+                except ValueError:
+                    if not _is_rewind(text):
+                        yield UnreadableEntry(key)
+                else:
+                    yield Known(entry, key in begun)
+        if highest:
+            raise KafkaUnreachableError(f"topic {TOPIC} was compacted while Sluice read it")
 
-        def wanted(key: bytes | None, value: bytes | None) -> bool:
-            if key and (key in keys or (value and any(one in value for one in ids))):
-                keys.add(key)  # whatever stands under it later counts, too
-                return True
-            return False
-
-        texts_by_key: dict[str, dict[LedgerState, str]] = {}
-        for record_key, text in (await self._last(wanted)).items():
+    async def _find_highest(
+        self, topic_ids: Collection[str], wanted: Callable[[str], bool]
+    ) -> tuple[dict[str, int], set[str]]:
+        """Hashes of the replays' highest entries by record key, and the keys of the replays that have begun."""
+        hashes: dict[str, dict[int, int]] = {}
+        async for record_key, text in self._texts():
             state, _, key = record_key.partition(":")
-            if state in _STATES and any(one in text for one in topic_ids):
-                texts_by_key.setdefault(key, {})[LedgerState(state)] = text
-        known, unreadable = [], []
-        for key, texts in texts_by_key.items():
-            highest = next(texts[state] for state in reversed(LedgerState) if state in texts)
-            try:
-                if "plan" in json.loads(highest):  # (a Rewind's has none)
-                    known.append(Known(LedgerEntry.from_json(key, highest), LedgerState.STARTED in texts))
-            except ValueError:
-                unreadable.append(key)
-        return known, unreadable
+            if state in _RANKS and wanted(key):
+                if any(one in text for one in topic_ids):
+                    hashes.setdefault(key, {})[_RANKS[state]] = hash(text)
+                elif key in hashes:  # it was planned again, with other topics
+                    hashes[key].pop(_RANKS[state], None)
+        states, started = list(LedgerState), _RANKS[LedgerState.STARTED]
+        highest = {_record_key(states[max(of)], key): of[max(of)] for key, of in hashes.items() if of}
+        return highest, {key for key, of in hashes.items() if started in of}
 
     async def write(self, entry: LedgerEntry) -> None:
         """Write an entry; it is there when this returns. Raises as `put`."""
-        await self.put(entry.record_key, entry.to_json())
+        await self.put(entry.record_key, await asyncio.to_thread(entry.to_json))
 
-    async def values(self) -> dict[str, str]:
-        """The last value of each key in the topic; none if there is no topic yet.
+    async def values(self, wanted: Callable[[str, str], bool]) -> dict[str, str]:
+        """The last value of each key, if it is ``wanted`` by key and value. No other value stays in memory.
 
         Raises:
             KafkaUnreachableError: it can't be read now.
         """
-        return await self._last(lambda _key, _value: True)
+        last = {}
+        async for key, text in self._texts():
+            if text and wanted(key, text):
+                last[key] = text
+            else:
+                last.pop(key, None)
+        return last
 
-    async def _last(self, wanted: Wanted) -> dict[str, str]:
-        last = dict(await self._topic.read(wanted))
-        # What isn't text isn't ours, and must not hide what is.
-        return {
-            key.decode(errors="replace"): value.decode(errors="replace") for key, value in last.items() if key and value
-        }
+    async def _texts(self) -> AsyncGenerator[tuple[str, str]]:
+        async with aclosing(self._topic.records()) as records:
+            async for key, value in records:
+                # What isn't text isn't ours, and must not hide what is.
+                yield (key or b"").decode(errors="replace"), (value or b"").decode(errors="replace")
 
     async def has_begun(self) -> bool:
         """Whether any replay ever began on this cluster. Raises as `values`."""
         begun = tuple(_record_key(state, "") for state in (LedgerState.STARTED, LedgerState.COMPLETED))
-        return any(key.startswith(begun) for key in await self.values())
+        async with aclosing(self._texts()) as texts:
+            async for key, text in texts:
+                if text and key.startswith(begun):
+                    return True
+        return False
 
     async def put(self, key: str, value: str) -> None:
         """Write a value; it is there when this returns.

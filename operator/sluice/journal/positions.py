@@ -80,7 +80,8 @@ async def commit_starts(
 
     One that is before its start is there by an earlier plan, of which nothing was copied: it is moved.
 
-    What the runs ``predecessors`` have written counts as written by this one, which goes on with what they had left.
+    What the runs ``predecessors`` have written counts as written by this one, in the partitions where it goes on
+    behind them. Elsewhere their records are newer ones, which `SkipSuperseded` has to see.
 
     They are committed as a worker's are, under the shard's transactional id: once a worker has started, what is left
     of this call comes to nothing, however late it gets to Kafka.
@@ -89,9 +90,11 @@ async def commit_starts(
         KafkaUnreachableError: whether they are committed isn't known; doing it again does no harm.
     """
     by: dict[TopicPartition, frozenset[int]] = {}
+    all_starts = {place: start for starts in shards.values() for place, start in starts.items()}
     for predecessor in predecessors:
-        before = await read_places(admin, predecessor, require_stable=True)
-        by |= {place: by.get(place, frozenset()) | producers_of(at.metadata) for place, at in before.items()}
+        for place, at in (await read_places(admin, predecessor, require_stable=True)).items():
+            if at.offset <= all_starts.get(place, -1):
+                by[place] = by.get(place, frozenset()) | producers_of(at.metadata)
     async with _as_worker(admin, fence, run) as become:
         for shard, starts in shards.items():
             transactions = await become(shard)

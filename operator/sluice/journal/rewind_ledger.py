@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import datetime
@@ -99,7 +99,8 @@ class RewindLedger:
             KafkaUnreachableError: the ledger can't be read now.
             ValueError: an entry can't be understood; a person has to intervene.
         """
-        values = await self._ledger.values()
+        own = {_entry_key(state, key) for state in RewindState}
+        values = await self._ledger.values(lambda of, _: of in own)
         entries = [
             RewindEntry.from_json(key, value)
             for state in reversed(RewindState)
@@ -108,25 +109,34 @@ class RewindLedger:
         done = next((entry for entry in entries if entry.state is RewindState.COMPLETED), None)
         return Entries(entries[0] if entries else None, done)
 
-    async def snapshots(self, namespace: str) -> dict[str, Snapshot]:
-        """A namespace's snapshots, by name. Raises as `read`."""
-        return {one.name: one for one in snapshots_from(await self._ledger.values(), namespace, "")}
+    async def snapshots(self, namespace: str, names: Collection[str], groups: Collection[str]) -> dict[str, Snapshot]:
+        """A namespace's snapshots that have one of these names or are of one of these groups. Raises as `read`."""
+        start = f"{_SNAPSHOT}:{snapshot_key(namespace, '')}"
 
-    async def rewound(self) -> list[Rewound]:
-        """The moves of all Rewinds that were completed or undone.
+        def wanted(key: str, text: str) -> bool:
+            name = snapshot_name(key)
+            return key.startswith(start) and (name in names or snapshot_from(name, text).group in groups)
+
+        return {one.name: one for one in snapshots_from(await self._ledger.values(wanted), namespace, "")}
+
+    async def rewound(self, snapshots: Collection[Snapshot]) -> list[Rewound]:
+        """The moves of the Rewinds that were completed or undone since these snapshots of their groups were taken.
 
         Raises:
             KafkaError: the ledger can't be read now.
         """
-        values, found = await self._ledger.values(), []
-        for state in _DONE.values():
-            for key in (key for key in values if key.startswith(_entry_key(state, ""))):
-                with suppress(ValueError, TypeError):  # a copy's entry
-                    entry = RewindEntry.from_json(key, values[key])
-                    if (plan := entry.plan) is not None:
-                        after = {move.place: move.after for move in plan.moved}
-                        found.append(Rewound(plan.group, datetime.fromisoformat(entry.at), plan.topic_ids, after))
-        return found
+        since: dict[str, datetime] = {}
+        for one in snapshots:
+            taken = datetime.fromisoformat(one.taken_at)
+            since[one.group] = min(taken, since.get(one.group, taken))
+
+        def wanted(key: str, text: str) -> bool:
+            moves = _moves_from(key, text)
+            return moves is not None and moves.group in since and moves.at >= since[moves.group]
+
+        values = await self._ledger.values(wanted)
+        # An undoing comes after its Rewind, also within one second.
+        return [moves for key in sorted(values) if (moves := _moves_from(key, values[key])) is not None]
 
     async def write(self, entry: RewindEntry) -> None:
         """Write an entry; it is there when this returns. Raises as `Ledger.put`."""
@@ -157,7 +167,7 @@ class RewindLedger:
         """
         key, text = f"{_SNAPSHOT}:{name}", snapshot_to(snapshot)
         await self._ledger.put(key, text)
-        if (await self._ledger.values()).get(key) != text:
+        if (await self._ledger.values(lambda of, _: of == key)).get(key) != text:
             raise KafkaUnreachableError(f"snapshot {name} was written, but can't be found: nothing is moved")
 
 
@@ -166,14 +176,31 @@ def snapshot_record(namespace: str, snapshot: Snapshot) -> tuple[str, str]:
     return f"{_SNAPSHOT}:{snapshot_key(namespace, snapshot.name)}", snapshot_to(snapshot)
 
 
+def snapshot_name(key: str) -> str:
+    """The name of the snapshot under a key of the ledger; empty for the key of anything else."""
+    return key.rsplit("/", 1)[-1] if key.startswith(f"{_SNAPSHOT}:") else ""
+
+
 def snapshots_from(values: Mapping[str, str], namespace: str, prefix: str) -> list[Snapshot]:
     """Those of a namespace's snapshots among the ledger's values whose names begin with ``prefix``."""
     start = f"{_SNAPSHOT}:{snapshot_key(namespace, prefix)}"
-    return [snapshot_from(key.rsplit("/", 1)[-1], text) for key, text in values.items() if key.startswith(start)]
+    return [snapshot_from(snapshot_name(key), text) for key, text in values.items() if key.startswith(start)]
 
 
 def _entry_key(state: RewindState, key: str) -> str:
     return f"{state.value}:{key}"
+
+
+def _moves_from(key: str, text: str) -> Rewound | None:
+    """The moves of a Rewind that was completed or undone; None for any other entry."""
+    if key.partition(":")[0] not in _DONE.values() or '"rewind":' not in text:
+        return None
+    with suppress(ValueError, TypeError):  # a copy's entry
+        entry = RewindEntry.from_json(key, text)
+        if (plan := entry.plan) is not None:
+            after = {move.place: move.after for move in plan.moved}
+            return Rewound(plan.group, datetime.fromisoformat(entry.at), plan.topic_ids, after)
+    return None
 
 
 def _plan_to(plan: RewindPlan) -> dict[str, Any]:

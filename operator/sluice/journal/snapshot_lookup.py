@@ -22,7 +22,7 @@ async def look_up(
     names = {one for one in references if isinstance(one, str)}
     groups = {one.group for one in references if not isinstance(one, str)}
     in_topic = set(filter(is_of_consumer_group, names))
-    found = await ledger.snapshots(namespace) if groups or names - in_topic else {}
+    found = await ledger.snapshots(namespace, names, groups) if groups or names - in_topic else {}
     found |= await topic.read(namespace, in_topic, groups) if groups or in_topic else {}
     return {
         one: found.get(one, unknown(one)) if isinstance(one, str) else by_time(one, found.values(), now)

@@ -82,7 +82,7 @@ async def test_to_a_time_once_and_back(here: World, kafka: KafkaCluster, kubecon
     status = await until(here, key, "Completed")
     assert await committed(here, name) == at(name, 2, 0)  # and no mark is left on it
     assert status["rewind"]["positions"] == [{"topic": name, "partition": 0, "from": 4, "to": 2}]
-    values = await Ledger(here.admin, lambda: None).values()
+    values = await Ledger(here.admin, lambda: None).values(lambda key, _: key.startswith("snapshot:"))
     snapshot = json.loads(values[f"snapshot:{here.namespace}/{status['rewind']['snapshot']}"])
     assert snapshot["positions"] == {name: {"0": 4, "1": 0}}
     await here.admin.alter_group_offsets(name, at(name, 5))  # consumers go on

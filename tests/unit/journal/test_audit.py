@@ -11,7 +11,6 @@ from sluice.api.reasons import Reason
 from sluice.journal.audit import TOPIC, Audit, once
 from sluice.journal.audit_entries import AuditRecord, Fact
 from sluice.journal.internal_topic import InternalTopic, keep_others_out
-from sluice.journal.ledger import Ledger
 from sluice.kafka.errors import KafkaError, KafkaRefusedError
 from sluice.plan.kafka_types import AclBinding, ConfigValue, NewTopic, PartitionDescription, TopicDescription
 
@@ -114,10 +113,10 @@ async def test_a_retention_that_somebody_shortened_is_put_back_and_told(
 async def test_that_everything_is_gone_from_it_is_told_and_stands_in_it(
     monkeypatch: pytest.MonkeyPatch, written: list[dict[str, Any]], known: str, lost: bool
 ) -> None:
-    async def values(_: Ledger) -> dict[str, str]:
-        return {known: "{}"}
+    async def records(_):
+        yield known.encode(), b"{}"
 
-    monkeypatch.setattr(Ledger, "values", values)
+    monkeypatch.setattr(InternalTopic, "records", records)
     assert ("those entries are lost" in str(await write(Admin()))) is lost
     assert await write(Admin()) is None
     assert [one["fact"] for one in written] == ["Started", *(["FactsLost"] if lost else []), "Started"]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import weakref
 from datetime import UTC, datetime
 from typing import Any
 
@@ -10,7 +11,8 @@ import pytest
 
 from sluice.api.replay_plan import PartitionRange, ReplayPlan, Sharing
 from sluice.journal.internal_topic import InternalTopic
-from sluice.journal.ledger import Ledger, LedgerEntry, LedgerState
+from sluice.journal.ledger import Known, Ledger, LedgerEntry, LedgerState
+from sluice.kafka.errors import KafkaUnreachableError
 from sluice.plan.replay.planning.earlier_replays import Likeness
 
 NEW = {"unread_from": 10}
@@ -85,7 +87,8 @@ async def written_to(monkeypatch: pytest.MonkeyPatch, topic: str, *records: tupl
 
     monkeypatch.setattr(InternalTopic, "records", scan)
     client: Any = Admin()
-    return await Ledger(client, lambda: None).written_to([topic])
+    found = [one async for one in Ledger(client, lambda: None).written_to([topic])]
+    return [one for one in found if isinstance(one, Known)], [one.key for one in found if not isinstance(one, Known)]
 
 
 async def test_replays_are_found_by_the_topics_that_they_wrote_to(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -119,3 +122,37 @@ async def test_what_else_stands_in_the_ledger_is_left_alone_and_what_cannot_be_r
         ("completed:ns/newer/v1/h", newer),
     )
     assert (known, unreadable) == ([], ["ns/newer/v1/h"])
+
+
+async def test_of_many_replays_one_is_held_at_a_time_and_each_is_parsed_once(monkeypatch) -> None:
+    states = (LedgerState.PLANNED, LedgerState.STARTED, LedgerState.COMPLETED)
+    parsed, parse = [], LedgerEntry.from_json
+
+    async def records(_):
+        for number in range(100):
+            for one in (entry(f"ns/job-{number}/v1/h", state, plan()) for state in states):
+                yield one.record_key.encode(), one.to_json().encode()
+
+    def from_json(key, text):
+        parsed.append(weakref.ref(one := parse(key, text)))
+        return one
+
+    monkeypatch.setattr(InternalTopic, "records", records)
+    monkeypatch.setattr(LedgerEntry, "from_json", from_json)
+    ledger = Ledger(Admin(), lambda: None)
+    assert {sum(one() is not None for one in parsed) async for _ in ledger.written_to(["topic-b"])} == {1}
+    assert len(parsed) == 100
+    parsed.clear()
+    assert len([one async for one in ledger.written_to(["topic-b"], lambda key: "job-7/" in key)]) == len(parsed) == 1
+
+
+async def test_an_entry_that_is_compacted_away_during_the_read_is_not_taken_for_none(monkeypatch) -> None:
+    versions = [plan(), plan().model_copy(update={"warnings": ["written again"]})]
+
+    async def records(_):
+        one = entry("ns/one/v1/h", LedgerState.STARTED, versions.pop(0))
+        yield one.record_key.encode(), one.to_json().encode()
+
+    monkeypatch.setattr(InternalTopic, "records", records)
+    with pytest.raises(KafkaUnreachableError, match="compacted while"):
+        await anext(Ledger(Admin(), lambda: None).written_to(["topic-b"]))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Iterator, Mapping
+from contextlib import aclosing
 from typing import Any, Final
 
 from sluice.api.erasure import Copy
@@ -14,7 +15,7 @@ from sluice.engine.runtime.bulk import each
 from sluice.engine.runtime.reconciler import Context
 from sluice.journal.audit import Audit
 from sluice.journal.audit_entries import Fact
-from sluice.journal.ledger import Known, Ledger
+from sluice.journal.ledger import Known, Ledger, UnreadableEntry
 from sluice.plan.erasure.copies import Replay, Where, bounded, copies
 
 logger = logging.getLogger(__name__)
@@ -80,16 +81,18 @@ async def _recorded(
         if fact["fact"] == Fact.PLANNED and "source" in fact:
             source, ran = fact.get("sourceCluster", here), fact["run"] in begun
             replays.append(Replay(fact["job"], names.get(source, source), here, fact, ran, ran))
-    entries, unreadable = await Ledger(admin, context.fence).written_to([topic_id])
-    if unreadable:
-        raise ValueError(f"the ledger's entry {unreadable[0]} can't be read")
-    jobs = {one.job for one in replays}
-    if lost := [one for one in entries if one.begun and _job(one) not in jobs]:
-        topics = {topic.id: name for name, topic in (await admin.describe_topics()).items()}
-        for one in lost:
-            for target in _targets(one, topic_id) & topics.keys():
-                detail = {"source": {"topic": start.topic}, "target": {"topic": topics[target]}}
-                replays.append(Replay(_job(one), start.cluster, here, detail))
+    jobs, lost = {one.job for one in replays}, set[tuple[str, str]]()
+    async with aclosing(Ledger(admin, context.fence).written_to([topic_id])) as entries:
+        async for one in entries:
+            if isinstance(one, UnreadableEntry):
+                raise ValueError(f"the ledger's entry {one.key} can't be read")
+            if one.begun and _job(one) not in jobs:
+                lost |= {(_job(one), target) for target in _targets(one, topic_id)}
+    topics = {topic.id: name for name, topic in (await admin.describe_topics()).items()} if lost else {}
+    for job, target in sorted(lost):
+        if target in topics:
+            detail = {"source": {"topic": start.topic}, "target": {"topic": topics[target]}}
+            replays.append(Replay(job, start.cluster, here, detail))
     return replays
 
 

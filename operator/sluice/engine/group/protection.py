@@ -153,7 +153,7 @@ class Protection:
             with about(_HELD_BACK):
                 listings = await self.listings.read(scan.admin, scan.cluster_id, unread)
                 stored = {key: listing.newest for key, listing in listings.items() if listing.newest is not None}
-                rewinds = await self._rewinds(scan.admin) if stored else []
+                rewinds = await self._rewinds(scan.admin, list(stored.values())) if stored else []
         except KafkaError as error:
             # Where Sluice may not even read the topic, a group without a record of snapshots has none.
             refused = isinstance(error, KafkaRefusedError)
@@ -163,9 +163,9 @@ class Protection:
         self._newest |= read
         return newest | read
 
-    async def _rewinds(self, admin: KafkaAdmin) -> list[Rewound]:
+    async def _rewinds(self, admin: KafkaAdmin, since: list[Snapshot]) -> list[Rewound]:
         try:
-            return await RewindLedger(Ledger(admin, self._context.fence)).rewound()
+            return await RewindLedger(Ledger(admin, self._context.fence)).rewound(since)
         except KafkaRefusedError as error:
             if error.code != "TOPIC_AUTHORIZATION_FAILED":
                 raise

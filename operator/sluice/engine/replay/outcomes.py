@@ -9,6 +9,7 @@ from sluice.api.reasons import Reason
 from sluice.api.replay import ReplayProgress
 from sluice.engine.replay.clusters import Kafkas
 from sluice.engine.replay.control import ReplayControl
+from sluice.engine.replay.planning.continuation import find_missing
 from sluice.engine.replay.recreated_topics import made_again
 from sluice.engine.replay.status import ReplayReport
 from sluice.engine.runtime import conditions
@@ -115,10 +116,11 @@ class Endings:
         await self._control.cancel(job, ledger, entry, positions)
         return Outcome(requeue_after=0.0)
 
-    async def cancelled_before(self, job: ReplayJob, entry: LedgerEntry) -> Outcome:
+    async def cancelled_before(self, job: ReplayJob, admin: KafkaAdmin, entry: LedgerEntry) -> Outcome:
         """Report a cancellation from the ledger."""
         if entry.successor is not None:
-            await self._report.has_successor(job, entry.plan, entry.at)
+            missing = await find_missing(self._context, admin, job, entry)
+            await self._report.has_successor(job, entry.plan, entry.at, missing)
             return Outcome(requeue_after=0.0)
         plan = entry.plan if entry.plan.partitions else None
         await self._report.cancelled_before(job, plan, entry.at, entry.counts.records)

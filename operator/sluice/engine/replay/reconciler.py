@@ -23,6 +23,7 @@ from sluice.engine.replay.credentials.revocation import Revocation
 from sluice.engine.replay.identity import key_of, positions_of
 from sluice.engine.replay.ledger_entries import Entries
 from sluice.engine.replay.outcomes import Endings
+from sluice.engine.replay.planning.continuation import check_order
 from sluice.engine.replay.planning.estimate import expected, unestimated
 from sluice.engine.replay.planning.frozen_plan import plan_of, planned_again, taken_up
 from sluice.engine.replay.planning.group_source import freeze_source
@@ -149,6 +150,9 @@ class ReplayJobReconciler:
         match next_action(state, wish_of(job)):
             case Action.PLAN:
                 return await self._plan(job, kafkas, ledger, never_began=never_began)
+            case Action.BEGIN | Action.GO_ON if why := await check_order(self._context, admin, job, entry):
+                await self._report.refused(job, why)
+                return Outcome(requeue_after=0.0)
             case Action.BEGIN:
                 return await self._begin(job, kafkas, ledger, entry)
             case Action.GO_ON:
@@ -162,7 +166,7 @@ class ReplayJobReconciler:
             case Action.SHOW_PLAN:
                 return await self._show_plan(job, kafkas, entry)
             case Action.TELL_CANCEL:
-                return await self._endings.cancelled_before(job, entry)
+                return await self._endings.cancelled_before(job, admin, entry)
             case Action.TELL_LOST:
                 return await self._endings.lost_before(job, entry)
             case Action.TELL_DONE:

@@ -237,11 +237,11 @@ class ReplayReport:
         )
         await self._not_again(job, plan, message)
 
-    async def has_successor(self, job: ReplayJob, plan: ReplayPlan, at: str) -> None:
-        """Another one goes on with what an earlier object of this name and spec had left."""
+    async def has_successor(self, job: ReplayJob, plan: ReplayPlan, at: str, missing: str) -> None:
+        """Another spec took over from an earlier object of this name and spec; ``missing``: a clause on the rest."""
         message = (
             f"a replay of this name and spec had begun, and this ReplayJob continued it with another spec at {at}:"
-            f" apply that spec to complete it. {_NOT_AGAIN}"
+            f" {missing}. {_NOT_AGAIN}"
         )
         await self._not_again(job, plan, message)
 

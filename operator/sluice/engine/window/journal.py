@@ -11,7 +11,7 @@ from sluice.journal.audit_entries import AuditEntry, Fact
 from sluice.journal.internal_topic import keep_others_out
 from sluice.journal.ledger import TOPIC as LEDGER
 from sluice.journal.ledger import Ledger
-from sluice.journal.rewind_ledger import snapshot_record, snapshots_from
+from sluice.journal.rewind_ledger import snapshot_name, snapshot_record, snapshots_from
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.group.snapshot import Positions, Snapshot
@@ -30,7 +30,9 @@ class Journal:
         self._unprotected = cluster.spec.external is None
         self._ledger = Ledger(admin, context.fence)
         self._reading = asyncio.Lock()
-        self._values: Mapping[str, str] | None = None
+        self._values: Mapping[str, str] = {}
+        self._read_for: set[str] = set()
+        """Names of the windows whose snapshots ``_values`` has."""
         self._committed: Mapping[str, Positions] | None = None
 
     async def tell(self, window: DeletedTopic, fact: Fact, message: str, by: str | None = None) -> None:
@@ -87,8 +89,11 @@ class Journal:
 
     async def _saved(self, window: DeletedTopic) -> dict[str, Snapshot]:
         async with self._reading:
-            if self._values is None:
-                self._values = await self._ledger.values()
+            if window.name not in self._read_for:
+                names = {window.name, *(key.name for key in self._context.index.keys(window.key.kind))}
+                prefixes = tuple(names)
+                self._values = await self._ledger.values(lambda key, _: snapshot_name(key).startswith(prefixes))
+                self._read_for = names
         spec = window.spec
         snapshots = snapshots_from(self._values, spec.former.namespace, snapshot_prefix(window))
         return {one.group: one for one in snapshots if one.topic_ids == {spec.topic_name: spec.topic_id}}

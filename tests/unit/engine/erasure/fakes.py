@@ -100,8 +100,9 @@ class Scene(kafka_fakes.World):
         async def facts(_: Any) -> list[dict[str, Any]]:
             return self.replays
 
-        async def entries(_: Any) -> tuple[list[Any], list[str]]:
-            return [], []
+        async def entries(_):
+            for known in ():
+                yield known
 
         for name, value in _DEFAULTS.items():
             monkeypatch.setitem(kafka_fakes.DEFAULTS, name, value)

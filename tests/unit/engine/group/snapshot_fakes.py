@@ -138,10 +138,10 @@ class Groups(World):
 
         return act
 
-    async def _ledger_values(self) -> dict[str, str]:
+    async def _ledger_values(self, wanted) -> dict[str, str]:
         if self.ledger_error is not None:
             raise self.ledger_error
-        return self.ledger
+        return {key: text for key, text in self.ledger.items() if wanted(key, text)}
 
     async def _broker_configs(self, brokers: Sequence[int]) -> dict[int, dict[str, ConfigValue]]:
         if self.retention is None:

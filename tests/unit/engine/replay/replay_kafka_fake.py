@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -162,13 +162,11 @@ class FakeLedger:
         known = self._kafka.entries.get(key, {})
         return next((e for state in reversed(LedgerState) if (e := known.get(state))), None)
 
-    async def written_to(self, topic_ids: Collection[str]) -> tuple[list[Known], list[str]]:
-        found = {}
-        for key in self._kafka.entries:
+    async def written_to(self, topic_ids, wanted):
+        for key in filter(wanted, list(self._kafka.entries)):
             entry = await self.read(key)
             if entry is not None and any(one in entry.to_json() for one in topic_ids):
-                found[key] = Known(entry, LedgerState.STARTED in self._kafka.entries[key])
-        return list(found.values()), []
+                yield Known(entry, LedgerState.STARTED in self._kafka.entries[key])
 
     async def write(self, entry: LedgerEntry) -> None:
         self._kafka.did.append(f"entered {entry.state.value}")

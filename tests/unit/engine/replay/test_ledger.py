@@ -140,7 +140,7 @@ async def test_what_somebody_else_wrote_hides_nothing(monkeypatch: pytest.Monkey
 
     monkeypatch.setattr(InternalTopic, "records", scan)
     assert await ledger(Admin({})).read(KEY) == kept
-    assert kept.record_key in await ledger(Admin({})).values()
+    assert kept.record_key in await ledger(Admin({})).values(lambda *_: True)
 
 
 async def test_the_last_of_a_state_counts(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -61,8 +61,8 @@ class Written:
     async def put(self, key: str, value: str) -> None:
         self.ledger[key] = value
 
-    async def values(self) -> dict[str, str]:
-        return {key: value for key, value in self.ledger.items() if value}
+    async def values(self, wanted=lambda *_: True) -> dict[str, str]:
+        return {key: value for key, value in self.ledger.items() if value and wanted(key, value)}
 
 
 class Shop(World):

@@ -5,29 +5,34 @@ ReplayJob are taken from all that may still work on them, and what their positio
 the ledger has them as cancelled, with the key of their successor (`retire`), and only then the successor's start
 positions are committed. An operator may die after each of these steps: what is left stands in the positions of the
 earlier ones, which nobody moves any more.
+
+The ledger has every replay that there ever was. Only those of the same ReplayJob that reach into the plan are held in
+memory; all others are compared with it one at a time.
 """
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Collection, Mapping, Sequence
+from contextlib import aclosing
 from dataclasses import dataclass, replace
 
 from sluice.api.objects import Key, ReplayJob
-from sluice.api.replay import ENDED
+from sluice.api.replay import ENDED, Ordering
 from sluice.api.replay_plan import Place, ReplayPlan
-from sluice.engine.replay.identity import key_of
+from sluice.engine.replay.identity import key_of, positions_of
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.reconciler import Context
-from sluice.journal.ledger import Known, Ledger, LedgerEntry, LedgerState
+from sluice.journal.ledger import Known, Ledger, LedgerEntry, LedgerState, UnreadableEntry
 from sluice.journal.positions import hand_over, read_positions
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.ledger_key import run_name
-from sluice.plan.replay.planning.continuation import in_the_way, rest
+from sluice.plan.replay.planning.continuation import describe_missing, frozen_first, in_the_way, out_of_order, rest
 from sluice.plan.replay.planning.earlier_replays import Earlier, Likeness, judged_otherwise, same_run
 from sluice.plan.replay.planning.frozen_plan import Planned, topics_of
-from sluice.plan.replay.planning.overlap import common, stretches, target_ids
-from sluice.plan.replay.planning.repeats import warnings
+from sluice.plan.replay.planning.overlap import by_partition, common, pairs, since, stretches, target_ids
+from sluice.plan.replay.planning.repeats import Repeats
 from sluice.plan.replay.planning.target import across
 from sluice.plan.replay.planning.topics import written_topics
 from sluice.plan.replay.position.counts import NOTHING
@@ -58,16 +63,50 @@ async def rest_of(context: Context, admin: KafkaAdmin, job: ReplayJob, planned: 
     """
     if planned.plan is None:
         return planned
-    runs, unreadable = await _look(context, admin, job, planned.plan)
-    earlier = [one.earlier for one in runs]
-    own = [one for one in earlier if same_run(key_of(job), one.key)]
-    left = rest(job.spec, likeness_of(job), planned, own)
+    own = likeness_of(job)
+    earlier = [one.earlier for one in await _look(context, admin, job, planned.plan)]
+    if (first := frozen_first(own, earlier)) is not None:  # other replays may reach into its range
+        earlier = [one.earlier for one in await _look(context, admin, job, planned.plan, first.plan)]
+    left = await asyncio.to_thread(rest, job.spec, own, planned, earlier) if earlier else planned
     if left.plan is None:
         return left
-    # Earlier specs of this ReplayJob copy no more: what they have left is taken from them before anything begins.
-    others = [replace(one, open=one.open and one not in own) for one in earlier]
-    new_warnings = warnings(job.spec, left.plan, others, unreadable)
-    return replace(left, plan=left.plan.model_copy(update={"warnings": [*left.plan.warnings, *new_warnings]}))
+    warnings = [*left.plan.warnings, *await _warn_of_repeats(context, admin, job, left.plan)]
+    return replace(left, plan=left.plan.model_copy(update={"warnings": warnings}))
+
+
+async def _warn_of_repeats(context: Context, admin: KafkaAdmin, job: ReplayJob, plan: ReplayPlan) -> list[str]:
+    repeats, key = await asyncio.to_thread(Repeats, job.spec, plan), key_of(job)
+    ledger = Ledger(admin, context.fence)
+    async with aclosing(ledger.written_to(target_ids(plan), lambda other: other != key)) as entries:
+        async for one in entries:
+            if isinstance(one, UnreadableEntry):
+                repeats.add_unreadable(one.key)
+            elif common(repeats.wanted, stretches(one.entry.plan)):
+                own = same_run(key, one.entry.key)
+                earlier = (await _how_far(context, admin, one, job, own)).earlier
+                # Earlier specs of this ReplayJob copy no more: what they have left is taken before anything begins.
+                repeats.add(replace(earlier, open=False) if own else earlier)
+    return repeats.warnings()
+
+
+async def check_order(context: Context, admin: KafkaAdmin, job: ReplayJob, entry: LedgerEntry) -> str | None:
+    """The reason to refuse a replay that a deleted object had left: another spec has copied later records since.
+
+    Raises as `rest_of`.
+    """
+    if entry.uid == job.uid or job.status.start_time is not None or job.spec.ordering is not Ordering.REFUSE:
+        return None
+    if not (earlier := [one.earlier for one in await _look(context, admin, job, entry.plan)]):
+        return None
+    positions = {place: at.offset for place, at in (await positions_of(admin, job)).items()}
+    return await asyncio.to_thread(out_of_order, job.spec, since(stretches(entry.plan), positions), earlier)
+
+
+async def find_missing(context: Context, admin: KafkaAdmin, job: ReplayJob, entry: LedgerEntry) -> str:
+    """A clause on what no spec has copied of a replay that has a successor. Raises as `rest_of`."""
+    others = [one.earlier for one in await _look(context, admin, job, entry.plan)]
+    positions = dict(zip((p.place for p in entry.plan.partitions), entry.positions, strict=False))
+    return await asyncio.to_thread(describe_missing, entry.plan, since(stretches(entry.plan), positions), others)
 
 
 async def take_over(context: Context, admin: KafkaAdmin, job: ReplayJob, entry: LedgerEntry) -> bool:
@@ -76,7 +115,7 @@ async def take_over(context: Context, admin: KafkaAdmin, job: ReplayJob, entry: 
     Their workers have gone with their object. But one may live on a node that nobody reaches, and start again there.
     Doing it again does no harm. Raises as `rest_of`.
     """
-    runs, _ = await _look(context, admin, job, entry.plan)
+    runs = await _look(context, admin, job, entry.plan)
     taken = False
     for one in _rivals(job, entry.plan, runs):
         for shard, owners in withdrawn(one.entry.plan, {p: one.committed[at] for p, at in one.places.items()}).items():
@@ -85,11 +124,11 @@ async def take_over(context: Context, admin: KafkaAdmin, job: ReplayJob, entry: 
             await hand_over(admin, context.fence, run_name(one.entry.key), given, written)
             taken = True
     if taken:
-        runs, _ = await _look(context, admin, job, entry.plan)
-    earlier = [one.earlier for one in runs if same_run(key_of(job), one.earlier.key)]
+        runs = await _look(context, admin, job, entry.plan)
+    earlier = [one.earlier for one in runs]
     # A plan of an earlier release was accepted with what it copies again, unless only judgements differ.
     old = entry.likeness is None
-    return bool(in_the_way(job.spec, likeness_of(job), entry.plan, earlier, alike=old))
+    return bool(await asyncio.to_thread(in_the_way, job.spec, likeness_of(job), entry.plan, earlier, alike=old))
 
 
 async def retire(context: Context, admin: KafkaAdmin, job: ReplayJob, plan: ReplayPlan) -> list[str]:
@@ -97,7 +136,7 @@ async def retire(context: Context, admin: KafkaAdmin, job: ReplayJob, plan: Repl
 
     Returns the run names of all that it goes on with.
     """
-    earlier_runs, _ = await _look(context, admin, job, plan)
+    earlier_runs = await _look(context, admin, job, plan)
     runs = [run_name(one.entry.key) for one in earlier_runs if one.entry.successor == key_of(job)]
     for one in _rivals(job, plan, earlier_runs):
         ended = one.entry.ended(LedgerState.CANCELLED, job.uid, conditions.stamp(context.clock()), None)
@@ -111,30 +150,26 @@ async def retire(context: Context, admin: KafkaAdmin, job: ReplayJob, plan: Repl
 
 def _rivals(job: ReplayJob, plan: ReplayPlan, found: Sequence[_Found]) -> list[_Found]:
     """Earlier specs of the ReplayJob that would go on, if they were applied again, with what a plan copies."""
-    wanted, own = stretches(plan), key_of(job)
-    return [
-        one
-        for one in found
-        if one.committed and one.earlier.known and same_run(own, one.entry.key) and common(wanted, one.earlier.left)
-    ]
+    if not (going := [one for one in found if one.committed and one.earlier.known]):
+        return []
+    wanted = by_partition(stretches(plan))
+    return [one for one in going if common(wanted, one.earlier.left)]
 
 
-async def _look(
-    context: Context, admin: KafkaAdmin, job: ReplayJob, plan: ReplayPlan
-) -> tuple[list[_Found], list[str]]:
-    """All other replays that write to the topics of a plan, and the keys of those that the ledger can't tell of."""
-    if not (ids := target_ids(plan)):
-        return [], []
-    known, unreadable = await Ledger(admin, context.fence).written_to(ids)
-    like, wanted = judged_otherwise(job.namespace, job.name, job.spec), stretches(plan)
-    runs = []
-    for one in known:
-        entry, own = one.entry, same_run(key_of(job), one.entry.key)
-        if entry.key == key_of(job) or not (own or common(wanted, stretches(entry.plan))):
-            continue
-        likeness = entry.likeness or (like.get(entry.key) if own else None)
-        runs.append(await _how_far(context, admin, replace(one, entry=replace(entry, likeness=likeness)), job, own))
-    return runs, unreadable
+async def _look(context: Context, admin: KafkaAdmin, job: ReplayJob, *plans: ReplayPlan) -> list[_Found]:
+    """Other specs of the ReplayJob that ask for the same range, or whose range doesn't end before these plans begin."""
+    key, own, like = key_of(job), likeness_of(job), judged_otherwise(job.namespace, job.name, job.spec)
+    wanted = await asyncio.to_thread(by_partition, (stretch for plan in plans for stretch in stretches(plan)))
+    ledger, runs = Ledger(admin, context.fence), []
+    async with aclosing(ledger.written_to(target_ids(plans[0]), lambda other: same_run(key, other))) as entries:
+        async for known in entries:
+            if isinstance(known, UnreadableEntry):  # of which the plan warns
+                continue
+            entry = replace(known.entry, likeness=known.entry.likeness or like.get(known.entry.key))
+            reaches = (one.start < other.end for one, other in pairs(wanted, stretches(entry.plan)))
+            if entry.likeness == own or any(reaches):
+                runs.append(await _how_far(context, admin, replace(known, entry=entry), job, own=True))
+    return runs
 
 
 async def _how_far(context: Context, admin: KafkaAdmin, known: Known, job: ReplayJob, own: bool) -> _Found:
@@ -166,6 +201,7 @@ async def _how_far(context: Context, admin: KafkaAdmin, known: Known, job: Repla
         open=going,
         ended=entry.state not in (LedgerState.PLANNED, LedgerState.STARTED),
         finished=entry.state is LedgerState.COMPLETED,
+        begun=known.begun or entry.state is LedgerState.COMPLETED,
         likeness=entry.likeness,
         counts=counts,
         leader_epochs=entry.leader_epochs,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
@@ -62,13 +63,14 @@ async def plan_of(
     """
     now = context.clock()
     observations = await _look(context, kafkas, job, notes, now, everywhere=everywhere)
-    schemas, whole = tuple(one.schemas for one in observations), make(job.spec, observations, now)
+    schemas = tuple(one.schemas for one in observations)
+    whole = await asyncio.to_thread(make, job.spec, observations, now)
     planned = whole if whole_range else await rest_of(context, kafkas.target, job, whole)
     if whole.plan is None or planned.plan is None:
         return Made(planned, schemas)
     if (why := too_large(planned.plan)) is not None:
         return Made(Planned(None, why), schemas)
-    present = present_warnings(job.spec, whole.plan, observations, now)
+    present = await asyncio.to_thread(present_warnings, job.spec, whole.plan, observations, now)
     return Made(planned, schemas, tuple(text for text in planned.plan.warnings if text not in present))
 
 
@@ -100,7 +102,7 @@ async def taken_up(context: Context, kafkas: Kafkas, ledger: Ledger, job: Replay
         return entry
     now = context.clock()
     observations = await _look(context, kafkas, job, (), now)
-    warnings = [*entry.lasting, *present_warnings(job.spec, entry.plan, observations, now)]
+    warnings = [*entry.lasting, *await asyncio.to_thread(present_warnings, job.spec, entry.plan, observations, now)]
     if warnings != entry.plan.warnings:
         entry = replace(entry, plan=entry.plan.model_copy(update={"warnings": warnings}))
         await ledger.write(entry)

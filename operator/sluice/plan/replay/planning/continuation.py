@@ -1,30 +1,42 @@
 """A ReplayJob that was applied with another spec before: what is copied already isn't copied again.
 
 Where the other spec differs only in its range, or in what becomes of single records, the replay goes on with what is
-left. Where it differs in what is copied, people have to choose.
+left, if that is one stretch of offsets in each partition and comes after all that was copied. Otherwise it is refused.
+No advice names a time: a plan shows which offsets were read, and not whether records of its times came later.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections import Counter
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
-from datetime import datetime
 from typing import Any, Final
 
 from sluice.api.choices import OnError
-from sluice.api.replay import ReplayJobSpec
+from sluice.api.replay import Ordering, ReplayJobSpec
 from sluice.api.replay_plan import Place, ReplayPlan
-from sluice.plan.numbers import written
 from sluice.plan.replay.planning.earlier_replays import Earlier, Likeness
 from sluice.plan.replay.planning.frozen_plan import Planned, hashed, topics_of
-from sluice.plan.replay.planning.overlap import Stretch, common, stretches, without
+from sluice.plan.replay.planning.overlap import (
+    ByPartition,
+    Stretch,
+    by_partition,
+    comes_before,
+    common,
+    outside,
+    pairs,
+    stretches,
+    without,
+)
 from sluice.plan.replay.planning.shortfall import of_the_range
 from sluice.plan.replay.repartition import share_out
-from sluice.plan.text import some
-from sluice.plan.times import FIRST_TIME, utc
+from sluice.plan.text import count, some
 
 _MOST_NAMED: Final = 20
 _WHOLE: Final = "To copy the whole range again, delete this ReplayJob and apply it with another spec.runId"
+_IN_ORDER: Final = (
+    f"{_WHOLE}. Let that range end no earlier than the earlier spec's, so that the newest values come last"
+)
 
 
 @dataclass(frozen=True)
@@ -52,24 +64,53 @@ def rest(spec: ReplayJobSpec, own: Likeness, planned: Planned, earlier: Sequence
     whole = planned.plan
     if whole is None:
         return planned
-    stopped = _stopped(own, earlier)
-    if stopped is not None and _topics(spec, whole) != _topics(spec, stopped.plan):
+    first = frozen_first(own, earlier)
+    if first is not None and _topics(spec, whole) != _topics(spec, first.plan):
         return Planned(None, _remade())
-    base = whole if stopped is None else stopped.plan
+    base = whole if first is None else first.plan
     met = in_the_way(spec, own, base, earlier)
-    if not met:
-        return planned
-    if refusal := _refusal(spec, own, stretches(base), met):
+    if refusal := _refusal(spec, own, base, met):
         return Planned(None, refusal)
-    done = [stretch for one in met for stretch in one.done]
+    done = _done(met)
     left = [without(stretch, done) for stretch in stretches(base)]
     exact = [stretch for stretch in left if stretch is not None]
     if len(exact) < len(left):
-        return Planned(None, _inexact(stretches(base), met))
+        return Planned(None, _inexact(met))
+    if refusal := out_of_order(spec, exact, earlier):
+        return Planned(None, refusal)
+    if first is not None:  # whose plan may itself be what others had left
+        before = [first, *met, *in_the_way(spec, own, whole, earlier, alike=True)]
+        met = list({one.key: one for one in before}.values())
+    if not met:
+        return planned
     left_over = _continued(spec, own, whole, base, exact, met)
     if not left_over.offsets:
         return _nothing_left(own, left_over, met)
-    return replace(planned, plan=left_over, leader_epochs=() if stopped is None else stopped.leader_epochs)
+    return replace(planned, plan=left_over, leader_epochs=() if first is None else first.leader_epochs)
+
+
+def frozen_first(own: Likeness, earlier: Sequence[Earlier]) -> Earlier | None:
+    """The first replay that was asked for the same range and has begun. Its range counts, however far it came."""
+    begun = [one for one in earlier if one.likeness == own and one.begun]
+    return min(begun, key=lambda one: (one.plan.planned_at, -one.plan.offsets), default=None)
+
+
+def out_of_order(spec: ReplayJobSpec, left: Iterable[Stretch], earlier: Sequence[Earlier]) -> str | None:
+    """The reason to refuse copying stretches behind later records that other specs have copied, or None."""
+    if spec.ordering is not Ordering.REFUSE:
+        return None
+    done = _done(one for one in earlier if not one.wrote_nothing)
+    if not (early := [_name(one.place) for one in left if comes_before(one, done)]):
+        return None
+    return (
+        f"another spec of this ReplayJob has copied later records of {some(early)}, so old values would come after"
+        " newer ones. If the target's consumers can handle reordered values, delete this ReplayJob and apply it with"
+        f" spec.ordering: AcceptReordering. {_IN_ORDER}"
+    )
+
+
+def _done(earlier: Iterable[Earlier]) -> ByPartition:
+    return by_partition(stretch for one in earlier for stretch in one.done)
 
 
 def in_the_way(
@@ -77,27 +118,22 @@ def in_the_way(
 ) -> list[Earlier]:
     """The replays that may have copied some of a plan's records, which it therefore mustn't copy.
 
-    Not those that `skipPresent` finds in the target. Nor those that were completed under a release that stored no
-    likeness: what they have in common with this one isn't known, and is only told. ``alike``: only those that copy the
-    same records in the same way.
+    Not those that `skipPresent` finds in the target, nor those of other records that have written none. Nor those that
+    were completed under a release that stored no likeness: what they have in common with this one isn't known, and is
+    only told. ``alike``: only those that copy the same records in the same way.
     """
-    wanted = stretches(plan)
+    wanted = by_partition(stretches(plan))
     return [
         one
         for one in earlier
-        if (_alike(own, one) or not (alike or spec.skip_present or (one.finished and one.likeness is None)))
-        and common(wanted, one.done)
+        if _alike(own, one)
+        or not (alike or spec.skip_present or one.wrote_nothing or (one.finished and one.likeness is None))
+        if common(wanted, one.done)
     ]
 
 
 def _alike(own: Likeness, one: Earlier) -> bool:
     return one.likeness is not None and one.likeness.records == own.records
-
-
-def _stopped(own: Likeness, earlier: Sequence[Earlier]) -> Earlier | None:
-    """The replay that was asked for the same range and stopped before its end: its range is the one that counts."""
-    unfinished = [one for one in earlier if one.likeness == own and not one.finished and one.done]
-    return max(unfinished, key=lambda one: one.plan.planned_at, default=None)
 
 
 def _topics(spec: ReplayJobSpec, plan: ReplayPlan) -> list[tuple[str | None, str]]:
@@ -143,10 +179,11 @@ def _continued(
         "warnings": [_told(own, base.offsets - offsets, base.offsets, met), *_warnings(whole, base)],
     }
     if whole.topics is not None:
+        by_topic: Counter[str] = Counter()
+        for (name, _), size in sizes.items():
+            by_topic[name] += size
         changed["topics"] = [
-            topic.model_copy(
-                update={"offsets": _size(sizes, topic.source), "target_partitions": then.target_partitions}
-            )
+            topic.model_copy(update={"offsets": by_topic[topic.source], "target_partitions": then.target_partitions})
             for topic, then in zip(whole.topics, topics_of(spec, last.plan), strict=True)
         ]
     return hashed(spec, whole.model_copy(update=changed))
@@ -160,14 +197,12 @@ def _warnings(whole: ReplayPlan, base: ReplayPlan) -> list[str]:
     return [*frozen, *(warning for warning in whole.warnings if not of_the_range(warning))]
 
 
-def _size(sizes: dict[Place, int], source: str) -> int:
-    return sum(size for (topic, _), size in sizes.items() if topic == source)
-
-
 def _told(own: Likeness, done: int, offsets: int, met: Sequence[Earlier]) -> str:
     text = (
         f"{done:,} of {offsets:,} offsets were copied with an earlier spec of this ReplayJob: this run copies the rest"
     )
+    if not done:
+        text = "an earlier spec of this ReplayJob froze the range and copied none of it: this run copies that range"
     return f"{text}; {left_out}" if (left_out := _left_out(own, met)) else text
 
 
@@ -186,7 +221,7 @@ def _left_out(own: Likeness, met: Sequence[Earlier]) -> str:
 
 def _nothing_left(own: Likeness, plan: ReplayPlan, met: Sequence[Earlier]) -> Done:
     done = f"an earlier spec of this ReplayJob copied the whole range {_last(met).when}"
-    left_out, records = _left_out(own, met), sum(one.counts.records for one in met)
+    left_out, records = _left_out(own, met), sum(one.counts.records for one in met if one.done)
     why = f"{done}, and {left_out}" if left_out else f"{done}, so nothing was copied again"
     return Done(None, f"{why}. {_WHOLE}", left=plan, records=records, incomplete=bool(left_out))
 
@@ -198,7 +233,7 @@ def _last(met: Sequence[Earlier]) -> Earlier:
 # -- why not -----------------------------------------------------------------------------------------------------------
 
 
-def _refusal(spec: ReplayJobSpec, own: Likeness, wanted: Sequence[Stretch], met: Sequence[Earlier]) -> str | None:
+def _refusal(spec: ReplayJobSpec, own: Likeness, plan: ReplayPlan, met: Sequence[Earlier]) -> str | None:
     if any(not one.known for one in met):
         return (
             "this ReplayJob had started with another spec, and its progress is no longer known: find out "
@@ -206,15 +241,15 @@ def _refusal(spec: ReplayJobSpec, own: Likeness, wanted: Sequence[Stretch], met:
             f"spec.runId. {_WHOLE}"
         )
     if others := [one for one in met if not _alike(own, one)]:
-        return _unlike(wanted, _last(others))
+        return _unlike(stretches(plan), _last(others))
     if spec.select is not None and spec.select.latest_per_key and any(one.likeness != own for one in met):
-        return _inexact(wanted, met)
+        return _inexact(met)
     return None
 
 
 def _unlike(wanted: Sequence[Stretch], last: Earlier) -> str:
     """People have to choose between two specs that copy different records, or copy them differently."""
-    again = f"This spec would copy {common(wanted, last.done):,} of them again, so nothing was copied"
+    again = f"This spec would copy {common(by_partition(wanted), last.done):,} of them again, so nothing was copied"
     if last.finished:
         new = _untouched(wanted, last)
         alone = f"To copy {some(new)} alone, create a ReplayJob of another name for that. " if new else ""
@@ -233,64 +268,31 @@ def _unlike(wanted: Sequence[Stretch], last: Earlier) -> str:
 
 def _stands(earlier: Earlier) -> str:
     """The positions at which a replay stopped, in words; the object whose status showed them may be gone."""
-    positions = [
-        f"{p.topic or 'partition'}{'-' if p.topic else ' '}{p.partition} up to {earlier.copied[p.place]}"
-        for p in earlier.plan.partitions
-        if earlier.copied[p.place] > p.start
-    ]
-    more = f" and {len(positions) - _MOST_NAMED} more" if len(positions) > _MOST_NAMED else ""
-    return ", ".join(positions[:_MOST_NAMED]) + more
+    begun = [p.place for p in earlier.plan.partitions if earlier.copied[p.place] > p.start]
+    return _list([f"{_name(place)} up to {earlier.copied[place]}" for place in begun])
+
+
+def _name(place: Place) -> str:
+    topic, number = place
+    return f"{topic}-{number}" if topic else f"partition {number}"
+
+
+def _list(texts: Sequence[str]) -> str:
+    more = f" and {len(texts) - _MOST_NAMED} more" if len(texts) > _MOST_NAMED else ""
+    return ", ".join(texts[:_MOST_NAMED]) + more
 
 
 def _untouched(wanted: Sequence[Stretch], last: Earlier) -> list[str]:
     """Topics, of several, of which nothing was copied."""
-    touched = {one.place[0] for one in wanted if common([one], last.done)}
+    touched = {one.place[0] for one, other in pairs(by_partition(wanted), last.done) if one.meets(other)}
     return sorted({one.place[0] for one in wanted if one.start < one.end} - touched - {""})
 
 
-def _inexact(wanted: Sequence[Stretch], met: Sequence[Earlier]) -> str:
-    last = _last(met)
-    ways = ["If you apply the earlier spec again, it continues where it stopped."] if last.open else []
-    if (between := _copied_between(wanted, met)) is not None:
-        since, until = between
-        first = " then" if last.open else ""
-        if since is not None:
-            ways.append(f"To copy what came before,{first} set spec.source.range.to.time to {written(utc(since))}.")
-        if any(one.until is None or one.until > until for one in wanted):
-            ways.append(f"To copy what came later,{first} set spec.source.range.from.time to {written(utc(until))}.")
+def _inexact(met: Sequence[Earlier]) -> str:
     return (
-        f"an earlier spec of this ReplayJob copied a part of this range {last.when}, and Sluice can't copy exactly"
-        f" what is left of it. {' '.join([*ways, _WHOLE])}"
+        f"an earlier spec of this ReplayJob copied a part of this range {_last(met).when}, and Sluice can't copy"
+        f" exactly what is left of it. {_IN_ORDER}"
     )
-
-
-def _copied_between(wanted: Sequence[Stretch], met: Sequence[Earlier]) -> tuple[datetime | None, datetime] | None:
-    """The times between which nothing is missing in any partition once the last of the earlier replays has ended.
-
-    The first one is None if nothing is missing before either. There are no such times if they aren't the same for all
-    partitions: whoever went by those of one would leave records of others out.
-    """
-    if any(not (one.finished or (one.open and one is _last(met))) for one in met):
-        return None
-    done = [stretch for one in met for stretch in stretches(one.plan)]
-    spans = {_between(one, [other for other in done if other.place == one.place]) for one in wanted}
-    return spans.pop() if len(spans) == 1 else None
-
-
-def _between(one: Stretch, done: Sequence[Stretch]) -> tuple[datetime | None, datetime] | None:
-    """As `_copied_between`, of one partition, of which the stretches ``done`` were copied."""
-    since, until = None, None
-    for each in sorted(done, key=lambda other: other.since or FIRST_TIME):
-        from_start = each.start <= one.start and (each.since is None or (one.since or FIRST_TIME) >= each.since)
-        if each.until is None or (each.since is None and not from_start):
-            return None
-        if until is None:
-            since, until = None if from_start else each.since, each.until
-        elif from_start or (each.since is not None and each.since <= until):
-            until = max(until, each.until)
-        else:
-            return None
-    return None if until is None else (since, until)
 
 
 def _remade() -> str:
@@ -298,3 +300,26 @@ def _remade() -> str:
         "this ReplayJob had started with another spec, and one of its topics was deleted and created "
         f"again since then. {_WHOLE}"
     )
+
+
+# -- a spec that another one has replaced ------------------------------------------------------------------------------
+
+
+def describe_missing(plan: ReplayPlan, left: Iterable[Stretch], others: Sequence[Earlier]) -> str:
+    """A clause on the stretches that a replay had ``left`` when another spec took over, which may have wanted less."""
+    known = [one for one in others if one.known]
+    done = _done(known)
+    missing = [part for one in left for part in outside(one, done)]
+    if not missing:
+        return "the range is complete"
+    pending = by_partition(stretch for one in known for stretch in one.left)
+    if not any(outside(one, pending) for one in missing):
+        return "apply that spec to complete it"
+    places = _list([f"{_name(one.place)} from {one.start} to {one.end}" for one in missing])
+    text = f"records of {count(sum(one.end - one.start for one in missing), 'offset')} may be missing: {places}"
+    way = f"{text}. To copy them, delete this ReplayJob and apply it with only those partitions"
+    if not any(one.since or one.until for one in missing):
+        return f"{way} and offsets in its range"
+    # With the same partitions and times it would be this very spec.
+    fewer = len({one.place for one in missing}) < len(plan.partitions)
+    return f"{way} in its range, and with the times that status.plan has" if fewer else text

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Sequence
 from datetime import datetime
 
@@ -24,8 +25,11 @@ def present_warnings(spec: ReplayJobSpec, plan: ReplayPlan, observed: Sequence[O
     several = len(parts) > 1
     shards = plan.shards
     messages, remembered = selection.warnings(spec), []
+    by_topic = defaultdict(list)
+    for p in plan.partitions:
+        by_topic[p.topic].append(p)
     for part, seen in parts:
-        own = [p for p in plan.partitions if p.topic in (None, seen.source.name)]
+        own = by_topic[seen.source.name if several else None]
         ranges = {p.partition: (p.start, p.end) for p in own if p.partition in seen.partitions}
         for p in own:
             there = seen.looked_through.get(p.partition, 0)

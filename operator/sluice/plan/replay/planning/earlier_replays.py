@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from itertools import product
 from typing import Any, Final
 
@@ -100,7 +101,8 @@ class Earlier:
     """A replay that was planned before.
 
     ``at`` is when it ended, if it has ``ended``, and else when it began or was planned; ``finished``: it came to the
-    end of its range. ``copied`` is how far it came, by partition: one that is missing isn't known. ``open``: it goes
+    end of its range; ``begun``: it was more than a plan.
+    ``copied`` is how far it came, by partition: one that is missing isn't known. ``open``: it goes
     on, if only it is applied again. ``counts`` are what it wrote and left out, as far as that is known.
     ``leader_epochs``: of its partitions when its range was frozen, in the plan's order.
     """
@@ -112,6 +114,7 @@ class Earlier:
     open: bool = False
     ended: bool = False
     finished: bool = False
+    begun: bool = True
     likeness: Likeness | None = None
     counts: Counts = NOTHING
     leader_epochs: tuple[int, ...] = ()
@@ -128,22 +131,27 @@ class Earlier:
         """The time at which the replay copied, in words."""
         return f"{'by' if self.ended else 'since'} {self.at}"
 
-    @property
+    @cached_property
     def known(self) -> bool:
         """Whether it can be told how far it came."""
         return all(p.place in self.copied and self.copied[p.place] >= p.start for p in self.plan.partitions)
+
+    @property
+    def wrote_nothing(self) -> bool:
+        """Whether it has left out every record that it has read."""
+        return self.known and not self.counts.records and self.counts.left_out > 0
 
     @property
     def offsets(self) -> int:
         """Offsets that it has passed."""
         return sum(one.end - one.start for one in self.done)
 
-    @property
+    @cached_property
     def done(self) -> Sequence[Stretch]:
         """The stretches that the replay may have copied."""
         return list(overlap.until(overlap.stretches(self.plan), self._positions))
 
-    @property
+    @cached_property
     def left(self) -> Sequence[Stretch]:
         """The stretches that the replay may still copy."""
         return list(overlap.since(overlap.stretches(self.plan), self._positions)) if self.open else []

@@ -8,14 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from datetime import UTC, datetime, timedelta
-from typing import Final
+from datetime import UTC, datetime
 
 from sluice.plan.kafka_types import ProducerState, TopicPartition
 from sluice.plan.replay.planning.observed import LIVE_WITHIN
-
-_FORGOTTEN_AFTER: Final = timedelta(days=1)
-"""Brokers forget producers whose last records are older, unless they have written in the last minutes."""
 
 Producers = Mapping[TopicPartition, Mapping[int, ProducerState]]
 
@@ -33,6 +29,10 @@ class Look:
     producers: Producers | None = None
     replays: frozenset[int] = frozenset()
     transactional: frozenset[int] = frozenset()
+
+    def is_plain(self, producer_id: int) -> bool:
+        """Whether a producer is no replay's, and uses no transactions."""
+        return producer_id not in self.replays and producer_id not in self.transactional
 
 
 def written_between(before: Look, after: Look) -> tuple[str, ...]:
@@ -62,7 +62,7 @@ def dated_now(look: Look) -> dict[TopicPartition, list[ProducerState]]:
         place: [
             producer
             for id_, producer in producers.items()
-            if id_ not in look.replays | look.transactional and _near(look.at, producer.last_timestamp_ms)
+            if look.is_plain(id_) and _near(look.at, producer.last_timestamp_ms)
         ]
         for place, producers in (look.producers or {}).items()
     }
@@ -92,16 +92,16 @@ def written_lately(look: Look, newest: Mapping[TopicPartition, int]) -> tuple[st
 
 
 def undated(look: Look) -> dict[TopicPartition, ProducerState]:
-    """A producer of each partition that may have written just now, though its records have quite another time."""
-    by_partition: dict[TopicPartition, ProducerState] = {}
-    for place, producers in (look.producers or {}).items():
-        for id_, producer in producers.items():
-            behind_ms = _ms(look.at) - producer.last_timestamp_ms
-            if id_ in look.replays | look.transactional or producer.last_timestamp_ms < 0:
-                continue
-            if behind_ms > _FORGOTTEN_AFTER.total_seconds() * 1000 or behind_ms < -LIVE_WITHIN.total_seconds() * 1000:
-                by_partition[place] = producer
-    return by_partition
+    """A producer of each partition that may have written just now, though its records have another time.
+
+    One whose records are an hour old has stopped an hour ago, or is an hour behind: brokers don't tell which.
+    """
+    return {
+        place: producer
+        for place, producers in (look.producers or {}).items()
+        for id_, producer in producers.items()
+        if look.is_plain(id_) and producer.last_timestamp_ms >= 0 and not _near(look.at, producer.last_timestamp_ms)
+    }
 
 
 def undated_warning(topic: str, found: Mapping[TopicPartition, ProducerState], seconds: float) -> str | None:

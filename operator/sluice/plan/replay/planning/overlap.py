@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
 from datetime import datetime
-from typing import Final
+from typing import Final, NamedTuple
 
 from sluice.api.replay_plan import Place, ReplayPlan
 
@@ -13,8 +12,7 @@ NO_ID: Final = frozenset({"", "A" * 22})
 """Ids that brokers give where topics have none, as printed."""
 
 
-@dataclass(frozen=True)
-class Stretch:
+class Stretch(NamedTuple):
     """Offsets of one partition that are copied to the topics ``targets``, as far as their times are within bounds."""
 
     place: Place
@@ -25,13 +23,17 @@ class Stretch:
     since: datetime | None = None
     until: datetime | None = None
 
+    @property
+    def partition(self) -> tuple[str, int]:
+        """The source's id and the partition's number, which are the same in every plan."""
+        return self.source, self.place[1]
+
     def meets(self, other: Stretch) -> bool:
         """Whether a record can be in both, and goes to the same topic twice."""
         return (
-            self.source == other.source
-            and self.place[1] == other.place[1]
+            max(self.start, other.start) < min(self.end, other.end)
+            and self.partition == other.partition
             and not self.targets.isdisjoint(other.targets)
-            and max(self.start, other.start) < min(self.end, other.end)
             and _before(self.since, other.until)
             and _before(other.since, self.until)
         )
@@ -47,55 +49,86 @@ def _before(time: datetime | None, end: datetime | None) -> bool:
     return time is None or end is None or time < end
 
 
+ByPartition = Mapping[tuple[str, int], Sequence[Stretch]]
+
+
 def stretches(plan: ReplayPlan) -> list[Stretch]:
     """The partitions of a plan; none of topics that Kafka gives no ids."""
-    topics = {topic.source: topic for topic in plan.topics or ()}
-    sent_to = {destination.target_id for destination in plan.destinations or ()}
-    all_stretches = []
-    for p in plan.partitions:
-        topic = topics.get(p.topic or "")
-        source, target = (topic.source_id, topic.target_id) if topic else (plan.source_topic_id, plan.target_topic_id)
-        targets = (sent_to | {target}) - NO_ID
-        if source not in NO_ID and targets:
-            since, until = p.from_time or plan.from_time, p.to_time or plan.to_time
-            all_stretches.append(Stretch(p.place, source, frozenset(targets), p.start, p.end, since, until))
-    return all_stretches
+    routes = _routes(plan)
+    return [
+        Stretch(p.place, *route, p.start, p.end, p.from_time or plan.from_time, p.to_time or plan.to_time)
+        for p in plan.partitions
+        if (route := routes.get(p.topic or "")) is not None
+    ]
+
+
+def _routes(plan: ReplayPlan) -> dict[str, tuple[str, frozenset[str]]]:
+    """Ids of each source and of its targets, by the source's name in the plan's partitions."""
+    sent_to = frozenset(destination.target_id for destination in plan.destinations or ())
+    ids = {topic.source: (topic.source_id, topic.target_id) for topic in plan.topics or ()}
+    return {
+        name: (source, targets)
+        for name, (source, target) in (ids or {"": (plan.source_topic_id, plan.target_topic_id)}).items()
+        if source not in NO_ID and (targets := (sent_to | {target}) - NO_ID)
+    }
 
 
 def target_ids(plan: ReplayPlan) -> frozenset[str]:
     """Kafka's ids of all topics that a plan's records go to."""
-    return frozenset(one for stretch in stretches(plan) for one in stretch.targets)
+    return frozenset(one for _, targets in _routes(plan).values() for one in targets)
 
 
-def common(wanted: Sequence[Stretch], others: Sequence[Stretch]) -> int:
-    """The number of offsets in the ``wanted`` stretches that the ``others`` have too."""
-    return sum(_covered(one, [other for other in others if one.meets(other)]) for one in wanted)
+def by_partition(all_stretches: Iterable[Stretch]) -> ByPartition:
+    """An index of stretches, with which each is compared only with those of its own partition."""
+    index: dict[tuple[str, int], list[Stretch]] = {}
+    for one in all_stretches:
+        index.setdefault(one.partition, []).append(one)
+    return index
 
 
-def _covered(one: Stretch, others: Iterable[Stretch]) -> int:
-    count, until = 0, one.start
-    for other in sorted(others, key=lambda stretch: stretch.start):
-        end = min(other.end, one.end)
-        count += max(0, end - max(other.start, until))
-        until = max(until, end)
-    return count
+def pairs(wanted: ByPartition, others: Iterable[Stretch]) -> Iterator[tuple[Stretch, Stretch]]:
+    """Each of the ``others`` behind each wanted stretch that goes from the same partition to the same topic."""
+    for other in others:
+        for one in wanted.get(other.partition, ()):
+            if not one.targets.isdisjoint(other.targets):
+                yield one, other
 
 
-def without(one: Stretch, done: Iterable[Stretch]) -> Stretch | None:
+def common(wanted: ByPartition, others: Iterable[Stretch]) -> int:
+    """The number of wanted offsets that the stretches of one other replay have too."""
+    both = ((one, other) for one, other in pairs(wanted, others) if one.meets(other))
+    return sum(min(one.end, other.end) - max(one.start, other.start) for one, other in both)
+
+
+def outside(one: Stretch, done: ByPartition) -> list[Stretch]:
+    """The parts of a stretch in which records may be missing from those that are ``done``, in order."""
+    parts, start = [], one.start
+    covering = (other for other in done.get(one.partition, ()) if one.meets(other) and other.has_times_of(one))
+    for other in sorted(covering, key=lambda stretch: stretch.start):
+        if other.start > start:
+            parts.append(one._replace(start=start, end=other.start))
+        start = max(start, other.end)
+    return [*parts, one._replace(start=start)] if start < one.end else parts
+
+
+def without(one: Stretch, done: ByPartition) -> Stretch | None:
     """The remainder of a stretch; None unless that is a single stretch with the same time bounds."""
-    left = one
-    for other in sorted(done, key=lambda stretch: (stretch.start, stretch.end)):
-        if not left.meets(other):
-            continue
-        if not other.has_times_of(one):
-            return None
-        if other.start <= left.start:
-            left = replace(left, start=min(other.end, left.end))
-        elif other.end >= left.end:
-            left = replace(left, end=other.start)
-        else:
-            return None
-    return left
+    left, *more = outside(one, done) or [one._replace(start=one.end)]
+    return None if more or any(left.meets(other) for other in done.get(one.partition, ())) else left
+
+
+def comes_before(one: Stretch, done: ByPartition) -> bool:
+    """Whether copying a stretch now may put a record behind a later one.
+
+    Ranges by time that follow each other are in order of time, though late records make their offsets overlap.
+    """
+    others = [other for other in done.get(one.partition, ()) if not one.targets.isdisjoint(other.targets)]
+    if one.start < min((other.start for other in others if one.meets(other)), default=one.start):
+        return True
+    return one.start < one.end and any(
+        one.start < other.end and not one.meets(other) and (one.start < other.start or _before(one.since, other.until))
+        for other in others
+    )
 
 
 def until(plan: Sequence[Stretch], positions: Mapping[Place, int]) -> Iterator[Stretch]:
@@ -103,7 +136,7 @@ def until(plan: Sequence[Stretch], positions: Mapping[Place, int]) -> Iterator[S
     for one in plan:
         end = min(one.end, positions.get(one.place, one.end))
         if end > one.start:
-            yield replace(one, end=end)
+            yield one._replace(end=end)
 
 
 def since(plan: Sequence[Stretch], positions: Mapping[Place, int]) -> Iterator[Stretch]:
@@ -111,4 +144,4 @@ def since(plan: Sequence[Stretch], positions: Mapping[Place, int]) -> Iterator[S
     for one in plan:
         start = max(one.start, positions.get(one.place, one.start))
         if start < one.end:
-            yield replace(one, start=start)
+            yield one._replace(start=start)

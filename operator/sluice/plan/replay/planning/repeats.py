@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from typing import Final
 
 from sluice.api.replay import ReplayJobSpec
 from sluice.api.replay_plan import ReplayPlan
 from sluice.plan.replay.planning.earlier_replays import Earlier
-from sluice.plan.replay.planning.overlap import Stretch, common, stretches
+from sluice.plan.replay.planning.overlap import by_partition, common, pairs, stretches
 from sluice.plan.replay.planning.redrive import goal
 
 _MOST_NAMED: Final = 5
@@ -16,45 +15,62 @@ _AGAIN: Final = ": this replay copies them again"
 _BUT_PRESENT: Final = ", except those that spec.skipPresent finds there"
 
 
-def warnings(
-    spec: ReplayJobSpec, plan: ReplayPlan, others: Sequence[Earlier], unreadable: Sequence[str] = ()
-) -> list[str]:
-    """Warnings about records that the plan would copy twice, the latest first; ``unreadable`` are ledger keys."""
-    wanted = stretches(plan)
-    latest_first = sorted(others, key=lambda other: (other.at, other.key), reverse=True)
-    repeats = [text for one in latest_first if (text := _told(spec, plan, wanted, one)) is not None]
-    but = _BUT_PRESENT if spec.skip_present else ""
-    messages = [f"{text}{_AGAIN}{but}" for text in repeats[:_MOST_NAMED]]
-    if more := len(repeats) - len(messages):
-        jobs = "ReplayJob" if more == 1 else "ReplayJobs"
-        messages.append(f"{more} more {jobs} copied some of these offsets to {goal(spec)}")
-    if unreadable:
-        names = ", ".join("/".join(key.split("/")[:2]) for key in unreadable[:_MOST_NAMED])
-        messages.append(
-            f"some of these records may already be in {goal(spec)}: ReplayJob {names} copied to it, and this release of"
-            " Sluice can't read in the ledger which records. A later release wrote that entry"
-        )
-    return messages
+class Repeats:
+    """Takes other replays one by one, and keeps only what the warnings of a plan say of them."""
 
+    def __init__(self, spec: ReplayJobSpec, plan: ReplayPlan) -> None:
+        self._spec = spec
+        self._plan = plan
+        self.wanted = by_partition(stretches(plan))
+        self._latest: list[tuple[str, str, str]] = []
+        """Time, ledger key and text."""
+        self._count = 0
+        self._unreadable: list[str] = []
 
-def _told(spec: ReplayJobSpec, plan: ReplayPlan, wanted: Sequence[Stretch], one: Earlier) -> str | None:
-    """The part of the ``wanted`` ranges that another replay has copied or will copy, in words, or None."""
-    done, left = common(wanted, one.done), common(wanted, one.left)
-    to = _shared_targets(plan, wanted, [*one.done, *one.left]) or goal(spec)
-    most = min(done, one.counts.records) if one.counts.left_out else done
-    if most and one.known:
-        copied = f"{'at most ' if one.counts.left_out else ''}{most:,}"
-        more = f" and is copying {left:,} more" if left else ""
-        return f"ReplayJob {one.name} copied {copied} of these offsets to {to} {one.when}{more}"
-    if done and not one.known:
-        return f"ReplayJob {one.name} may have copied {done:,} of these offsets to {to} {one.when}"
-    return f"ReplayJob {one.name} will also copy {left:,} of these offsets to {to}" if left else None
+    def add(self, one: Earlier) -> None:
+        """Compare the plan with another replay."""
+        if (text := self._describe(one)) is not None:
+            self._count += 1
+            self._latest = sorted([*self._latest, (one.at, one.key, text)], reverse=True)[:_MOST_NAMED]
 
+    def add_unreadable(self, key: str) -> None:
+        """Note a replay to the same topics whose entry in the ledger can't be read."""
+        self._unreadable = [*self._unreadable, "/".join(key.split("/")[:2])][:_MOST_NAMED]
 
-def _shared_targets(plan: ReplayPlan, wanted: Sequence[Stretch], others: Sequence[Stretch]) -> str:
-    """Names of the targets that both replays copy the same records to; none where a plan has one topic."""
-    ids = {target for one in wanted for other in others if one.meets(other) for target in one.targets & other.targets}
-    return ", ".join(sorted({topic.target for topic in plan.topics or () if topic.target_id in ids}))
+    def warnings(self) -> list[str]:
+        """Warnings about records that the plan would copy twice, the latest first."""
+        but, to = _BUT_PRESENT if self._spec.skip_present else "", goal(self._spec)
+        messages = [f"{text}{_AGAIN}{but}" for _, _, text in self._latest]
+        if more := self._count - len(messages):
+            jobs = "ReplayJob" if more == 1 else "ReplayJobs"
+            messages.append(f"{more:,} more {jobs} copied some of these offsets to {to}")
+        if self._unreadable:
+            messages.append(
+                f"some of these records may already be in {to}: ReplayJob {', '.join(self._unreadable)} copied to it,"
+                " and this release of Sluice can't read in the ledger which records. A later release wrote that entry"
+            )
+        return messages
+
+    def _describe(self, one: Earlier) -> str | None:
+        """The part of the plan that another replay has copied or will copy, in words, or None."""
+        done, left = common(self.wanted, one.done), common(self.wanted, one.left)
+        to = self._shared_targets(one) or goal(self._spec)
+        most = min(done, one.counts.records) if one.counts.left_out else done
+        if most and one.known:
+            copied = f"{'at most ' if one.counts.left_out else ''}{most:,}"
+            more = f" and is copying {left:,} more" if left else ""
+            return f"ReplayJob {one.name} copied {copied} of these offsets to {to} {one.when}{more}"
+        if done and not one.known:
+            return f"ReplayJob {one.name} may have copied {done:,} of these offsets to {to} {one.when}"
+        return f"ReplayJob {one.name} will also copy {left:,} of these offsets to {to}" if left else None
+
+    def _shared_targets(self, earlier: Earlier) -> str:
+        """Names of the targets that both replays copy the same records to; none where the plan has one topic."""
+        if self._plan.topics is None:
+            return ""
+        both = pairs(self.wanted, [*earlier.done, *earlier.left])
+        ids = {target for one, other in both if one.meets(other) for target in one.targets & other.targets}
+        return ", ".join(sorted({topic.target for topic in self._plan.topics if topic.target_id in ids}))
 
 
 def repeated(plan: ReplayPlan, present: int) -> str | None:

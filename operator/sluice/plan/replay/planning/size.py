@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from typing import Final
 
 from sluice.api.replay_plan import ReplayPlan
@@ -20,7 +21,7 @@ def too_large(plan: ReplayPlan) -> str | None:
     if size + _REST <= _OBJECT:
         return None
     return (
-        f"the plan of {len(plan.partitions):,} partitions takes {size / 1048576:.1f} MiB, but Kubernetes "
-        "stores at most 1.5 MiB for an object: create several ReplayJobs, each for some of the topics or "
-        "partitions"
+        f"the plan of {len(plan.partitions):,} partitions takes {math.ceil(size / 1024):,} KiB, but Kubernetes has "
+        f"room for {(_OBJECT - _REST) // 1024:,} KiB of it in a ReplayJob: create several ReplayJobs, each for some "
+        "of the topics or partitions"
     )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from datetime import timedelta
 from typing import Any
 
 import pytest
@@ -12,6 +13,7 @@ from sluice.engine.replay.identity import key_of
 from sluice.journal.ledger import LedgerEntry, LedgerState
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.ledger_key import run_name
+from sluice.plan.replay.planning.observed import SourcePartition
 from sluice.plan.replay.position.counts import Counts
 from sluice.plan.replay.progress import Committed
 from tests.unit.engine.replay.replay_fakes import JOB, Stage, seen_as, stage
@@ -298,3 +300,67 @@ async def test_dead_letters_are_sent_back_from_where_an_invalid_one_had_ended_it
     here.apply(uid="1", **asked, **SKIPS)
     await here.reconcile(2)
     assert (here.status["phase"], ranges(here)) == ("Running", [(60, 100), (100, 100), (10, 100)])
+
+
+def source_has(monkeypatch: pytest.MonkeyPatch, partition: SourcePartition) -> None:
+    seen_as(monkeypatch, lambda found: replace(found, partitions=dict.fromkeys(range(3), partition)))
+
+
+def within(**chosen: Any) -> dict[str, Any]:
+    return {"source": {"topic": "source", "range": chosen}}
+
+
+async def test_the_range_stays_frozen_though_nothing_of_it_was_copied(here: Stage, monkeypatch) -> None:
+    last_hour = within(**{"from": {"ago": "1h"}})
+    source_has(monkeypatch, SourcePartition(0, 600, 600, from_time=540))
+    await stopped(here, 540, 540, 540, **last_hour)
+    here.now += timedelta(hours=3)
+    source_has(monkeypatch, SourcePartition(0, 780, 780, from_time=720))
+    here.apply(uid="1", **last_hour, **SKIPS)
+    await here.reconcile(2)
+    assert (here.status["phase"], ranges(here)) == ("Running", [(540, 600)] * 3)
+    assert here.status["plan"]["fromTime"] == "2026-11-23T23:00:00Z"
+
+
+@pytest.mark.parametrize("end", [0, 100])
+async def test_another_judgement_copies_nothing_that_came_after_the_end(here: Stage, monkeypatch, end: int) -> None:
+    source_has(monkeypatch, SourcePartition(0, end, end))
+    here.apply(uid="0", **FAILS)
+    await here.reconcile(2)
+    here.kafka.at(end, end, end)
+    await here.reconcile()
+    await delete(here)
+    source_has(monkeypatch, SourcePartition(0, 10_000, 10_000))
+    here.apply(uid="1", **SKIPS)
+    await here.reconcile(2)
+    assert (here.status["phase"], here.workers()) == ("AlreadyCompleted", [])
+
+
+async def test_a_spec_that_a_narrower_one_has_replaced_names_what_is_missing(here: Stage) -> None:
+    await stopped(here, 60, 10, 60)
+    here.apply(uid="1", **FAILS, **within(to={"offset": 80}))
+    await here.reconcile(2)
+    here.kafka.at(80, 80, 80)
+    await here.reconcile()
+    await delete(here)
+    here.apply(uid="2", **FAILS)
+    await here.reconcile()
+    assert here.status["phase"] == "Cancelled"
+    assert (
+        "records of 60 offsets may be missing: partition 0 from 80 to 100, partition 1 from 80 to 100, partition 2 from"
+        " 80 to 100. To copy them, delete this ReplayJob and apply it with only those partitions and offsets"
+    ) in message(here)
+
+
+async def test_a_replay_does_not_go_on_behind_later_records_that_another_spec_has_copied_since(here: Stage) -> None:
+    first_half = within(to={"offset": 50})
+    await stopped(here, 10, 50, 50, **first_half)
+    await stopped(here, 100, 100, 100, **within(**{"from": {"offset": 50}}))
+    here.apply(uid="1", **FAILS, **first_half)
+    await here.reconcile()
+    assert (here.status["phase"], here.workers()) == ("Refused", [])
+    assert "has copied later records of partition 0, so" in message(here)
+    await delete(here)
+    here.apply(uid="2", **FAILS, **first_half, ordering="AcceptReordering")
+    await here.reconcile()
+    assert here.status["phase"] == "Running"

@@ -112,7 +112,8 @@ async def test_start_positions_of_an_earlier_plan_are_moved_to_what_is_left(here
     assert [at.offset for _, at in sorted(here.kafka.groups[run_name(key(here))].items())] == [60, 100, 10]
 
 
-async def test_start_positions_say_who_has_written_before_and_never_go_back(monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize(("start", "producers"), [(60, {7}), (10, set())], ids=["behind them", "before them"])
+async def test_start_positions_say_who_has_written_before_and_never_go_back(monkeypatch, start, producers) -> None:
     committed: dict[TopicPartition, Position] = {}
     first, second, third = (TopicPartition("source", number) for number in range(3))
 
@@ -143,6 +144,6 @@ async def test_start_positions_say_who_has_written_before_and_never_go_back(monk
     for fake in (read_positions, read_places):
         monkeypatch.setattr(group_positions, fake.__name__, fake)
     monkeypatch.setattr(group_positions, "_as_worker", as_worker)
-    starts = {0: dict.fromkeys((first, second, third), 60)}
+    starts = {0: dict.fromkeys((first, second, third), start)}
     await group_positions.commit_starts(None, lambda: None, "run", starts, ["before"])  # type: ignore[arg-type]
-    assert committed == dict.fromkeys((first, third), Position(60, Counts(), frozenset({7})))
+    assert committed == dict.fromkeys((first, third), Position(start, Counts(), frozenset(producers)))

@@ -119,9 +119,15 @@ async def test_a_present_time_among_others_does_not_say_when_it_was_written(topi
 
 
 async def test_an_idle_topic_is_looked_at_for_a_second(topic: Any) -> None:
-    topic.write(7, NOW - timedelta(hours=3))
     assert await live_writers(topic, TOPIC, NOW) == replay_writers.Writers()
     assert topic.pauses == 1
+
+
+@pytest.mark.parametrize("behind", [timedelta(minutes=6), timedelta(hours=3), YEARS])
+async def test_a_producer_that_may_be_behind_is_watched_for_ten_seconds_and_named(topic: Any, behind) -> None:
+    topic.write(7, NOW - behind)
+    assert "producer 7 may still write to orders-0" in (await live_writers(topic, TOPIC, NOW)).warning
+    assert topic.pauses == 10
 
 
 async def test_transactions_have_the_brokers_time(topic: Any) -> None:

@@ -103,8 +103,8 @@ class FakeLedger:
     def __init__(self, kafka: GroupKafka, _: Any) -> None:
         self._kafka = kafka
 
-    async def values(self) -> dict[str, str]:
-        return dict(self._kafka.values)
+    async def values(self, wanted) -> dict[str, str]:
+        return {key: text for key, text in self._kafka.values.items() if wanted(key, text)}
 
     async def put(self, key: str, value: str) -> None:
         if self._kafka.refusal is not None:

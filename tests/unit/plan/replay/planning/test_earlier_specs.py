@@ -18,8 +18,8 @@ from sluice.plan.replay.ledger_key import ledger_key
 from sluice.plan.replay.planning.continuation import Done, in_the_way, rest
 from sluice.plan.replay.planning.earlier_replays import Earlier, Likeness, judged_otherwise, same_run
 from sluice.plan.replay.planning.frozen_plan import Planned
-from sluice.plan.replay.planning.overlap import common, stretches
-from sluice.plan.replay.planning.repeats import warnings
+from sluice.plan.replay.planning.overlap import Stretch, by_partition, common, stretches
+from sluice.plan.replay.planning.repeats import Repeats
 from sluice.plan.replay.position.counts import Counts
 
 NOW = datetime(2026, 11, 24, 12, tzinfo=UTC)
@@ -69,6 +69,13 @@ def earlier(asked: ReplayJobSpec, planned: ReplayPlan, *copied: int, **values: A
 
 def applied(asked: ReplayJobSpec, planned: ReplayPlan, *others: Earlier) -> Planned:
     return rest(asked, Likeness.of("ns", "job", asked), Planned(planned, None), others)
+
+
+def warnings(asked: ReplayJobSpec, planned: ReplayPlan, others: Sequence[Earlier]) -> list[str]:
+    repeats = Repeats(asked, planned)
+    for one in others:
+        repeats.add(one)
+    return repeats.warnings()
 
 
 def ranges(planned: Planned) -> list[tuple[int, int]]:
@@ -184,27 +191,53 @@ def test_a_larger_range_goes_on_behind_the_finished_one() -> None:
     ]
 
 
-@pytest.mark.parametrize(
-    ("copied", "way"),
-    [
-        ([], "To copy what came later, set spec.source.range.from.time to 2026-11-25T12:00:00Z."),
-        (
-            [60],
-            (
-                "If you apply the earlier spec again, it continues where it stopped. To copy what came later, "
-                "then set spec.source.range.from.time to 2026-11-25T12:00:00Z."
-            ),
-        ),
-    ],
-)
-def test_of_a_range_whose_end_by_time_was_moved_the_rest_is_asked_for_by_hand(copied: list[int], way: str) -> None:
+@pytest.mark.parametrize("copied", [[], [60]])
+def test_a_range_whose_end_by_time_was_moved_gets_no_time_to_begin_at(copied: list[int]) -> None:
+    """Records of the first day may have come after its plan was made."""
     day = spec(source={"topic": "source", "range": {"to": {"offset": 1}}})
     found = applied(spec(), plan((0, 200), since=0, until=48), earlier(day, plan((0, 110), since=0, until=24), *copied))
-    assert f"can't copy exactly what is left of it. {way} To copy the whole range again," in refusal(found)
-    later = applied(
-        spec(), plan((0, 200), since=24, until=48), earlier(day, plan((0, 110), since=0, until=24), *copied)
+    assert refusal(found).endswith(
+        "can't copy exactly what is left of it. To copy the whole range again, delete this ReplayJob and apply it with"
+        " another spec.runId. Let that range end no earlier than the earlier spec's, so that the newest values"
+        " come last"
     )
-    assert ranges(later) == [(0, 200)], "the advice works"
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "left"),
+    [
+        (plan((50, 100)), plan((0, 100)), (0, 50)),
+        (plan((50, 100)), plan((0, 40)), (0, 40)),
+        (plan((50, 100), since=8), plan((0, 60), until=8), (0, 60)),
+        (plan((0, 100), since=8), plan((0, 60), until=8), (0, 60)),
+    ],
+    ids=["widened", "before it", "before it by time", "behind a record that is dated ahead"],
+)
+def test_what_lies_before_the_copied_records_needs_a_consent(first, second, left) -> None:
+    later = {"source": {"topic": "source", "range": {"from": {"offset": 50}}}}
+    told = refusal(applied(spec(), second, earlier(spec(**later), first)))
+    assert "copied later records of partition 0, so old values would come after newer ones" in told
+    for ordering in ("AcceptReordering", "SkipSuperseded"):
+        before = earlier(spec(**later, ordering=ordering), first)
+        assert ranges(applied(spec(ordering=ordering), second, before)) == [left]
+
+
+def test_a_spec_that_wrote_no_record_is_in_the_way_of_no_other_selection() -> None:
+    before = earlier(spec(select=AMOUNT), plan((50, 100)), counts=Counts(filtered=50))
+    assert ranges(applied(spec(), plan((0, 100)), before)) == [(0, 100)]
+
+
+def test_each_partition_is_compared_with_its_own_past_alone(monkeypatch) -> None:
+    compared, meets = [], Stretch.meets
+    monkeypatch.setattr(Stretch, "meets", lambda one, other: compared.append(one) or meets(one, other))
+    part = spec(source={"topic": "source", "range": {"to": {"offset": 60}}})
+    before, whole = earlier(part, plan(*[(0, 60)] * 500)), plan(*[(0, 100)] * 500)
+    assert ranges(applied(spec(), whole, before)) == [(60, 100)] * 500
+    assert "had started with another spec" in refusal(
+        applied(spec(select=AMOUNT), whole, replace(before, finished=False))
+    )
+    assert warnings(spec(), whole, [before])
+    assert len(compared) <= 20 * 500
 
 
 def test_read_to_end_after_a_finished_replay_reads_only_what_was_not_read() -> None:
@@ -356,7 +389,7 @@ def test_of_many_replays_the_latest_are_named() -> None:
 
 @pytest.mark.parametrize("ids", [{"source": "other"}, {"target": "other"}, {"source": "", "target": ""}])
 def test_topics_that_were_made_again_have_nothing_in_common(ids: dict[str, str]) -> None:
-    assert common(stretches(plan((0, 100), **ids)), stretches(plan((0, 100)))) == 0
-    assert common(stretches(plan((0, 100), **ids)), stretches(plan((0, 100), **ids))) == (
+    assert common(by_partition(stretches(plan((0, 100), **ids))), stretches(plan((0, 100)))) == 0
+    assert common(by_partition(stretches(plan((0, 100), **ids))), stretches(plan((0, 100), **ids))) == (
         0 if ids.get("source") == "" else 100
     )

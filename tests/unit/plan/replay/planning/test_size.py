@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import bisect
 from datetime import UTC, datetime
 
 from sluice.api.replay_plan import PartitionRange, ReplayPlan
@@ -30,3 +31,12 @@ def test_more_than_an_object_can_hold_is_refused_with_a_way_out() -> None:
     assert why is not None
     assert "30,000 partitions" in why
     assert "create several ReplayJobs" in why
+
+
+def test_the_smallest_plan_that_is_refused_is_larger_than_the_limit_that_is_named() -> None:
+    fitting = plan(10_000)
+    room = bisect.bisect(
+        range(10**6), False, key=lambda size: too_large(fitting.model_copy(update={"hash": "h" * size})) is not None
+    )
+    why = too_large(fitting.model_copy(update={"hash": "h" * room}))
+    assert "takes 1,409 KiB, but Kubernetes has room for 1,408 KiB" in str(why)
