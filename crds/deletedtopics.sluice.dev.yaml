@@ -209,6 +209,9 @@ spec:
                         - groups
                         - atMost
                         type: object
+                      cleanupPolicy:
+                        type: string
+                        description: '`cleanup.policy` when the class was last applied, if the topic is compacted.'
                       earlierConsents:
                         additionalProperties:
                           type: string

@@ -109,7 +109,7 @@ spec:
                 properties:
                   class:
                     description: Retention class, one of `spec.retention.classes` of the MessagingCluster. `spec.config` can't
-                      set what the class sets.
+                      set what the class sets, except `cleanup.policy`.
                     maxLength: 63
                     minLength: 1
                     type: string
@@ -404,6 +404,9 @@ spec:
                     - groups
                     - atMost
                     type: object
+                  cleanupPolicy:
+                    type: string
+                    description: '`cleanup.policy` when the class was last applied, if the topic is compacted.'
                   earlierConsents:
                     additionalProperties:
                       type: string
@@ -414,6 +417,12 @@ spec:
                 - class
                 - keep
                 type: object
+              retentionGeneration:
+                type: integer
+                description: Generation of the spec whose `allowShorterRetention` has been applied. If the topic keeps more
+                  after that, Sluice shortens its retention only when the spec has changed. Present only without a retention
+                  class.
+                format: int64
               shortening:
                 description: What a shorter retention would delete, while it waits for consent.
                 properties:

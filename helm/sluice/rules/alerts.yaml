@@ -306,6 +306,41 @@ groups:
           description: >-
             The number of waiting dead letters has been growing for 30 minutes, and is {{ $value | humanize }} now.
           runbook_url: docs/runbooks/SluiceDeadLettersGrowing.md
+      - alert: SluiceUnconsumedAtRisk
+        expr: |
+          max by (kind, namespace, name) (sluice_object_condition_failing{kind="Topic", reason="UnconsumedAtRisk"})
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Topic {{ $labels.namespace }}/{{ $labels.name }}: unconsumed records may soon be deleted"
+          description: >-
+            The oldest unconsumed record has used up half of untilConsumedBy.atMost, or a disk is nearly at
+            whileDiskBelow. The condition KeptUntilConsumed names the groups.
+          runbook_url: docs/runbooks/SluiceUnconsumedAtRisk.md
+      - alert: SluiceRetentionPromiseBroken
+        expr: |
+          max by (kind, namespace, name, type, reason) (
+            sluice_object_condition_failing{kind="Topic", type=~"KeptUntilConsumed|FloorKept|CeilingKept", status="False"}
+          )
+        labels:
+          severity: warning
+        annotations:
+          summary: "Topic {{ $labels.namespace }}/{{ $labels.name }} doesn't keep records as promised: {{ $labels.reason }}"
+          description: >-
+            Records were deleted before they were consumed, can be deleted before atLeast, or stay beyond atMost. The
+            Topic's condition {{ $labels.type }} has the details.
+          runbook_url: docs/runbooks/SluiceRetentionPromiseBroken.md
+      - alert: SluiceHoldBroken
+        expr: |
+          max by (kind, namespace, name) (sluice_object_ready{kind="RetentionHold", reason="HoldBroken"} == 0)
+        labels:
+          severity: critical
+        annotations:
+          summary: "RetentionHold {{ $labels.namespace }}/{{ $labels.name }}: held records were deleted"
+          description: >-
+            Somebody has deleted records or a topic in Kafka despite the hold. The other records are still held.
+          runbook_url: docs/runbooks/SluiceHoldBroken.md
       # "An hour ago" is half an hour long: a replica that takes the lead has no series until it has seen the objects.
       - alert: SluiceReplayFailed
         expr: |

@@ -69,6 +69,7 @@ class Reason(StrEnum):
     UNCONSUMED_DELETED = "UnconsumedDeleted"
     LATE_RECORDS = "LateRecords"
     FUTURE_RECORDS = "FutureRecords"
+    TIERED_STORAGE = "TieredStorage"
     CONFIG_IGNORED = "ConfigIgnored"
     FEWER_REPLICAS_REFUSED = "FewerReplicasRefused"
     TOO_FEW_BROKERS = "TooFewBrokers"

@@ -60,7 +60,7 @@ class RetentionClass(Model):
     )
     keep: Duration = Field(
         description="Age at which Kafka may delete a record: `7d`, `12h`, `90m`, `1d12h`. Sets `retention.ms`, and "
-        "`cleanup.policy` to `delete`."
+        "`cleanup.policy` to `delete` unless the Topic sets it. With `compact` alone, it sets `min.compaction.lag.ms`, and the latest record of each key stays."
     )
     at_least: Duration | None = Field(
         default=None,
@@ -70,7 +70,7 @@ class RetentionClass(Model):
     at_most: Duration | None = Field(
         default=None,
         description="Time after which a record is gone for certain, from brokers' disks as well. Kafka deletes whole "
-        "segments, so it keeps records for longer than `keep`; Sluice sets `segment.ms` so that records are gone by this time.",
+        "segments, so it keeps records for longer than `keep`; Sluice sets `segment.ms` so that records are gone by this time. Compacted topics can't have it.",
     )
     late_records: LateRecords | None = Field(
         default=None,
@@ -139,7 +139,7 @@ class TopicRetention(Model):
         min_length=1,
         max_length=63,
         description="Retention class, one of `spec.retention.classes` of the MessagingCluster. `spec.config` can't set "
-        "what the class sets.",
+        "what the class sets, except `cleanup.policy`.",
     )
     until_consumed_by: UntilConsumedBy | None = Field(
         default=None,
@@ -159,6 +159,9 @@ class AppliedRetention(Model):
     )
     until_consumed_by: UntilConsumedBy | None = Field(
         default=None, description="`spec.retention.untilConsumedBy` when the class was last applied."
+    )
+    cleanup_policy: str | None = Field(
+        default=None, description="`cleanup.policy` when the class was last applied, if the topic is compacted."
     )
     earlier_consents: dict[str, str] | None = Field(
         default=None,

@@ -226,6 +226,10 @@ class TopicStatus(Status):
     retention: AppliedRetention | None = Field(
         default=None, description="The retention class that the topic has in Kafka."
     )
+    retention_generation: int | None = Field(
+        default=None,
+        description="Generation of the spec whose `allowShorterRetention` has been applied. If the topic keeps more after that, Sluice shortens its retention only when the spec has changed. Present only without a retention class.",
+    )
     shortening: Shortening | None = Field(
         default=None, description="What a shorter retention would delete, while it waits for consent."
     )

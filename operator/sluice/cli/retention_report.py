@@ -61,7 +61,8 @@ async def _changes(name: str, namespace: str, context: str | None) -> list[Chang
     async with kubernetes(context) as kube:
         cluster: Cluster = await one(kube, "MessagingCluster", namespace, name)
         missing = f"Topics of other namespaces than {namespace} are missing, because you may not list them"
-        return change_rows(cluster.key, await list_visible(kube, ["Topic"], namespace, missing))
+        classes = cluster.spec.retention.classes if cluster.spec.retention else []
+        return change_rows(cluster.key, classes, await list_visible(kube, ["Topic"], namespace, missing))
 
 
 def _print(kind: type[Model], found: Sequence[Model], output: str | None, if_none: str) -> None:

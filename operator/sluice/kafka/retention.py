@@ -10,6 +10,7 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.requests import chunks
 from sluice.plan.importing.inventory import Inventory
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
+from sluice.plan.settings.overrides import OwnSettings
 from sluice.plan.topic.lifetime import LIFETIME_KEYS, Brokers
 from sluice.plan.topic.retention_report import KeptTopic, RetentionFacts
 
@@ -30,7 +31,7 @@ async def read_brokers(admin: KafkaAdmin) -> Brokers:
     return reduce(Brokers.or_slower, each) if each else Brokers()
 
 
-async def take_retention(admin: KafkaAdmin) -> Inventory:
+async def take_retention(admin: KafkaAdmin, own: OwnSettings) -> Inventory:
     """An inventory that has only how long each topic keeps records.
 
     Raises:
@@ -43,8 +44,10 @@ async def take_retention(admin: KafkaAdmin) -> Inventory:
         configs = await admin.describe_topic_configs(dict.fromkeys(names, LIFETIME_KEYS))
         oldest = await _oldest(admin, {name: described[name] for name in configs})
         for name, config in configs.items():
-            values = {key: entry.value for key, entry in config.items()}
-            topics[name] = KeptTopic.of(values, brokers, oldest.get(name))
+            values, own_values = (
+                {key: one[key].value for key in one} for one in (config, own(described[name], config))
+            )
+            topics[name] = KeptTopic.of(values, brokers, oldest.get(name), own_values)
     return Inventory(cluster_id=cluster.cluster_id, retention=RetentionFacts(topics=topics))
 
 

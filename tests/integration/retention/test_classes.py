@@ -198,3 +198,15 @@ async def test_a_record_from_before_the_class_that_is_dated_far_ahead_is_named(
     [ceiling] = [one for one in (await here.status(key))["conditions"] if one["type"] == "CeilingKept"]
     assert ceiling["status"] == "False"
     assert f"offset 0 of {TopicPartition('ahead', 0)}" in ceiling["message"]
+
+
+async def test_a_compacted_topic_gets_a_class_and_stays_compacted(here: World) -> None:
+    spec = {"replicas": 1, "config": {"cleanup.policy": "compact"}}
+    key = await here.apply("Topic", "table", spec)
+    await here.settle(key)
+    await here.apply("Topic", "table", {**spec, "retention": {"class": "payments"}})
+    await here.settle(key)
+    expected = {"cleanup.policy": "compact", "min.compaction.lag.ms": "7000"}
+    settings = (await here.admin.describe_topic_configs({"table": list(expected)}))["table"]
+    assert {name: one.value for name, one in settings.items()} == expected
+    assert (await here.status(key))["retention"]["cleanupPolicy"] == "compact"

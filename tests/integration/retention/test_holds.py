@@ -235,6 +235,48 @@ async def test_what_a_hold_keeps_can_not_be_deleted_in_kubernetes_either(
         await eventually(lambda version=version, thing=thing: _deleted(here, version, thing), f"{thing} may go")  # type: ignore[misc]
 
 
+async def test_a_topic_is_not_deleted_while_kafka_has_a_hold_that_kubernetes_has_lost(
+    here: World, kafka: KafkaCluster
+) -> None:
+    topic = await filled(here, kafka, "lost", **{"retention.ms": "-1"})
+    found = (await here.admin.describe_topics([topic]))[topic]
+    key = await here.apply(
+        "Topic", "lost", {"topicName": topic, "deletionPolicy": "Delete", "allowRemovalOf": found.id}
+    )
+    await here.settle(key)
+    case = await hold(here, topic)
+    await here.kube.patch(API_VERSION, case.kind, case.namespace, case.name, {"metadata": {"finalizers": None}})
+    await here.delete(case)
+    await here.delete(key)
+    assert "no RetentionHold names it" in str((await here.reconcile(key))[key])
+    assert await records(kafka, topic) == RECORDS
+    await release(here, await hold(here, topic, name="again"))
+    await here.settle(key)
+    assert topic not in await here.admin.describe_topics([topic])
+
+
+async def test_compaction_keeps_a_key_beyond_its_retention_so_no_class_promises_a_ceiling(
+    here: World, kafka: KafkaCluster
+) -> None:
+    config = {"retention.ms": "-1", "segment.ms": "1000", "min.cleanable.dirty.ratio": "0.01"}
+    topic = await filled(here, kafka, "table", **config, **{"cleanup.policy": "compact,delete"})
+    producer = Producer({"bootstrap.servers": kafka.bootstrap})
+
+    async def is_merged() -> bool:
+        """Write another key, until the first segment has that one beside the ten old ones."""
+        producer.produce(topic, b"value", b"busy")
+        await asyncio.to_thread(producer.flush, 30)
+        return (
+            b"busy" in next(kafka.nodes[0].log.parent.rglob(f"{topic}-0/{0:020}.log"), Path("/dev/null")).read_bytes()
+        )
+
+    await eventually(is_merged, "Kafka merges the old segment with a newer one")
+    witness = await filled(here, kafka, "witness", **{"retention.ms": "-1"})
+    await here.admin.alter_topic_configs({name: {"retention.ms": "600000"} for name in (topic, witness)})
+    await eventually(lambda: _fewer(kafka, witness, 1), "Kafka deletes records of that age")
+    assert await records(kafka, topic) > 10
+
+
 async def refused(here: World, version: str, thing: Key) -> str:
     with pytest.raises(KubeError) as error:
         await here.kube.delete(version, thing.kind, thing.namespace or None, thing.name)

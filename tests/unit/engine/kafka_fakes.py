@@ -183,6 +183,7 @@ class MemoryKafka:
     async def describe_broker_configs(self, brokers: Sequence[int]) -> dict[int, dict[str, ConfigValue]]:
         self._count("broker configs")
         values = {f"log.{key}": ConfigValue(value, overridden=False) for key, value in DEFAULTS.items()}
+        values |= await self.describe_broker_defaults()
         return dict.fromkeys(brokers, values)
 
     async def describe_broker_defaults(self) -> dict[str, ConfigValue]:

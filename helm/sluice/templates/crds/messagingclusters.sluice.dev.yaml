@@ -2709,7 +2709,8 @@ spec:
                               with a hyphen
                         keep:
                           description: 'Age at which Kafka may delete a record: `7d`, `12h`, `90m`, `1d12h`. Sets `retention.ms`,
-                            and `cleanup.policy` to `delete`.'
+                            and `cleanup.policy` to `delete` unless the Topic sets it. With `compact` alone, it sets `min.compaction.lag.ms`,
+                            and the latest record of each key stays.'
                           maxLength: 32
                           type: string
                           x-kubernetes-validations:
@@ -2728,7 +2729,7 @@ spec:
                           type: string
                           description: Time after which a record is gone for certain, from brokers' disks as well. Kafka deletes
                             whole segments, so it keeps records for longer than `keep`; Sluice sets `segment.ms` so that records
-                            are gone by this time.
+                            are gone by this time. Compacted topics can't have it.
                           x-kubernetes-validations:
                           - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
                             message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from sluice.api.cluster import MessagingClusterSpec
 from sluice.api.objects import Cluster
+from sluice.engine.runtime.holds import all_overrides
 from sluice.engine.runtime.reconciler import Context
-from sluice.engine.topic.apply import ever_written
+from sluice.engine.topic.apply import add_defaults, ever_written
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.cluster import broker_config
@@ -42,7 +42,7 @@ async def configure(context: Context, cluster: Cluster, admin: KafkaAdmin, broke
     rates: dict[str, str] = {key: present[key].value or "" for key in throttles.RATES if key in present}
     changes, verdict = broker_config.dynamic_changes(wanted, present), Verdict()
     if changes.keys() & set(DEFAULTS.values()):
-        verdict = await _judge(cluster.spec, admin, changes)
+        verdict = await _judge(context, cluster, admin, changes)
         # Said outright, whatever a node's own file may say, or no longer say after its next restart.
         changes = broker_config.dynamic_changes({**wanted, **verdict.held}, present)
     problems = [verdict.problem] if verdict.problem is not None else []
@@ -58,10 +58,13 @@ async def configure(context: Context, cluster: Cluster, admin: KafkaAdmin, broke
     return Configured(rates, problems)
 
 
-async def _judge(spec: MessagingClusterSpec, admin: KafkaAdmin, changes: Mapping[str, str | None]) -> Verdict:
+async def _judge(context: Context, cluster: Cluster, admin: KafkaAdmin, changes: Mapping[str, str | None]) -> Verdict:
     """The verdict on these changes: the records that topics would lose, and whether the loss is allowed."""
     topics = await admin.describe_topics()
     configs = await admin.describe_topic_configs(dict.fromkeys(topics, sorted(DEFAULTS)))
-    losses = default_retention.losses(changes, configs)
+    await add_defaults(admin, await admin.describe_cluster(), configs.values())
+    spec, overrides = cluster.spec, all_overrides(context.index)
+    own = {name: overrides.own(cluster.key, topics[name], config) for name, config in configs.items()}
+    losses = default_retention.losses(changes, own)
     topics_to_check = [topics[name] for name in default_retention.unallowed(spec, losses)]
     return default_retention.judge(spec, losses, await ever_written(admin, topics_to_check))

@@ -9,16 +9,18 @@ from collections.abc import Sequence
 
 from sluice.api.erasure import ErasureStatus
 from sluice.api.former_setting import FormerSetting
-from sluice.api.objects import Erasure, key_of
+from sluice.api.objects import Erasure, cluster_key, key_of
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.bulk import readable
 from sluice.engine.runtime.errors import WaitingError
+from sluice.engine.runtime.holds import all_overrides
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.topic.configs import alter
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.erasure.refusal import Seen
 from sluice.plan.erasure.settings import DIRTY_RATIO, is_lowered, to_remember, wanted
+from sluice.plan.settings.overrides import keys_of
 from sluice.plan.topic.config import holds
 
 
@@ -67,6 +69,10 @@ async def bring(context: Context, erasure: Erasure, admin: KafkaAdmin, seen: See
     running = [one.compaction for one in _sharing(context, erasure) if one.compaction and one.result is None]
     rolling = any(one.rolling_since is not None for one in running)
     values = wanted(erasure.status.former_settings, compacting=bool(running), rolling=rolling)
+    if (plan := erasure.status.plan) is not None:  # a window that has opened since puts its keys back by itself
+        cluster = cluster_key(erasure.spec.cluster_ref, erasure.namespace)
+        overrides = all_overrides(context.index).of(cluster, erasure.spec.topic, plan.topic_id, {})
+        values = {key: to for key, to in values.items() if key not in keys_of("DeletedTopic", overrides)}
     if changes := {key: to for key, to in values.items() if seen is None or not holds(to, seen.config.get(key))}:
         for error in (await alter(admin, {erasure.spec.topic: changes})).values():
             raise error

@@ -11,6 +11,7 @@ from sluice.api.objects import ConsumerGroup, Key, cluster_key
 from sluice.api.reasons import Reason
 from sluice.api.topic import DeletionPolicy
 from sluice.engine.group.step import Departure, Observed, Report, Reports, Scan
+from sluice.engine.group.window_offsets import save_for_windows
 from sluice.engine.runtime import deletion
 from sluice.engine.runtime.bulk import each
 from sluice.engine.runtime.conditions import condition
@@ -98,14 +99,16 @@ class DeletionStep:
         ]
         if (why := why_kept(group, cluster_id, rivals, elsewhere)) is not None:
             return why
+        active = f"group {name} has members, so Kafka doesn't delete it: stop them, or set deletionPolicy: Retain"
+        if not await save_for_windows(context, cluster, admin, name):
+            raise WaitingError(Reason.GROUP_ACTIVE, active)
         current = await fresh(context, group)
         try:
             await admin.delete_group(name)
         except KafkaRefusedError as error:
             if error.code != "NON_EMPTY_GROUP":
                 raise
-            message = f"group {name} has members, so Kafka doesn't delete it: stop them, or set deletionPolicy: Retain"
-            raise WaitingError(Reason.GROUP_ACTIVE, message) from error
+            raise WaitingError(Reason.GROUP_ACTIVE, active) from error
         logger.warning("%s: group %s is deleted: deletionPolicy is Delete", group.key, name)
         if (snapshots := recorded(current, cluster_id)) is not None and snapshots.kept:
             await SnapshotTopic(admin, context.fence).write([], [(group.namespace, one) for one in snapshots.kept])

@@ -40,6 +40,10 @@ class Sight:
     bound: bool = False
     agreed: bool = True
 
+    def error_of(self, names: Collection[str]) -> KafkaError | None:
+        """The reason that Kafka doesn't show one of these topics. Such a topic may well exist."""
+        return next((self.errors[name] for name in names if name in self.errors), None)
+
     def watched(self, why: str, *, bound: bool = False) -> Sight:
         """The same, where Sluice creates no rules."""
         return replace(self, seen=replace(self.seen, rules_allowed=False), why_watched=why, bound=bound)

@@ -50,7 +50,7 @@ class _State:
         holds: those that ``sight`` is about, at the time ``now``. What has changed since is left to the next look.
         judged: UIDs of the new holds that were checked.
         refused: holds that can't be, and why.
-        unrecorded: holds that are over, but stay, since the audit log can't be written.
+        unrecorded: holds that are over, but stay, since the audit log can't be written or Kafka hides a topic.
     """
 
     cluster: Cluster
@@ -193,6 +193,9 @@ class RetentionHoldReconciler:
             over = end(one, state.now)
             if over is None or not one.status.topics or one.key in state.unrecorded:
                 continue
+            if (hidden := state.sight.error_of(one.spec.topics)) is not None:
+                state.unrecorded[one.key] = hidden
+                continue
             try:
                 await self._audit.ended(state.cluster, state.admin, one, over)
             except KafkaError as error:
@@ -262,6 +265,8 @@ class RetentionHoldReconciler:
         if (over := end(one, state.now)) is not None:
             others = {topic.name for other in state.holds for topic in other.status.topics}
             return await report_end(self._context, one, over, others)
+        if (hidden := state.sight.error_of(one.spec.topics)) is not None:
+            raise hidden
         if one.status.held_since is None:
             await self._audit.held(state.cluster, state.admin, one)
         return await report(self._context, state.cluster.key, one, state.sight, starts)

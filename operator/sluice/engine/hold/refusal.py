@@ -85,8 +85,8 @@ async def refusal(
             f" name the same cluster. Create a RetentionHold whose clusterRef is {other.namespace}/{other.name}"
         )
         return WaitingError(Reason.CONFLICT, message, retry_after=_RETRY_SECONDS)
-    if hidden := [sight.errors[name] for name in one.spec.topics if name in sight.errors]:
-        return hidden[0]
+    if (hidden := sight.error_of(one.spec.topics)) is not None:
+        return hidden
     wanted = {name: {CLEANUP_POLICY: ""} for name in one.spec.topics if name in sight.seen.topics}
     answers = await admin.alter_topic_configs(wanted, validate_only=True)
     refusals = {name: error.message for name, error in answers.items() if isinstance(error, KafkaRefusedError)}

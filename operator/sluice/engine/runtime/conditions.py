@@ -79,7 +79,7 @@ def is_failing(stored: Mapping[str, Any]) -> bool:
     if stored["type"] in _OF_PROGRESS:
         return False
     well = "False" if stored["type"] in _TRUE_IN_TROUBLE else "True"
-    return bool(stored["status"] != well or stored["reason"] == Reason.CANNOT_SLOW)
+    return bool(stored["status"] != well or stored["reason"] in (Reason.CANNOT_SLOW, Reason.UNCONSUMED_AT_RISK))
 
 
 def settle(resource: AnyResource, now: datetime, conditions: Sequence[Condition]) -> list[Condition]:

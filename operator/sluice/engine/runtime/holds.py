@@ -1,13 +1,19 @@
-"""Topics that RetentionHolds keep, for reconcilers that would otherwise change or delete them."""
+"""Holds and other overrides of topics, for reconcilers that would otherwise misread, change or delete them."""
 
 from __future__ import annotations
 
 from typing import Final
 
 from sluice.api.objects import Key
+from sluice.api.topic import CLEANUP_POLICY
 from sluice.engine.runtime.index import Index
-from sluice.plan.hold.held_topics import HeldTopics, held_rules, held_topics
-from sluice.plan.kafka_types import AclBinding
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.errors import KafkaRefusedError
+from sluice.plan.hold.held_topics import HeldTopics, held_rules, held_topics, undeletable
+from sluice.plan.hold.rules import EVERYBODY
+from sluice.plan.hold.steps import is_emptied
+from sluice.plan.kafka_types import AclBinding, ConfigValue, TopicDescription
+from sluice.plan.settings.overrides import Config, Overrides, OwnSettings
 
 _KIND: Final = "RetentionHold"
 
@@ -15,6 +21,39 @@ _KIND: Final = "RetentionHold"
 def all_held(index: Index) -> HeldTopics:
     """Held topics of all clusters."""
     return held_topics(index.list(_KIND))
+
+
+def all_overrides(index: Index) -> Overrides:
+    """Overrides of all topics. Ask after Kafka was asked: objects remember before they change a topic."""
+    return Overrides(index.list(_KIND), index.list("DeletedTopic"), index.list("Erasure"))
+
+
+def own_settings_in(index: Index, cluster: Key) -> OwnSettings:
+    """A function that gives the own settings of a topic, by the objects as they are when it is called.
+
+    A hold from a backup no longer knows the ``cleanup.policy`` that it has emptied. Then that of the Topic counts.
+    """
+
+    def own(topic: TopicDescription, config: Config) -> Config:
+        settings = all_overrides(index).own(cluster, topic, config)
+        for body in index.claiming(cluster, "Topic", [topic.name]):
+            if is_emptied(settings) and (policy := (body["spec"].get("config") or {}).get(CLEANUP_POLICY)):
+                settings[CLEANUP_POLICY] = ConfigValue(str(policy), overridden=True)
+        return settings
+
+    return own
+
+
+async def held_in_kafka(admin: KafkaAdmin) -> set[str]:
+    """Topics that are held according to Kafka, which may know more than objects from a backup.
+
+    Raises:
+        KafkaUnreachableError: the cluster doesn't answer.
+    """
+    try:
+        return undeletable(await admin.describe_acls(EVERYBODY))
+    except KafkaRefusedError:  # there are no ACLs, or Sluice is no super user: then Kafka itself refuses it
+        return set()
 
 
 def rules_of(index: Index, cluster: Key) -> set[AclBinding]:

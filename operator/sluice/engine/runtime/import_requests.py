@@ -8,10 +8,12 @@ from __future__ import annotations
 import base64
 import gzip
 import logging
+from functools import partial
 from typing import Any, Final
 
 from sluice.api.objects import Cluster, Key
 from sluice.engine.runtime.errors import WaitingError
+from sluice.engine.runtime.holds import all_overrides
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.errors import KafkaError
 from sluice.kafka.read_inventory import take_inventory
@@ -31,9 +33,8 @@ from sluice.plan.topic.retention_report import (
     with_holds,
     with_trimming,
     with_window_ends,
-    without_extras,
 )
-from sluice.plan.window.windows import catch_up_extras, ends
+from sluice.plan.window.windows import ends
 
 logger = logging.getLogger(__name__)
 
@@ -83,7 +84,8 @@ class Inventories:
         self._answered[cluster.key] = token
 
     async def _content(self, cluster: Cluster, token: str) -> dict[str, Any]:
-        take = take_retention if token.startswith(RETENTION_ONLY) else take_inventory
+        own = partial(all_overrides(self._context.index).own, cluster.key)
+        take = partial(take_retention, own=own) if token.startswith(RETENTION_ONLY) else take_inventory
         try:
             inventory = await take(await self._context.clusters.admin_of(cluster.key))
         except (KafkaError, WaitingError) as error:
@@ -92,12 +94,12 @@ class Inventories:
             topics = self._context.index.of_cluster(cluster.key, "Topic")
             facts = with_broken_ceilings(with_trimming(inventory.retention, topics), topics)
             windows = self._context.index.of_cluster(cluster.key, "DeletedTopic")
-            facts = without_extras(with_window_ends(facts, ends(windows)), catch_up_extras(windows))
+            facts = with_window_ends(facts, ends(windows))
             held = with_holds(facts, cluster.key, self._context.index.list("RetentionHold"))
             inventory = inventory.model_copy(update={"retention": held})
         else:
             index = self._context.index
-            inventory = with_own_settings(inventory, cluster.key, index.list("Erasure"), index.list("DeletedTopic"))
+            inventory = with_own_settings(inventory, cluster.key, all_overrides(index))
             inventory = with_owners(inventory, cluster, {one: index.of_cluster(cluster.key, one) for one in NAMED_BY})
         packed = base64.b64encode(gzip.compress(inventory.model_dump_json().encode(), mtime=0)).decode()
         if len(packed) > _LARGEST:

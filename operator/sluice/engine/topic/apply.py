@@ -15,7 +15,7 @@ from sluice.engine.runtime.conditions import write_fields
 from sluice.engine.runtime.deletion import Errors
 from sluice.engine.runtime.errors import ChangedError
 from sluice.engine.runtime.finalizers import hold
-from sluice.engine.runtime.holds import all_held
+from sluice.engine.runtime.holds import all_held, all_overrides, held_in_kafka
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.topic.configs import alter
 from sluice.engine.topic.creation import create
@@ -23,8 +23,10 @@ from sluice.engine.topic.propagation import await_brokers
 from sluice.engine.topic.replication_factor import resize
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError, KafkaRefusedError
-from sluice.plan.hold.held_topics import is_kept
+from sluice.plan.hold.held_topics import LOCKED
+from sluice.plan.hold.steps import is_emptied
 from sluice.plan.kafka_types import ClusterDescription, ConfigValue, Reassignment, TopicDescription, TopicPartition
+from sluice.plan.settings.overrides import OF_UNKNOWN_HOLD, Override
 from sluice.plan.topic.changes import (
     ObservedTopic,
     TopicPlan,
@@ -46,17 +48,19 @@ logger = logging.getLogger(__name__)
 class Observation:
     """The state in Kafka; a topic is either in ``topics`` or, if it couldn't be described, in ``errors``.
 
-    ``moving`` are reassignments in the whole cluster, if any topic here may need one.
+    ``moving`` are reassignments in the whole cluster, if any topic here may need one. The settings of ``topics`` are
+    Kafka's, with the ``overrides`` that they have.
     """
 
     cluster: ClusterDescription
     moving: Sequence[Reassignment] = ()
     topics: dict[Key, ObservedTopic] = field(default_factory=dict)
+    overrides: dict[Key, list[Override]] = field(default_factory=dict)
     errors: Errors = field(default_factory=dict)
 
 
-async def observe(admin: KafkaAdmin, topics: Sequence[Topic]) -> Observation:
-    """Look at topics.
+async def observe(context: Context, admin: KafkaAdmin, key: Key, topics: Sequence[Topic]) -> Observation:
+    """Look at topics of the cluster with that ``key``.
 
     Raises:
         KafkaUnreachableError: the cluster doesn't answer.
@@ -69,14 +73,18 @@ async def observe(admin: KafkaAdmin, topics: Sequence[Topic]) -> Observation:
     wanted = {kafka_name(topic): config_keys(topic.spec, topic.status.config_keys) for topic in existing}
     configs = await admin.each_topic_config({name: keys for name, keys in wanted.items() if keys})
     if any(resets_retention(topic.spec, topic.status.config_keys) for topic in existing):
-        defaults = await _defaults(admin, cluster)
-        for values in configs.found.values():
-            values |= {key: replace(values[key], default=defaults.get(key)) for key in RETENTION_KEYS & values.keys()}
+        await add_defaults(admin, cluster, configs.found.values())
+    overrides = await _overrides(context, admin, key, descriptions, configs.found)
     suspects = any(
         _was_moving(topic) or may_be_moving(topic.spec, descriptions[kafka_name(topic)]) for topic in existing
     )
     moving = await _moving(admin) if suspects else {}
-    written = await _written(admin, existing, descriptions, configs.found)
+    asked = [
+        name
+        for topic in existing
+        if overrides[name := kafka_name(topic)] or _is_at_stake(topic, descriptions[name], configs.found.get(name, {}))
+    ]
+    written = await ever_written(admin, [descriptions[name] for name in asked])
     observation = Observation(cluster, [move for partitions in moving.values() for move in partitions.values()])
     async for topic in paced(topics, PLANNED_AT_ONCE):
         name = kafka_name(topic)
@@ -86,6 +94,7 @@ async def observe(admin: KafkaAdmin, topics: Sequence[Topic]) -> Observation:
         present, reassigning = descriptions.get(name), frozenset[int]()
         if present is not None and name in moving:
             present, reassigning = observed_moves(topic.spec, present, moving[name])
+        observation.overrides[topic.key] = overrides.get(name, [])
         observation.topics[topic.key] = ObservedTopic(
             topic=present,
             config=configs.found.get(name, {}),
@@ -102,6 +111,32 @@ def _ignored(topic: Topic) -> frozenset[str]:
     """Configuration keys of the present spec that Kafka didn't change."""
     seen = topic.status.observed_generation == topic.generation
     return frozenset(topic.status.ignored_config) if seen else frozenset()
+
+
+async def _overrides(
+    context: Context,
+    admin: KafkaAdmin,
+    cluster: Key,
+    topics: Mapping[str, TopicDescription],
+    configs: Mapping[str, Mapping[str, ConfigValue]],
+) -> dict[str, list[Override]]:
+    """Overrides by topic. An empty ``cleanup.policy`` that no object explains may be that of a hold."""
+    known = all_overrides(context.index)
+    overrides = {name: known.of(cluster, name, topic.id, configs.get(name, {})) for name, topic in topics.items()}
+    emptied = [name for name, config in configs.items() if is_emptied(config)]
+    if unexplained := {name for name in emptied if known.holds.find(cluster, name, topics[name].id) is None}:
+        for name in unexplained & await held_in_kafka(admin):
+            overrides[name].insert(0, OF_UNKNOWN_HOLD)
+    return overrides
+
+
+async def add_defaults(
+    admin: KafkaAdmin, cluster: ClusterDescription, configs: Iterable[dict[str, ConfigValue]]
+) -> None:
+    """Add to the retention settings of topics what they are by default."""
+    defaults = await _defaults(admin, cluster)
+    for values in configs:
+        values |= {key: replace(values[key], default=defaults.get(key)) for key in RETENTION_KEYS & values.keys()}
 
 
 async def _defaults(admin: KafkaAdmin, cluster: ClusterDescription) -> dict[str, str]:
@@ -130,27 +165,10 @@ def _was_moving(topic: Topic) -> bool:
     return any(condition.reason == Reason.REASSIGNING.value for condition in topic.status.conditions)
 
 
-async def _written(
-    admin: KafkaAdmin,
-    topics: Iterable[Topic],
-    described: Mapping[str, TopicDescription],
-    configs: Mapping[str, Mapping[str, ConfigValue]],
-) -> dict[str, bool | None]:
-    """For topics of which it matters: whether they were ever written to, if known."""
-    return await ever_written(
-        admin,
-        [
-            described[name]
-            for topic in topics
-            if depends_on_records(
-                topic.spec,
-                topic.status.config_keys,
-                described[name := kafka_name(topic)],
-                configs.get(name, {}),
-                had_class=topic.status.retention is not None,
-            )
-        ],
-    )
+def _is_at_stake(topic: Topic, described: TopicDescription, config: Mapping[str, ConfigValue]) -> bool:
+    """Whether it matters if the topic was ever written to."""
+    spent = topic.status.retention is not None or topic.status.retention_generation == topic.generation
+    return depends_on_records(topic.spec, topic.status.config_keys, described, config, spent=spent)
 
 
 async def ever_written(admin: KafkaAdmin, topics: Sequence[TopicDescription]) -> dict[str, bool | None]:
@@ -193,7 +211,7 @@ async def apply(
     changes = {name: plan.config for name, (_, plan) in doing.items() if plan.config}
     holds = all_held(context.index)
     for name, (topic, plan) in doing.items():
-        if holds.find(cluster.key, name, topic.status.topic_id) and any(map(is_kept, plan.config)):
+        if holds.find(cluster.key, name, topic.status.topic_id) and any(key.startswith(LOCKED) for key in plan.config):
             del changes[name]
             errors[topic.key] = ChangedError(str(topic.key))  # it is held since the plan was made
     if changes:

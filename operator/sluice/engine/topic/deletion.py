@@ -7,16 +7,17 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any
 
-from sluice.api.objects import Key, Topic, cluster_key
+from sluice.api.objects import Cluster, Key, Topic
 from sluice.api.reasons import Reason
 from sluice.api.topic import DeletionPolicy
 from sluice.engine.runtime import deletion
 from sluice.engine.runtime.bulk import confirm
 from sluice.engine.runtime.deletion import Errors
 from sluice.engine.runtime.errors import ClusterRefusesNamespaceError, WaitingError
-from sluice.engine.runtime.holds import all_held
+from sluice.engine.runtime.finalizers import namespace_stays
+from sluice.engine.runtime.holds import all_held, held_in_kafka
 from sluice.engine.runtime.reconciler import Context
-from sluice.engine.topic.window_opening import open_windows, remember_floors
+from sluice.engine.topic.window_opening import open_empty_window, open_windows, remember_floors
 from sluice.engine.topic.windows import with_restored
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.hold.held_topics import Held, not_deleted
@@ -59,17 +60,17 @@ async def _undo(context: Context, key: Key, topics: Sequence[Topic]) -> Errors:
     opened = await open_windows(
         context, cluster, topics, partial(_managed_elsewhere, context, key), partial(_tell_kept, context)
     )
-    return opened.errors | await _delete(context, opened.rest)
+    return opened.errors | await _delete(context, cluster, opened.rest)
 
 
-async def _delete(context: Context, topics: Sequence[Topic]) -> Errors:
+async def _delete(context: Context, cluster: Cluster, topics: Sequence[Topic]) -> Errors:
     doomed, errors = _unclaimed(context, topics)
     if not doomed:
         return errors
     admin: KafkaAdmin = await context.clusters.connect(doomed[0].spec.cluster_ref, doomed[0].namespace)
     described = await admin.each_topic([kafka_name(topic) for topic in doomed])
     errors |= {topic.key: described.errors[name] for topic in doomed if (name := kafka_name(topic)) in described.errors}
-    managers = _managed_elsewhere(context, cluster_key(doomed[0].spec.cluster_ref, doomed[0].namespace))
+    managers = _managed_elsewhere(context, cluster.key)
     ours: list[Topic] = []
     for topic in doomed:
         description = described.found.get(kafka_name(topic))
@@ -79,21 +80,24 @@ async def _delete(context: Context, topics: Sequence[Topic]) -> Errors:
             _tell_kept(context, topic, why, description)
         elif why is None:
             ours.append(topic)
+    denied = await held_in_kafka(admin) if ours else set()
     errors |= await confirm(context, ours)
     ours = [topic for topic in ours if topic.key not in errors]
     ids = {name: described.found[name].id for name in map(kafka_name, ours)}
     held = all_held(context.index)
-    for topic in ours:
-        name = kafka_name(topic)
-        hold = held.find(cluster_key(topic.spec.cluster_ref, topic.namespace), name, ids[name])
-        if hold is not None:
-            errors[topic.key] = _tell_held(context, topic, hold)
-            del ids[name]
-    ours = [topic for topic in ours if topic.key not in errors]
+    holds = {name: held.find(cluster.key, name, topic_id) for name, topic_id in ids.items()}
+    ids = {name: topic_id for name, topic_id in ids.items() if holds[name] is None and name not in denied}
+    waiting = [topic for topic in ours if kafka_name(topic) not in ids]
+    ours = [topic for topic in ours if kafka_name(topic) in ids]
     for topic in ours:
         name = kafka_name(topic)
         logger.warning("%s: topic %s (id %s) is deleted: deletionPolicy is Delete", topic.key, name, ids[name])
     deleted = await admin.delete_topics(ids) if ids else {}
+    for topic in waiting:
+        if await namespace_stays(context, topic.namespace):
+            errors[topic.key] = _tell_held(context, topic, holds[kafka_name(topic)])
+        else:  # the namespace doesn't wait for the hold's end
+            await open_empty_window(context, cluster, topic, described.found[kafka_name(topic)])
     return errors | {topic.key: error for topic in ours if (error := deleted.get(kafka_name(topic))) is not None}
 
 
@@ -103,9 +107,9 @@ def _tell_kept(context: Context, topic: Topic, why: str, found: TopicDescription
     context.events.publish(topic, "Warning", "TopicKept", message)
 
 
-def _tell_held(context: Context, topic: Topic, held: Held) -> WaitingError:
+def _tell_held(context: Context, topic: Topic, held: Held | None) -> WaitingError:
     """Say that the topic stays as long as it is held; the object waits for that."""
-    message = not_deleted(kafka_name(topic), held)
+    message = not_deleted(kafka_name(topic), held.by if held else None)
     if all(condition.reason != Reason.HELD.value for condition in topic.status.conditions):
         context.events.publish(topic, "Warning", Reason.HELD, message)
     return WaitingError(Reason.HELD, message)

@@ -7,32 +7,42 @@ from datetime import datetime
 
 from sluice.api.base import ConditionType
 from sluice.api.objects import Key, Topic
+from sluice.engine.topic.apply import Observation
 from sluice.engine.topic.retention_watch import reason_of
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.partition_ends import read_ends, read_older
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.topic.changes import TopicPlan
-from sluice.plan.topic.future_records import harmless_until, judge, to_search
+from sluice.plan.topic.future_records import harmless_until, judge, tiered_ceiling, to_search
 from sluice.plan.topic.retention_watch import Verdict
 
 
 async def broken_ceilings(
-    admin: KafkaAdmin, plans: Sequence[tuple[Topic, TopicPlan, TopicDescription | None]], now: datetime
+    admin: KafkaAdmin,
+    plans: Sequence[tuple[Topic, TopicPlan, TopicDescription | None]],
+    seen: Observation,
+    now: datetime,
 ) -> dict[Key, Verdict]:
-    """Conditions of the topics that have such records, or can't be searched. Their plans were just applied."""
+    """Conditions of the topics that break their ceiling, or can't be searched. Their plans were just applied."""
+    verdicts = {
+        topic.key: verdict
+        for topic, plan, _ in plans
+        if (verdict := tiered_ceiling(topic, plan, seen.topics[topic.key].config)) is not None
+    }
     due = {
         described.name: (topic, described, retention)
         for topic, plan, described in plans
-        if described is not None and (retention := to_search(topic, plan, described)) is not None
+        if described is not None
+        and topic.key not in verdicts
+        and (retention := to_search(topic, plan, described)) is not None
     }
     if not due:
-        return {}
+        return verdicts
     topics = {name: described for name, (_, described, _) in due.items()}
     ends = await read_ends(admin, topics)
     times = {name: harmless_until(retention, now) + 1 for name, (_, _, retention) in due.items() if name in ends.found}
     harmless = await read_older(admin, times, ends.found, topics)
     errors = ends.errors | harmless.errors
-    verdicts = {}
     for name, (topic, _, retention) in due.items():
         if (error := errors.get(name)) is not None:
             message = f"Sluice can't search the topic for records that are dated far ahead: {error.message}"

@@ -5,16 +5,15 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 
-from sluice.api.objects import Cluster, Key, Topic, cluster_key
+from sluice.api.objects import Key, Topic, cluster_key
 from sluice.engine.runtime.bulk import PLANNED_AT_ONCE, each, paced, readable
 from sluice.engine.runtime.claims import Claims, check_owner
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.finalizers import finalizer_of
-from sluice.engine.runtime.holds import all_held
 from sluice.engine.runtime.queue import LARGEST_BATCH
 from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.engine.runtime.tenants import within_tenants
-from sluice.engine.topic.apply import Observation, apply, await_visible, observe
+from sluice.engine.topic.apply import apply, await_visible, observe
 from sluice.engine.topic.classes import BrokerTimes, with_classes
 from sluice.engine.topic.configs import ConfigRefusedError
 from sluice.engine.topic.deletion import key_of_topic, leave
@@ -29,14 +28,9 @@ from sluice.engine.topic.windows import claiming, with_restored, with_windows
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.requests import chunks
 from sluice.kafka.errors import KafkaRefusedError
-from sluice.plan.erasure.settings import Lowered, after_erasure, before_erasure, lowered_topics
-from sluice.plan.hold.held_topics import HeldTopics, before_hold, waiting
 from sluice.plan.ownership import former_owners, name_in_kafka, owners
-from sluice.plan.read_only import is_read_only, topic_withheld
-from sluice.plan.topic.changes import TopicPlan, kafka_name, plan_topic
-from sluice.plan.topic.classes import class_of
-from sluice.plan.topic.retention_change import RetentionChange
-from sluice.plan.window.floors import bound, explained
+from sluice.plan.settings.topic_plan import plan_with_constraints
+from sluice.plan.topic.changes import TopicPlan, kafka_name
 
 Results = dict[Key, Outcome | Exception]
 
@@ -159,18 +153,24 @@ class TopicReconciler:
         if not owned:
             return results, True
         cluster = self._context.clusters.resolve(owned[0].spec.cluster_ref, owned[0].namespace)
+        declared = {topic.key: topic.spec for topic in owned}
         owned = with_restored(self._context, cluster.key, owned)
         owned, unclassed = await with_classes(cluster, admin, self._times, owned)
         results.update(unclassed)
         if not owned:
             return results, True
-        seen = await observe(admin, owned)
+        seen = await observe(self._context, admin, cluster.key, owned)
         results.update(seen.errors)
         owned = [topic for topic in owned if topic.key in seen.topics]
         owned, windowed = await with_windows(self._context, admin, cluster, owned, seen)
         results.update(windowed)
-        lowered = lowered_topics(self._context.index.list("Erasure"))
-        plans = await _plans(cluster, owned, seen, all_held(self._context.index), lowered)
+        brokers, resizes = takers(cluster, seen.cluster), slots(cluster, seen.moving) > 0
+        plans = {
+            one.key: plan_with_constraints(
+                one, declared[one.key], cluster, seen.topics[one.key], seen.overrides[one.key], brokers, resizes=resizes
+            )
+            async for one in paced(owned, PLANNED_AT_ONCE)
+        }
         plans = await with_effects(self._context, admin, plans, seen)
         todo = [(topic, plans[topic.key]) for topic in owned if plans[topic.key].due]
         errors = await apply(self._context, admin, cluster, todo)
@@ -181,7 +181,7 @@ class TopicReconciler:
             (topic, with_error(plans[topic.key], errors.get(topic.key)), descriptions[topic.key]) for topic in owned
         ]
         watched = await self._watch.look(admin, cluster, done)
-        for key, verdict in (await broken_ceilings(admin, done, self._context.clock())).items():
+        for key, verdict in (await broken_ceilings(admin, done, seen, self._context.clock())).items():
             rest = watched.get(key, Watched())
             watched[key] = Watched([*rest.verdicts, verdict], rest.look)
 
@@ -226,33 +226,6 @@ class TopicReconciler:
                 taken[name_in_kafka(body)]: kept[key] for body in bodies if (key := key_of_topic(body)) in kept
             }
         return [topic for topic in topics if topic.key not in conflicts], conflicts
-
-
-async def _plans(
-    cluster: Cluster, topics: Iterable[Topic], seen: Observation, holds: HeldTopics, erased: Mapping[str, Lowered]
-) -> dict[Key, TopicPlan]:
-    """Plans by the keys of their Topics."""
-    brokers, resizes = takers(cluster, seen.cluster), slots(cluster, seen.moving) > 0
-    plans = {}
-    async for topic in paced(topics, PLANNED_AT_ONCE):
-        observed, managed, name = seen.topics[topic.key], topic.status.config_keys, kafka_name(topic)
-        held = holds.find(cluster.key, name, observed.topic.id) if observed.topic is not None else None
-        kept = frozenset[str]()
-        if held is not None:
-            observed, kept = before_hold(topic.spec, managed, observed, held)
-        lowered, later = erased.get(observed.topic.id) if observed.topic is not None else None, frozenset[str]()
-        if lowered is not None:
-            observed, later = before_erasure(topic.spec, managed, observed, lowered)
-        change = RetentionChange.of(topic, class_of(topic.spec, cluster.spec))
-        observed = change.observed(observed)
-        plan = plan_topic(name, bound(change.spec, topic.status.floors), managed, observed, brokers, resizes=resizes)
-        plan = explained(topic, plan)
-        if lowered is not None:
-            plan = after_erasure(name, plan, later, lowered)
-        if held is not None:
-            plan = waiting(name, plan, kept, held)
-        plans[topic.key] = change.explained(topic_withheld(plan, observed) if is_read_only(cluster) else plan, observed)
-    return plans
 
 
 def _busy(plan: TopicPlan, error: Exception | None) -> bool:

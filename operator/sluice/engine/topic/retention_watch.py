@@ -16,15 +16,16 @@ from sluice.api.base import ConditionType
 from sluice.api.duration import milliseconds
 from sluice.api.objects import Cluster, Key, Topic
 from sluice.api.reasons import Reason
-from sluice.api.retention import AppliedRetention
+from sluice.api.retention import KEEP, AppliedRetention
 from sluice.api.retention_status import RetentionWatch
 from sluice.engine.runtime.bulk import confirm
-from sluice.engine.runtime.holds import all_held
+from sluice.engine.runtime.holds import all_held, held_in_kafka
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError, KafkaRefusedError
 from sluice.kafka.partition_ends import by_topic, read_ends, read_older
 from sluice.plan.group.lag import Ends
+from sluice.plan.hold.held_topics import FIND_HOLD, UNKNOWN_HOLD
 from sluice.plan.kafka_types import LogDir, TopicDescription, TopicPartition
 from sluice.plan.read_only import is_read_only
 from sluice.plan.topic import late_records, until_consumed
@@ -104,6 +105,8 @@ class Watch:
         looks = {}
         for topic, plan, described in plans:
             retention = applied(topic, plan.retention, plan.refused)
+            if retention is None and plan.refused == {KEEP}:  # Kafka has the class, and only the trimming waits
+                retention = plan.retention
             if retention is None or described is None or not watched(retention):
                 self.forget(topic.key)
             else:
@@ -142,8 +145,9 @@ class Watch:
         backlogs = await self._backlogs(admin, cluster, looks, now)
         due = {name: before for name, one in backlogs.items() if (before := until_consumed.to_delete(one))}
         changed = await confirm(self._context, [looks[name].topic for name in due])
+        denied = await held_in_kafka(admin) if due else set()
         # After the last request before the deletion: a hold may have come meanwhile.
-        notes = self._why_not(cluster, looks)
+        notes = self._why_not(cluster, looks, denied)
         due = {name: to for name, to in due.items() if name not in notes and looks[name].topic.key not in changed}
         before = {place: offset for offsets in due.values() for place, offset in offsets.items()}
         errors = await admin.trim(before, _described(looks)) if before else {}
@@ -213,8 +217,8 @@ class Watch:
         self._folders[cluster] = now, folders
         return folders
 
-    def _why_not(self, cluster: Cluster, looks: Looks) -> dict[str, str]:
-        """The reason that Sluice deletes no records, by name of each affected topic."""
+    def _why_not(self, cluster: Cluster, looks: Looks, denied: set[str]) -> dict[str, str]:
+        """The reason that Sluice deletes no records, by name of each affected topic; ``denied``: held in Kafka."""
         index = self._context.index
         held = all_held(index)
         coming = about_to_be_held(index.of_cluster(cluster.key, "RetentionHold"))
@@ -223,6 +227,8 @@ class Watch:
         for name, look in looks.items():
             if name in coming or held.find(cluster.key, name, look.described.id):
                 notes[name] = "Sluice deletes no records while a RetentionHold names the topic"
+            elif name in denied:
+                notes[name] = f"Sluice deletes no records of the topic, because {UNKNOWN_HOLD}. {FIND_HOLD}"
             elif any(map(is_catching_up, windows.of(cluster.key, name, look.described.id))):
                 notes[name] = "Sluice deletes no records while consumers can catch up after the topic's restore"
             elif is_read_only(cluster):

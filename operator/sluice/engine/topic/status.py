@@ -24,7 +24,7 @@ from sluice.plan.problem import Problem
 from sluice.plan.topic.changes import TopicPlan, kafka_name
 from sluice.plan.topic.config import managed_keys
 from sluice.plan.topic.origin import consent, origin_of, protection
-from sluice.plan.topic.retention_change import applied, ceiling_raised, floor_lowered
+from sluice.plan.topic.retention_change import applied, applied_generation, ceiling_raised, floor_lowered
 
 REASSIGNMENT_SECONDS: Final = 5.0
 """Interval between checks of a running reassignment."""
@@ -80,6 +80,7 @@ async def report(
             partitions=plan.partitions or len(found.partitions),
             replicas=found.replication_factor,
             retention=applied(topic, plan.retention, plan.refused),
+            retention_generation=applied_generation(topic, plan.refused | plan.ignored),
             shortening=plan.shortening,
             retention_watch=watched.look,
             deletion_window=topic.status.deletion_window,
@@ -116,7 +117,7 @@ async def forget(context: Context, keys: Sequence[Key]) -> dict[Key, Exception]:
     """
     topic = dict.fromkeys(
         ("topicName", "topicId", "origin", "partitions", "replicas", "retention", "configKeys", "ignoredConfig")
-    ) | dict.fromkeys(("shortening", "retentionWatch", "deletionWindow", "floors"))
+    ) | dict.fromkeys(("retentionGeneration", "shortening", "retentionWatch", "deletionWindow", "floors"))
 
     async def write(key: Key) -> None:
         body = context.index.get(key)

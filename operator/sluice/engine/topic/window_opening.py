@@ -100,6 +100,11 @@ async def open_windows(
     return opened
 
 
+async def open_empty_window(context: Context, cluster: Cluster, topic: Topic, found: TopicDescription) -> None:
+    """Leave a held topic to a DeletedTopic, which deletes it when its last hold has ended."""
+    await _create(context, cluster.key, cluster.spec, _having(topic, found), [], retained=False)
+
+
 async def pass_floors_on(context: Context, cluster: Cluster, keys: Sequence[Key]) -> Errors:
     """Have DeletedTopics remember the floors of Topics that lose their topics to others; returns what failed."""
     topics: list[Topic | None] = [readable(context, key) for key in keys]

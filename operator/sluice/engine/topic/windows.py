@@ -17,12 +17,11 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.ownership import name_in_kafka
 from sluice.plan.topic.changes import kafka_name
-from sluice.plan.topic.classes import class_of, drops_remote
+from sluice.plan.topic.classes import drops_remote
 from sluice.plan.window.floors import floors_of
 from sluice.plan.window.opening import KIND, window_of
 from sluice.plan.window.windows import (
     Windows,
-    after_restore,
     as_owner,
     inherited,
     nothing_to_restore,
@@ -50,10 +49,7 @@ def with_restored(context: Context, cluster: Key, topics: Sequence[Topic]) -> li
 async def with_windows(
     context: Context, admin: KafkaAdmin, cluster: Cluster, topics: Sequence[Topic], seen: Observation
 ) -> tuple[list[Topic], dict[Key, Exception]]:
-    """Topics with their floors and windows, and the errors of those that mustn't have their topic.
-
-    What was ``seen`` of a topic that has just been restored is changed to what its spec will be compared with.
-    """
+    """Topics with their floors and windows, and the errors of those that mustn't have their topic."""
     windows, now = Windows(context.index.list(KIND)), context.clock().replace(microsecond=0)
     ready: list[Topic] = []
     errors: dict[Key, Exception] = {}
@@ -62,14 +58,11 @@ async def with_windows(
     ]
     written = await ever_written(admin, leaving)
     for topic in topics:
-        observed = seen.topics[topic.key]
-        description = observed.topic
+        description = seen.topics[topic.key].topic
         known = windows.of(cluster.key, kafka_name(topic), description.id if description else None)
         if (error := _refusal(context, topic, description, open_one(known))) is not None:
             errors[topic.key] = error
             continue
-        if known and ((of := class_of(topic.spec, cluster.spec)) is None or of.at_most is None):
-            seen.topics[topic.key] = after_restore(topic, observed, known)
         former = []
         if description is not None and written.get(description.name) is not False:
             own = topic.status.floors if description.id == (topic.status.topic_id or "") else []

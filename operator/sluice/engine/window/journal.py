@@ -17,7 +17,7 @@ from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.group.snapshot import Positions, Snapshot
 from sluice.plan.kafka_types import SHARE
 from sluice.plan.times import stamp
-from sluice.plan.window.offsets import expired, newer_snapshots, not_restored, snapshot_prefix
+from sluice.plan.window.offsets import expired, newer_snapshots, not_restored, recent_snapshots, snapshot_prefix
 
 
 class Journal:
@@ -61,7 +61,7 @@ class Journal:
         Raises:
             KafkaError: the offsets can't be read or saved now.
         """
-        saved, committed = await self._saved(window), await self._groups()
+        saved, committed = recent_snapshots(window, await self._saved(window)), await self._groups()
         newer = newer_snapshots(window, saved, committed, stamp(self._context.clock()))
         for snapshot in newer.values():
             await self._protect()

@@ -12,6 +12,7 @@ from sluice.engine.runtime.bulk import each, readable, referred
 from sluice.engine.runtime.deletion import Errors, leave
 from sluice.engine.runtime.errors import NotLeaderError, WaitingError
 from sluice.engine.runtime.finalizers import finalizer_of
+from sluice.engine.runtime.holds import all_overrides
 from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.engine.window.copies import copy_key, ensure_copy, mirror
 from sluice.engine.window.journal import Journal
@@ -21,7 +22,7 @@ from sluice.plan.read_only import is_read_only, pending
 from sluice.plan.window import text
 from sluice.plan.window.floors import end_of
 from sluice.plan.window.opening import KIND
-from sluice.plan.window.windows import Windows, is_catching_up, is_open, is_original
+from sluice.plan.window.windows import is_catching_up, is_open, is_original
 
 Results = dict[Key, Outcome | Exception]
 
@@ -89,7 +90,7 @@ class DeletedTopicReconciler:
             message = pending(["keep, restore or delete the topic in its deletion window"])
             raise WaitingError(Reason.READ_ONLY, message, retry_after=CHECK_SECONDS)
         seen = await observe(cluster, admin, {one.spec.topic_name for one in windows})
-        journal, known = Journal(context, cluster, admin), Windows(context.index.list(KIND))
+        journal, known = Journal(context, cluster, admin), all_overrides(context.index)
         return Look(context, cluster, admin, seen, journal, known, self._saved_at, self._now())
 
     async def _remember(self, retained: DeletedTopic) -> Outcome:

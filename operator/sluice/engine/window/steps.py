@@ -26,13 +26,14 @@ from sluice.engine.window.journal import Journal
 from sluice.engine.window.observation import Seen
 from sluice.journal.audit_entries import Fact
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.plan.erasure.settings import lowered_topics
+from sluice.plan.hold.held_topics import undeletable
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.ownership import allows_namespace
+from sluice.plan.settings.overrides import Overrides
 from sluice.plan.times import stamp
 from sluice.plan.topic.retention_watch import about_to_be_held
 from sluice.plan.window import backups, keeping, text
-from sluice.plan.window.windows import Windows, is_open, open_one, own_retention, restores
+from sluice.plan.window.windows import is_open, open_one, own_retention, restores
 
 logger = logging.getLogger(__name__)
 
@@ -51,19 +52,21 @@ class Look:
     admin: KafkaAdmin
     seen: Seen
     journal: Journal
-    windows: Windows
+    overrides: Overrides
     saved_at: dict[str, datetime]
     now: datetime
 
     async def advance(self, window: DeletedTopic) -> Outcome:
         """Do what is due for a window."""
-        description, restored = self.seen.topic(window), window.status.restored
-        if restored is not None and restored.complete:
+        description, was_open = self.seen.topic(window), is_open(window)
+        window = await self._write(window, self._recalled(window, description))
+        if (restored := window.status.restored) is not None and restored.complete:
+            if was_open:  # it is from a backup
+                wake_topics(self.context, window)
             return await self._catch_up(window, description, restored)
         first = open_one(self._of_topic(window))
         if first is not None and first.key != window.key:  # deleted again while it was being restored
             raise WaitingError(Reason.PROGRESSING, f"the topic's former window, {first.key}, is still being closed")
-        window = await self._write(window, self._recalled(window, description))
         if description is None:
             return await self._gone(window)
         if restored is None and (topic := self._claimant(window)) is not None:
@@ -75,10 +78,10 @@ class Look:
     async def give_up(self, window: DeletedTopic) -> None:
         """Undo a window whose DeletedTopic is being deleted: the topic stays, as if it had been retained."""
         description = self.seen.topic(window)
+        window = dataclasses.replace(window, status=self._recalled(window, description))
         if not is_open(window):
             await self._own_retention(window, description)
             return
-        window = dataclasses.replace(window, status=self._recalled(window, description))
         message = f"{window.key} was deleted, so topic {window.spec.topic_name} stays, with its former settings"
         await self.journal.tell(window, Fact.WINDOW_CANCELLED, message)
         if description is not None:
@@ -91,8 +94,14 @@ class Look:
         name, rules = found.name, self.seen.rules
         config, rule = self.seen.config(name), keeping.stop_rule(name)
         await hold(self.context, window)
-        window = await self._remember(window, config)
-        await self._configure(window, keeping.to_keep(window, config))
+        is_new = window.status.until is None
+        if keeping.is_undone(window, config, rules, self.now):  # before the repair, which removes the evidence
+            window = await self._write(window, window.status.model_copy(update={"stopped_at": self.now}))
+            self.context.events.publish(window, "Warning", "WindowRestarted", text.undone(window))
+            is_new = True
+        own = self.overrides.own(self.cluster.key, found, config)
+        window = await self._write_noted(window, keeping.remembered(window, config, own, rules, self.now))
+        await self._configure(window, keeping.to_keep(window, config, own))
         stopped = rule in rules.acls
         if window.status.denies_writes and not stopped and not keeping.why_unstopped(name, rules):
             await self.admin.create_acls([rule])
@@ -104,13 +113,13 @@ class Look:
         if saving:
             groups, _ = await self.journal.keep_offsets(window)  # a restore tries again, and names what is missing
             status = status.model_copy(update={"groups": groups})
-        opening = window.status.until is None
-        if opening:
+        if window.status.until is None:
             await self._tell_opened(window, f" until {stamp(until)}")
         window = dataclasses.replace(window, status=status)
         # Never at the first look: producers may have written between the look and the rule.
-        due = until <= self.now and not opening
-        if due and (holder := self._holder(window)) is not None:
+        due = until <= self.now and not is_new
+        holder = self._holder(window) if due else None
+        if holder is not None or (due and name in undeletable(rules.acls)):
             window = await self._report(window, Reason.HELD, text.held(window, holder))
         else:
             message = text.in_window(window, until, "" if stopped else keeping.why_unstopped(name, rules))
@@ -121,20 +130,16 @@ class Look:
             self.saved_at[window.uid] = self.now
         return Outcome(CHECK_SECONDS) if due else next_look(until, self.now)
 
-    async def _remember(self, window: DeletedTopic, config: keeping.Config) -> DeletedTopic:
-        """Write down how the topic was, and how it would be without an erasure that is under way."""
-        lowered = lowered_topics(self.context.index.list("Erasure")).get(window.spec.topic_id)
-        own = {**config, **(lowered.former if lowered else {})}
-        status = keeping.remembered(window, own, self.seen.rules, self._of_topic(window), self.now)
-        return await self._write_noted(window, status)
-
     async def _write_noted(self, window: DeletedTopic, status: DeletedTopicStatus) -> DeletedTopic:
         """Write a status, and first the annotation by which a backup has it, too."""
+        await self._note(window, status)
+        return await self._write(window, status)
+
+    async def _note(self, window: DeletedTopic, status: DeletedTopicStatus) -> None:
         if (note := backups.note_of(status)) != window.annotations.get(BEFORE_WINDOW):
             key, patch = window.key, {"metadata": {"uid": window.uid, "annotations": {BEFORE_WINDOW: note}}}
             written = await self.context.kube.patch(API_VERSION, key.kind, key.namespace, key.name, patch)
             self.context.index.put(written, quietly=True)
-        return await self._write(window, status)
 
     def _recalled(self, window: DeletedTopic, found: TopicDescription | None) -> DeletedTopicStatus:
         return backups.recalled(window, self.seen.config(found.name) if found else {}, self.seen.rules)
@@ -214,6 +219,7 @@ class Look:
         restored = restored.model_copy(update={"complete": True, "missed": missed})
         changes = {"restored": restored, "groups": groups, "denies_writes": False, "until": None}
         window = dataclasses.replace(window, status=window.status.model_copy(update=changes))
+        await self._note(window, window.status)
         await self._report(window, Reason.RESTORED, text.restored(window, restored))
         wake_topics(self.context, window)
         return next_look(restored.until, self.now)
@@ -245,7 +251,7 @@ class Look:
 
     def _of_topic(self, window: DeletedTopic) -> list[DeletedTopic]:
         spec = window.spec
-        windows = self.windows.of(self.cluster.key, spec.topic_name, spec.topic_id)
+        windows = self.overrides.windows.of(self.cluster.key, spec.topic_name, spec.topic_id)
         return [one for one in windows if one.spec.topic_id == spec.topic_id]
 
     async def _configure(self, window: DeletedTopic, changes: Mapping[str, str | None]) -> None:

@@ -10,7 +10,6 @@ from sluice.api.erasure import ErasureMethod, ErasurePlan
 from sluice.api.floor import Floor
 from sluice.api.objects import Cluster, Erasure, Key
 from sluice.api.topic import CLEANUP_POLICY
-from sluice.plan.erasure.settings import MIN_LAG
 from sluice.plan.kafka_types import ConfigValue, TopicDescription
 from sluice.plan.ownership import allows_namespace
 from sluice.plan.read_only import is_read_only
@@ -18,6 +17,7 @@ from sluice.plan.tenant.limits import Tenancy
 from sluice.plan.tenant.names import Name, Noun
 from sluice.plan.times import in_words
 from sluice.plan.topic.changes import is_reserved
+from sluice.plan.topic.lifetime import MIN_LAG, policies_in
 
 
 @dataclass(frozen=True)
@@ -69,7 +69,7 @@ class Seen:
     @property
     def method(self) -> ErasureMethod:
         """The method by which records of a key can leave the topic."""
-        policies = {one.strip() for one in (self.values.get(CLEANUP_POLICY) or "").split(",")}
+        policies = policies_in(self.values.get(CLEANUP_POLICY))
         return ErasureMethod.COMPACTION if "compact" in policies else ErasureMethod.RETENTION
 
 

@@ -1,21 +1,17 @@
-"""Settings by which an erasure has Kafka compact a topic, and how the topic's own object leaves them alone."""
+"""Settings by which an erasure has Kafka compact a topic."""
 
 from __future__ import annotations
 
-import dataclasses
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
 from sluice.api.former_setting import FormerSetting
 from sluice.api.objects import Key, key_of
-from sluice.api.reasons import Reason
-from sluice.api.topic import TopicSpec
 from sluice.plan.kafka_types import ConfigValue
-from sluice.plan.topic.changes import ObservedTopic, TopicPlan, deferred
-from sluice.plan.topic.config import config_changes, holds
+from sluice.plan.topic.config import holds
+from sluice.plan.topic.lifetime import MIN_LAG
 
-MIN_LAG: Final = "min.compaction.lag.ms"
 MAX_LAG: Final = "max.compaction.lag.ms"
 DIRTY_RATIO: Final = "min.cleanable.dirty.ratio"
 TOMBSTONES_KEPT: Final = "delete.retention.ms"
@@ -71,24 +67,3 @@ def lowered_topics(erasures: Iterable[Mapping[str, Any]]) -> dict[str, Lowered]:
         for body in erasures
         if (former := (status := body.get("status") or {}).get("formerSettings"))
     }
-
-
-def before_erasure(
-    spec: TopicSpec, managed: Sequence[str], observed: ObservedTopic, lowered: Lowered
-) -> tuple[ObservedTopic, frozenset[str]]:
-    """The topic as if nothing were lowered, and the keys that its spec would change and that wait."""
-    config = {**observed.config, **lowered.former}
-    changes = {key: value for key, value in config_changes(spec, managed, config).items() if key in LOWERED}
-    config |= {key: ConfigValue(value, overridden=value is not None) for key, value in changes.items()}
-    return dataclasses.replace(observed, config=config), frozenset(changes)
-
-
-def after_erasure(name: str, plan: TopicPlan, keys: frozenset[str], lowered: Lowered) -> TopicPlan:
-    """The plan of the topic, with a problem that names the keys that wait for the end of the erasure."""
-    if not keys:
-        return plan
-    message = (
-        f"{', '.join(sorted(keys))} of topic {name} can't be changed now, because {lowered.by} has Kafka compact the"
-        " topic. Sluice applies the change afterwards"
-    )
-    return deferred(plan, keys, Reason.PROGRESSING, message)

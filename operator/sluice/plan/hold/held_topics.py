@@ -2,22 +2,24 @@
 
 from __future__ import annotations
 
-import dataclasses
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
 from sluice.api.objects import Key, clusters_of, key_of
 from sluice.api.reasons import Reason
-from sluice.api.topic import CLEANUP_POLICY, TopicSpec
+from sluice.api.topic import CLEANUP_POLICY
 from sluice.plan.hold.release import RELEASED_BY
 from sluice.plan.hold.rules import on_cluster, on_topic
 from sluice.plan.kafka_types import AclBinding, ConfigValue
-from sluice.plan.topic.changes import ObservedTopic, TopicPlan, deferred
-from sluice.plan.topic.config import config_changes
 
-_TIERED: Final = "remote."
-"""Prefix of the settings of tiered storage. Some of these settings make Kafka remove records, too."""
+LOCKED: Final = (CLEANUP_POLICY, "remote.")
+"""Prefixes of the settings that stay as they are: some of those of tiered storage make Kafka remove records, too."""
+UNKNOWN_HOLD: Final = "Kafka has the ACL of a hold on it (Deny Delete for User:*), and no RetentionHold names it"
+FIND_HOLD: Final = (
+    "If a RetentionHold was lost, for example in a restore of Kubernetes, apply it again, and release it when it is"
+    " over. Otherwise remove that ACL"
+)
 _HOLDS_NOTHING: Final = frozenset(
     reason.value
     for reason in (
@@ -110,46 +112,19 @@ def held_rules(holds: Iterable[Mapping[str, Any]]) -> set[AclBinding]:
     return rules
 
 
-def before_hold(
-    spec: TopicSpec, managed: Sequence[str], observed: ObservedTopic, held: Held
-) -> tuple[ObservedTopic, frozenset[str]]:
-    """The topic as if it weren't held, and the keys that its spec would change and that wait: they could undo the hold.
-
-    Its limits in time and bytes can change, with the usual consent. They count from the end of the hold.
-    """
-    config = dict(observed.config)
-    if CLEANUP_POLICY in config and held.policy is not None:
-        config[CLEANUP_POLICY] = held.policy
-    changes = {key: value for key, value in config_changes(spec, managed, config).items() if is_kept(key)}
-    for key, value in changes.items():
-        config[key] = ConfigValue(value, overridden=value is not None)
-    # Whether a held topic was ever written to isn't asked, as an empty policy removes nothing: take it for written.
-    written = observed.written is not False
-    return dataclasses.replace(observed, config=config, written=written), frozenset(changes)
+def undeletable(acls: Iterable[AclBinding]) -> set[str]:
+    """Topics that have the rule by which a hold forbids their deletion."""
+    return {acl.name for acl in acls if acl in on_topic(acl.name, ["Delete"])}
 
 
-def waiting(name: str, plan: TopicPlan, keys: frozenset[str], held: Held) -> TopicPlan:
-    """The plan of a held topic, with a problem that names the keys that wait for the end of the hold."""
-    if not keys:
-        return plan
-    message = (
-        f"{', '.join(sorted(keys))} of topic {name} can't be changed, because {held.by} keeps its records. Sluice"
-        " applies the change when the topic's last hold ends"
-    )
-    return deferred(plan, keys, Reason.HELD, message)
-
-
-def not_deleted(name: str, held: Held) -> str:
-    """The message for a held topic that isn't deleted with its object."""
+def not_deleted(name: str, hold: Key | None) -> str:
+    """The message for a held topic that isn't deleted with its object; ``hold`` is None if only Kafka shows it."""
+    if hold is None:
+        return f"topic {name} isn't deleted, because {UNKNOWN_HOLD}. {FIND_HOLD}"
     return (
-        f"topic {name} isn't deleted, because {held.by} keeps its records. Sluice deletes it when its last hold ends."
+        f"topic {name} isn't deleted, because {hold} keeps its records. Sluice deletes it when its last hold ends."
         " To keep it after that, set spec.deletionPolicy: Retain"
     )
-
-
-def is_kept(key: str) -> bool:
-    """Whether a configuration key of a held topic stays as it is; an empty ``cleanup.policy`` makes others harmless."""
-    return key == CLEANUP_POLICY or key.startswith(_TIERED)
 
 
 def _topics(body: Mapping[str, Any]) -> Iterator[Mapping[str, Any]]:

@@ -144,7 +144,9 @@ def _remembered(hold: Hold, holds: Iterable[Hold], seen: Observed) -> Memory:
     for name in sorted(hold.topics):
         known = next((memory.topics[name] for memory in memories if name in memory.topics), None)
         if name in seen.topics:
-            known = _updated(known, seen.topics[name], seen.config[name], own=name in hold.memory.topics)
+            is_lifted = known is not None and bool(known.denied) and on_topic(name).isdisjoint(seen.known)
+            own = name in hold.memory.topics
+            known = _updated(known, seen.topics[name], seen.config[name], own=own, is_lifted=is_lifted)
         if known is not None:
             denied = {rule.operation for rule in ours & on_topic(name)} | set(_denied(hold, name))
             topics[name] = known.model_copy(update={"denied": sorted(denied)})
@@ -156,12 +158,13 @@ def _denied(hold: Hold, name: str) -> Sequence[str]:
 
 
 def _updated(
-    known: HeldTopic | None, topic: TopicDescription, config: Mapping[str, ConfigValue], *, own: bool
+    known: HeldTopic | None, topic: TopicDescription, config: Mapping[str, ConfigValue], *, own: bool, is_lifted: bool
 ) -> HeldTopic:
     """The topic as a hold has to remember it; ``own``: whether ``known`` is from this hold's status.
 
     A topic that was created again gets its own policy back, not that of the deleted one. Only holds that were there
-    before keep the former id, by which they report the loss.
+    before keep the former id, by which they report the loss. So does a topic whose rules are gone (``is_lifted``): the
+    status may be from a backup, and older than a release and a new policy.
     """
     policy, topic_id = config[CLEANUP_POLICY], topic.id or None
     held_topic = HeldTopic(
@@ -169,7 +172,7 @@ def _updated(
     )
     if known is None:
         return held_topic
-    before = known if known.topic_id == topic_id or is_emptied(config) else held_topic
+    before = known if (known.topic_id == topic_id and not is_lifted) or is_emptied(config) else held_topic
     return before.model_copy(update={"topic_id": known.topic_id if own else topic_id})
 
 

@@ -14,6 +14,7 @@ from sluice.plan.kafka_types import ConfigValue
 from sluice.plan.text import named, some, written
 from sluice.plan.times import in_words
 from sluice.plan.topic.changes import kafka_name
+from sluice.plan.topic.lifetime import policies_in
 from sluice.plan.user.open_access import SETTING
 
 LOCKOUT: Final = f"the first one would lock out all clients if {SETTING} is true there"
@@ -125,7 +126,7 @@ def _asked(topic: Topic) -> str:
 
 
 def _loses(policy: str, config: Mapping[str, ConfigValue]) -> str | None:
-    policies = {item.strip() for item in policy.split(",")}
+    policies = policies_in(policy)
     lost = []
     if "delete" in policies:
         if (age := _limit(config.get(RETENTION_MS))) is not None:

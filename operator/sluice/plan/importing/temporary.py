@@ -1,47 +1,37 @@
-"""Settings that erasures and deletion windows give a topic for a while: an import doesn't take them for its own."""
+"""Settings that holds, windows and erasures give a topic for a while: an import doesn't take them for its own."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
-from typing import Any
+from collections.abc import Collection
 
-from sluice.api.objects import DeletedTopic, Key
-from sluice.api.topic import RETENTION_MS
-from sluice.plan.erasure.settings import LOWERED, Lowered, is_lowered, lowered_topics
+from sluice.api.objects import Key
+from sluice.plan.erasure.settings import LOWERED, is_lowered
 from sluice.plan.importing.inventory import Inventory, TopicFacts
 from sluice.plan.kafka_types import AclBinding, ConfigValue
+from sluice.plan.settings.overrides import Overrides, own_settings
 from sluice.plan.topic.config import holds
 from sluice.plan.window.keeping import is_lifted, stop_rule
-from sluice.plan.window.windows import Windows, how_to_restore, open_one, own_retention
-
-Body = Mapping[str, Any]
+from sluice.plan.window.windows import how_to_restore, open_one
 
 
-def with_own_settings(
-    inventory: Inventory, cluster: Key, erasures: Iterable[Body], windows: Iterable[Body]
-) -> Inventory:
-    """The inventory with the settings that Erasures and DeletedTopics remember, and with deleted topics marked."""
-    lowered, known = lowered_topics(erasures), Windows(windows)
-    topics = {}
-    for name, topic in inventory.topics.items():
-        of_topic = [one for one in known.of(cluster, name, topic.id) if one.spec.topic_id in ("", topic.id)]
-        topics[name] = _own(topic, lowered.get(topic.id), of_topic)
+def with_own_settings(inventory: Inventory, cluster: Key, overrides: Overrides) -> Inventory:
+    """The inventory with the topics' own settings, and with deleted topics marked."""
+    topics = {name: _own(cluster, name, topic, overrides) for name, topic in inventory.topics.items()}
     return inventory.model_copy(update={"topics": topics})
 
 
-def _own(topic: TopicFacts, lowered: Lowered | None, windows: Collection[DeletedTopic]) -> TopicFacts:
-    if (window := open_one(windows)) is not None:
+def _own(cluster: Key, name: str, topic: TopicFacts, overrides: Overrides) -> TopicFacts:
+    windows = overrides.windows.of(cluster, name, topic.id)
+    if (window := open_one(one for one in windows if one.spec.topic_id in ("", topic.id))) is not None:
         return topic.model_copy(update={"restore_command": how_to_restore(window)})
-    former = {key: (value, lowered.by) for key, value in lowered.former.items()} if lowered else {}
-    for window in windows:
-        if (own := own_retention(window, _values(topic).get(RETENTION_MS))) is not None:
-            former[RETENTION_MS] = ConfigValue(own.value, own.overridden), window.key
-    if not former:
+    values = _values(topic)
+    if not (found := overrides.of(cluster, name, topic.id, values)):
         return topic
-    config = {key: value for key, value in topic.config.items() if key not in former}
-    config |= {key: own.value for key, (own, _) in former.items() if own.overridden}
-    changed_by = {key: str(by) for key, (_, by) in former.items() if config.get(key) != topic.config.get(key)}
-    return topic.model_copy(update={"config": dict(sorted(config.items())), "changed_by": changed_by})
+    config = {key: own.value for key, own in own_settings(values, found).items() if own.overridden}
+    changed_by = {
+        key: str(one.owner) for one in found for key in one.former if config.get(key) != topic.config.get(key)
+    }
+    return topic.model_copy(update={"config": config, "changed_by": changed_by})
 
 
 def is_of_an_erasure(key: str, topic: TopicFacts) -> bool:

@@ -18,8 +18,9 @@ from sluice.plan.replicas.placement import Placement, place
 from sluice.plan.schema import schema
 from sluice.plan.text import count
 from sluice.plan.topic.config import asked, config_changes, ignored
+from sluice.plan.topic.lifetime import MIN_LAG
 from sluice.plan.topic.origin import TopicSize, consent
-from sluice.plan.topic.retention import Cut, Shorter, choice, cuts, held_back, shorter, without_consent
+from sluice.plan.topic.retention import Cut, Shorter, choice, cuts, deferred_keys, held_back, shorter, without_consent
 
 RESERVED: Final = ("__", "sluice-")
 """Prefixes of the topics that belong to Kafka, its tools, or Sluice."""
@@ -39,6 +40,7 @@ class ObservedTopic:
         protection: why nothing of it may be removed (`sluice.plan.topic.origin`); None if it may be.
         classed: whether it has a retention class, or had one until now.
         trimming: changes by which Sluice itself deletes more records (`sluice.plan.topic.retention_change`).
+        locked: prefixes of the keys whose changes have to wait (`sluice.plan.settings.overrides`).
     """
 
     topic: TopicDescription | None = None
@@ -50,6 +52,7 @@ class ObservedTopic:
     former: TopicSize | None = None
     classed: bool = False
     trimming: tuple[Cut, ...] = ()
+    locked: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -61,7 +64,8 @@ class TopicPlan:
     ``refused`` are configuration keys that are left as they are, since the topic would lose records, and ``ignored``
     those that Kafka doesn't change; ``cuts`` are changes by which records go, and to which the spec consents.
     ``shorter`` is there if records go, with consent or without: then ``effect`` has the former in words, and
-    ``shortening`` the latter. ``retention`` is the class that the topic is to have.
+    ``shortening`` the latter. ``retention`` is the class that the topic is to have. ``deferred`` are those of the
+    refused keys that only wait for the end of an override.
     """
 
     create: NewTopic | None = None
@@ -72,6 +76,7 @@ class TopicPlan:
     problem: Problem | None = None
     reasons: tuple[str, ...] = ()
     refused: frozenset[str] = frozenset()
+    deferred: frozenset[str] = frozenset()
     ignored: frozenset[str] = frozenset()
     cuts: tuple[str, ...] = ()
     shorter: Shorter | None = field(default=None, compare=False)
@@ -88,12 +93,6 @@ class TopicPlan:
     def irreversible(self) -> bool:
         """Whether a newer spec can't undo it: records go, partitions are added, or replicas move."""
         return bool(self.cuts or self.partitions or self.placements)
-
-
-def deferred(plan: TopicPlan, keys: frozenset[str], reason: Reason, message: str) -> TopicPlan:
-    """The plan with configuration keys whose change has to wait. A problem that it has already comes first."""
-    problem = plan.problem or Problem(reason, message, waiting=True)
-    return dataclasses.replace(plan, refused=plan.refused | keys, problem=problem)
 
 
 def kafka_name(topic: Topic) -> str:
@@ -152,16 +151,17 @@ def depends_on_records(
     topic: TopicDescription,
     config: Mapping[str, ConfigValue],
     *,
-    had_class: bool = False,
+    spent: bool = False,
 ) -> bool:
     """Whether it must be known if the topic was written to: without consent, its records aren't to be harmed.
 
-    The consents of a topic that had a class may be earlier ones, which don't count.
+    ``spent``: whether the spec's consents may be earlier ones, which don't count.
     """
     grows = (spec.partitions or 0) > len(topic.partitions) and not _may_grow(spec)
     trims = spec.retention is not None and spec.retention.until_consumed_by is not None
-    retention_cuts = cuts(config_changes(spec, managed, config), config)
-    return grows or trims or bool(without_consent(retention_cuts, {} if had_class else spec.allow_shorter_retention))
+    changes = config_changes(spec, managed, config)
+    refused = without_consent(cuts(changes, config), {} if spent else spec.allow_shorter_retention)
+    return grows or trims or MIN_LAG in changes or bool(refused)
 
 
 def plan_topic(
@@ -191,10 +191,12 @@ def plan_topic(
     wanted = [*cuts(config, observed.config), *observed.trimming] if observed.written is not False else []
     refused = without_consent(wanted, spec.allow_shorter_retention)
     limits = shorter(refused, config, observed.config) if wanted else None
-    trimming = [] if refused or not wanted else [str(cut) for cut in observed.trimming]
     unchanged = observed.ignored & config.keys()
     held = held_back(config, refused, of_class=observed.classed)
     config = {key: value for key, value in config.items() if key not in unchanged | held}
+    deferred = deferred_keys(config, observed.config, observed.locked)
+    config = {key: value for key, value in config.items() if key not in deferred}
+    trimming = [] if refused or deferred or not wanted else [str(cut) for cut in observed.trimming]
     reasons = [f"{key}: {_said(observed.config.get(key))} → {_new(value)}" for key, value in config.items()]
     problem, partitions = _partition_increase(name, spec, observed)
     problem = problem or _cuts_problem(name, refused, observed) or _spec_problem(spec)
@@ -221,7 +223,8 @@ def plan_topic(
         reassigning=bool(observed.reassigning) or waits,
         problem=problem,
         reasons=(*reasons, *trimming),
-        refused=held,
+        refused=held | deferred,
+        deferred=deferred,
         ignored=unchanged,
         cuts=(*map(str, cuts(config, observed.config)), *trimming) if wanted else (),
         shorter=limits,

@@ -8,15 +8,28 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from sluice.api.cluster import MessagingClusterSpec
-from sluice.api.duration import in_short, milliseconds
-from sluice.api.objects import Cluster, Topic, key_of
+from sluice.api.duration import in_short, milliseconds, normal
+from sluice.api.objects import Cluster, Topic, is_paused, key_of
 from sluice.api.reading import read_what_is_known
-from sluice.api.retention import LateRecords, Retention, RetentionClass
+from sluice.api.retention import AppliedRetention, LateRecords, Retention, RetentionClass
 from sluice.api.topic import CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS, TopicSpec
+from sluice.plan.kafka_types import ConfigValue
 from sluice.plan.text import named, some
-from sluice.plan.topic.lifetime import AFTER_MAX_MS, BEFORE_MAX_MS, DELETE_DELAY_MS, REMOTE_STORAGE, SEGMENT_MS, Brokers
+from sluice.plan.topic.changes import ObservedTopic, TopicPlan
+from sluice.plan.topic.config import holds, same_value
+from sluice.plan.topic.lifetime import (
+    AFTER_MAX_MS,
+    BEFORE_MAX_MS,
+    DELETE_DELAY_MS,
+    MIN_LAG,
+    REMOTE_STORAGE,
+    SEGMENT_MS,
+    Brokers,
+    policies_in,
+)
+from sluice.plan.topic.retention import cuts, is_compacted, lower_lag
 from sluice.plan.topic.retention_change import is_spent, spent
-from sluice.plan.topic.retention_effect import in_all, is_refused
+from sluice.plan.topic.retention_effect import in_all, is_lowered, is_refused
 
 Body = Mapping[str, Any]
 
@@ -36,14 +49,17 @@ class Setting:
     why: str
 
 
-def settings(of: RetentionClass, brokers: Brokers, cap: str | None = None) -> dict[str, Setting]:
+def settings(
+    of: RetentionClass, brokers: Brokers, cap: str | None = None, policy: str = "delete"
+) -> dict[str, Setting]:
     """Settings with which a topic keeps records as its class promises (`sluice.plan.topic.lifetime`).
 
     ``cap`` is the topic's ``untilConsumedBy.atMost``: Kafka keeps records that much longer, and Sluice deletes earlier.
+    ``policy`` is its ``cleanup.policy``.
     """
     keep = milliseconds(of.keep)
     by_key = {
-        CLEANUP_POLICY: Setting("delete", "a class deletes records by their age"),
+        CLEANUP_POLICY: Setting(policy, "a class deletes records by their age, or compacts them"),
         RETENTION_MS: Setting(str(keep), f"it is set to the class's `keep`, {of.keep}"),
     }
     if cap is not None:
@@ -56,6 +72,8 @@ def settings(of: RetentionClass, brokers: Brokers, cap: str | None = None) -> di
         if of.late_records is not LateRecords.ACCEPT:
             why = f"Kafka would delete older records before atLeast: {of.at_least}"
             by_key[BEFORE_MAX_MS] = Setting(str(keep - milliseconds(of.at_least)), why)
+    if "compact" in (policies := policies_in(policy)) and ("delete" not in policies or of.at_least is not None):
+        by_key[MIN_LAG] = Setting(str(keep), f"compaction could remove records before the class's `keep`, {of.keep}")
     if of.at_most is not None:
         why = f"records have to be gone after atMost: {of.at_most}"
         spare = _spare(of, brokers, cap)
@@ -117,21 +135,83 @@ def _conflict(spec: TopicSpec, of: RetentionClass, brokers: Brokers | None) -> s
     """The conflict between a Topic's settings and a class, or None."""
     if (cap := _cap(spec)) is not None and (why := _wrong_cap(cap, of, brokers)) is not None:
         return why
-    if of.at_most is not None and spec.config.get(REMOTE_STORAGE) == "true":
+    if (why := _wrong_policy(spec, of)) is not None:
+        return why
+    if of.at_most is not None and same_value(spec.config.get(REMOTE_STORAGE, ""), "true"):
         return (
             f"retention class {of.name} has atMost, which can't be guaranteed with tiered storage. Remove"
             f" {REMOTE_STORAGE} from spec.config, or set another class"
         )
     if of.at_least is not None and (why := drops_remote(spec, of.name, of.at_least)) is not None:
         return why
-    wanted = settings(of, brokers or Brokers(), cap)
-    if not (twice := sorted(wanted.keys() & spec.config.keys())):
+    wanted = settings(of, brokers or Brokers(), cap, _policy(spec))
+    if not (twice := sorted(wanted.keys() & spec.config.keys() - {CLEANUP_POLICY})):
         return None
     reasons = "; ".join(f"{key}, because {wanted[key].why}" for key in twice)
     return (
         f"spec.config has settings that retention class {of.name} sets itself ({reasons}). Remove them from "
         "spec.config, or set another class"
     )
+
+
+def _policy(spec: TopicSpec) -> str:
+    return spec.config.get(CLEANUP_POLICY, "delete")
+
+
+def _wrong_policy(spec: TopicSpec, of: RetentionClass) -> str | None:
+    policies = policies_in(_policy(spec))
+    if not policies:
+        return (
+            f"retention class {of.name} has no effect with an empty {CLEANUP_POLICY}. Set it to delete or compact, or"
+            " remove spec.retention"
+        )
+    if "compact" in policies and of.at_most is not None:
+        return (
+            f"retention class {of.name} has atMost, which Kafka can't guarantee for a compacted topic: compaction"
+            " merges old segments with newer ones, and the old records stay with them. Set a class without atMost. To"
+            " remove the records of a key, create an Erasure"
+        )
+    if "compact" in policies and _cap(spec) is not None:
+        return (
+            "a compacted topic can't have untilConsumedBy, since compaction waits for no group. Remove untilConsumedBy"
+        )
+    return None
+
+
+def ends_compaction(
+    name: str, spec: TopicSpec, had: AppliedRetention | None, config: Mapping[str, ConfigValue]
+) -> str | None:
+    """The refusal if a class would end a topic's compaction, and the spec doesn't ask for that; else None.
+
+    Compaction that somebody has switched on in Kafka since the class was applied is drift.
+    """
+    is_named = CLEANUP_POLICY in spec.config or CLEANUP_POLICY in spec.allow_shorter_retention
+    if spec.retention is None or is_named or not is_compacted(config) or (had and had.cleanup_policy is None):
+        return None
+    return (
+        f"topic {name} is compacted, and retention class {spec.retention.class_} would end that. To keep it compacted,"
+        f' set {CLEANUP_POLICY}: "{config[CLEANUP_POLICY].value}" in spec.config. To end its compaction, set'
+        f" {CLEANUP_POLICY}: delete. Until then the topic in Kafka stays as it is"
+    )
+
+
+def with_repairs(plan: TopicPlan, had: AppliedRetention | None, observed: ObservedTopic) -> TopicPlan:
+    """The plan of a topic whose change waits for consent, with the repair of drift from the class that it still has."""
+    if had is None or plan.shorter is None or not plan.shorter.refused:
+        return plan
+    of = RetentionClass(name=had.class_, keep=had.keep, at_least=had.at_least, late_records=had.late_records)
+    cap = had.until_consumed_by.at_most if had.until_consumed_by else None
+    drift = {
+        key: setting.value
+        for key, setting in settings(of, Brokers(), cap, had.cleanup_policy or "delete").items()
+        if key in plan.refused and not key.startswith(observed.locked)
+        if not holds(setting.value, observed.config.get(key))
+    }
+    harmful = {cut.key for cut in cuts(drift, observed.config)}
+    harmful |= {MIN_LAG} if lower_lag(drift, observed.config) else set()
+    repairs = {key: value for key, value in drift.items() if key not in harmful}
+    reasons = [f"{key}: back to {value}" for key, value in repairs.items()]
+    return dataclasses.replace(plan, config={**plan.config, **repairs}, reasons=(*plan.reasons, *reasons))
 
 
 def drops_remote(spec: TopicSpec, name: str, at_least: str) -> str | None:
@@ -172,7 +252,8 @@ def _wrong_cap(cap: str, of: RetentionClass, brokers: Brokers | None) -> str | N
 
 def with_class(topic: Topic, of: RetentionClass, brokers: Brokers) -> Topic:
     """The Topic as if its spec had the settings of its class."""
-    config = {key: setting.value for key, setting in settings(of, brokers, _cap(topic.spec)).items()}
+    wanted = settings(of, brokers, _cap(topic.spec), _policy(topic.spec))
+    config = {key: setting.value for key, setting in wanted.items()}
     return dataclasses.replace(topic, spec=topic.spec.model_copy(update={"config": {**topic.spec.config, **config}}))
 
 
@@ -236,10 +317,11 @@ def _known_times(spec: MessagingClusterSpec) -> Brokers | None:
 
 def keeping_longer(retention: Retention, topics: Iterable[Body]) -> list[str]:
     """Sentences about topics that keep records for longer than their class says, until somebody consents."""
-    waiting = [body for body in topics if is_refused(body.get("status") or {})]
+    waiting = [body for body in topics if is_refused(body.get("status") or {}) or is_paused(body)]
     warnings = []
     for of in sorted(retention.classes, key=lambda one: one.name):
-        bodies = [body for body in waiting if _is_lowered(body, of)]
+        has_consent = normal(of.allow_shorter_keep or "") == normal(of.keep)
+        bodies = [body for body in waiting if is_lowered(body, of) and not (has_consent and is_paused(body))]
         if not (having := _by_class(bodies, [of.name]).get(of.name)):
             continue
         again = any(is_spent(body["status"]["retention"], of.keep) for body in bodies)
@@ -253,12 +335,6 @@ def keeping_longer(retention: Retention, topics: Iterable[Body]) -> list[str]:
             )
         )
     return warnings
-
-
-def _is_lowered(body: Body, of: RetentionClass) -> bool:
-    """Whether a topic has had this class with a longer ``keep``, and still names it."""
-    had = body["status"].get("retention") or {}
-    return had.get("class") == _class_name(body) == of.name and milliseconds(had["keep"]) > milliseconds(of.keep)
 
 
 def _by_class(topics: Iterable[Body], classes: Iterable[str | None]) -> dict[str, list[str]]:

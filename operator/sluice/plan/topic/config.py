@@ -11,8 +11,10 @@ from sluice.api.topic import (
     TopicSpec,
 )
 from sluice.plan.kafka_types import ConfigValue
+from sluice.plan.topic.lifetime import MIN_LAG, REMOTE_STORAGE
 
 BOOLEANS: Final = frozenset({"true", "false"})
+_TOGETHER: Final = RETENTION_KEYS | {MIN_LAG}
 
 
 def asked(spec: TopicSpec) -> dict[str, str]:
@@ -25,8 +27,8 @@ def config_keys(spec: TopicSpec, managed: Iterable[str]) -> list[str]:
 
     What one of those on retention does depends on the others.
     """
-    keys = {*asked(spec), *managed}
-    return sorted(keys | RETENTION_KEYS if keys & RETENTION_KEYS else keys)
+    keys = {*asked(spec), *managed, *([REMOTE_STORAGE] if spec.retention else [])}
+    return sorted(keys | RETENTION_KEYS if keys & _TOGETHER else keys)
 
 
 def config_changes(
@@ -57,8 +59,8 @@ def separately(changes: Mapping[str, str | None]) -> list[dict[str, str | None]]
 
     Retention is one part, since what one of its keys removes depends on the others.
     """
-    retention = {key: value for key, value in changes.items() if key in RETENTION_KEYS}
-    others: list[dict[str, str | None]] = [{key: value} for key, value in changes.items() if key not in RETENTION_KEYS]
+    retention = {key: value for key, value in changes.items() if key in _TOGETHER}
+    others: list[dict[str, str | None]] = [{key: value} for key, value in changes.items() if key not in _TOGETHER]
     return [*others, *([retention] if retention else [])]
 
 

@@ -15,9 +15,11 @@ from sluice.api.objects import Topic
 from sluice.api.reasons import Reason
 from sluice.api.retention import AppliedRetention
 from sluice.plan.group.lag import Ends
-from sluice.plan.kafka_types import TopicDescription, TopicPartition
+from sluice.plan.kafka_types import ConfigValue, TopicDescription, TopicPartition
 from sluice.plan.text import some
 from sluice.plan.topic.changes import TopicPlan
+from sluice.plan.topic.config import same_value
+from sluice.plan.topic.lifetime import REMOTE_STORAGE
 from sluice.plan.topic.retention_change import applied
 from sluice.plan.topic.retention_readers import Positions
 from sluice.plan.topic.retention_watch import Verdict
@@ -31,6 +33,20 @@ def to_search(topic: Topic, plan: TopicPlan, described: TopicDescription) -> App
     has_finding = any(one.type == ConditionType.CEILING_KEPT.value for one in status.conditions)
     changed = plan.due or status.retention != retention or status.topic_id != described.id
     return retention if has_finding or changed else None
+
+
+def tiered_ceiling(topic: Topic, plan: TopicPlan, config: Mapping[str, ConfigValue]) -> Verdict | None:
+    """The condition of a topic with ``atMost`` that has tiered storage in Kafka, whatever its spec says."""
+    retention = applied(topic, plan.retention, plan.refused)
+    is_tiered = REMOTE_STORAGE in config and same_value(config[REMOTE_STORAGE].value or "", "true")
+    if retention is None or retention.at_most is None or not is_tiered or REMOTE_STORAGE in plan.config:
+        return None
+    message = (
+        f"atMost: {retention.at_most} of retention class {retention.class_} isn't guaranteed, because the topic has"
+        f" tiered storage ({REMOTE_STORAGE}). Set a class without atMost, or copy the records to a topic without"
+        " tiered storage"
+    )
+    return Verdict(ConditionType.CEILING_KEPT, False, Reason.TIERED_STORAGE, message)
 
 
 def harmless_until(retention: AppliedRetention, now: datetime) -> int:

@@ -14,6 +14,7 @@ BEFORE_MAX_MS: Final = "message.timestamp.before.max.ms"
 AFTER_MAX_MS: Final = "message.timestamp.after.max.ms"
 SEGMENT_MS: Final = "segment.ms"
 DELETE_DELAY_MS: Final = "file.delete.delay.ms"
+MIN_LAG: Final = "min.compaction.lag.ms"
 REMOTE_STORAGE: Final = "remote.storage.enable"
 LIFETIME_KEYS: Final = (
     CLEANUP_POLICY,
@@ -24,6 +25,7 @@ LIFETIME_KEYS: Final = (
     AFTER_MAX_MS,
     SEGMENT_MS,
     DELETE_DELAY_MS,
+    MIN_LAG,
     REMOTE_STORAGE,
 )
 """Settings of a topic that decide how long its records stay."""
@@ -77,22 +79,28 @@ class Lifetime:
 
 def lifetime(config: Mapping[str, str | None], brokers: Brokers) -> Lifetime:
     """By the settings that a topic has in Kafka, its defaults included."""
-    policies = {one.strip() for one in (config.get(CLEANUP_POLICY) or "").split(",")} - {""}
-    if policies != {"delete"}:
-        return Lifetime(0 if policies else math.inf, math.inf)
-    kept = _limit(config.get(RETENTION_MS))
+    policies = policies_in(config.get(CLEANUP_POLICY))
+    kept = _limit(config.get(RETENTION_MS)) if "delete" in policies else math.inf
     on_arrival = config.get(TIMESTAMP_TYPE) == "LogAppendTime"
     late = 0 if on_arrival else _limit(config.get(BEFORE_MAX_MS))
     ahead = 0 if on_arrival else _limit(config.get(AFTER_MAX_MS))
-    if _limit(config.get(RETENTION_BYTES)) < math.inf:
+    untouched = min(kept, _limit(config.get(MIN_LAG) or "0")) if "compact" in policies else kept
+    if "delete" in policies and _limit(config.get(RETENTION_BYTES)) < math.inf:
         shortest: float = 0
     else:
-        shortest = kept if kept == math.inf else max(0, kept - late)
+        shortest = untouched if untouched == math.inf else max(0, untouched - late)
+    if policies != {"delete"}:  # compaction merges old segments with newer ones, which are due later
+        return Lifetime(shortest, math.inf)
     # Kafka deletes a segment when its newest timestamp is due. That is later than its first one by up to segment.ms,
     # and the first one may be ahead of the clock. (Jitter only makes segments shorter.)
     delay = int(config.get(DELETE_DELAY_MS) or brokers.delete_ms)
     longest = kept + _limit(config.get(SEGMENT_MS)) + ahead + brokers.check_ms + delay
     return Lifetime(shortest, math.inf if config.get(REMOTE_STORAGE) == "true" else longest)
+
+
+def policies_in(value: str | None) -> set[str]:
+    """The policies in a value of ``cleanup.policy``."""
+    return {one.strip() for one in (value or "").split(",")} - {""}
 
 
 def _limit(value: str | None) -> float:

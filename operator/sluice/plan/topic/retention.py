@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from sluice.api.topic import CLEANUP_POLICY, RETENTION_BYTES, RETENTION_KEYS, RETENTION_MS, TopicSpec
 from sluice.plan.kafka_types import ConfigValue
 from sluice.plan.topic.config import asked, same_value
-from sluice.plan.topic.lifetime import CLASS_KEYS
+from sluice.plan.topic.lifetime import CLASS_KEYS, MIN_LAG, policies_in
 
 
 @dataclass(frozen=True)
@@ -96,6 +96,30 @@ def held_back(changes: Iterable[str], refused: Iterable[Cut], *, of_class: bool)
     return keys | (CLASS_KEYS & set(changes)) if keys and of_class else keys
 
 
+def deferred_keys(
+    changes: Mapping[str, str | None], current: Mapping[str, ConfigValue], locked: tuple[str, ...]
+) -> frozenset[str]:
+    """Keys whose changes wait: the ``locked`` ones, and those that could delete records under a policy that stays."""
+    keys = {key for key in changes if key.startswith(locked)}
+    if CLEANUP_POLICY in keys:
+        others = {key: value for key, value in changes.items() if key not in keys}
+        keys |= {cut.key for cut in cuts(others, current)} | (others.keys() & {MIN_LAG})
+    return frozenset(keys)
+
+
+def lower_lag(changes: Mapping[str, str | None], current: Mapping[str, ConfigValue]) -> tuple[int, int] | None:
+    """The lags before and after, if changes let a compacted topic remove records earlier. A default counts as 0."""
+    if MIN_LAG not in changes.keys() & current.keys() or not is_compacted(current):
+        return None
+    old, new = _limit(current[MIN_LAG].value), _limit(changes[MIN_LAG])
+    return (int(old), int(new)) if new < old < math.inf else None
+
+
+def is_compacted(config: Mapping[str, ConfigValue]) -> bool:
+    """Whether a topic with these settings is compacted."""
+    return CLEANUP_POLICY in config and "compact" in policies_in(config[CLEANUP_POLICY].value)
+
+
 def choice(refused: Sequence[Cut], *, of_class: bool = False) -> str:
     """The changes of the spec that keep the records or delete them; ``of_class``: the topic has a retention class."""
     consent = ", ".join(f'{cut.key}: "{cut.new}"' for cut in refused if cut.new is not None)
@@ -121,8 +145,8 @@ def _keeps_less(key: str, before: Mapping[str, str | None], after: Mapping[str, 
 
 
 def _policies(value: str | None) -> set[str]:
-    """The policies in a value of ``cleanup.policy``."""
-    return {"delete"} if value is None else {item.strip() for item in value.split(",")}
+    """The policies in a value of ``cleanup.policy``; an unknown default counts as one that deletes."""
+    return {"delete"} if value is None else policies_in(value)
 
 
 def _limit(value: str | None) -> float:

@@ -1,7 +1,7 @@
-"""A change of the retention of a topic that has a class, or had one: what it deletes, and which consents count.
+"""A change of the retention of a topic: what it deletes by its class, and which consents count.
 
-A consent counts once. The status remembers those that were set when the retention was last applied, and these don't
-count for a later change.
+With a class, a consent counts once: the status remembers those that were set when the retention was last applied.
+Without one, it counts until the spec is applied. If Kafka keeps more after that, Kafka may know a newer spec.
 """
 
 from __future__ import annotations
@@ -16,10 +16,11 @@ from sluice.api.duration import in_short, milliseconds, normal
 from sluice.api.objects import Topic
 from sluice.api.reasons import Reason
 from sluice.api.retention import DISK, GROUPS, KEEP, TRIMMING_KEYS, AppliedRetention, RetentionClass
-from sluice.api.topic import RETENTION_KEYS, RETENTION_MS, TopicSpec
+from sluice.api.topic import CLEANUP_POLICY, RETENTION_KEYS, RETENTION_MS, TopicSpec
 from sluice.plan.topic.changes import ObservedTopic, TopicPlan
-from sluice.plan.topic.config import same_value
-from sluice.plan.topic.retention import Cut
+from sluice.plan.topic.config import config_changes, same_value
+from sluice.plan.topic.lifetime import MIN_LAG, policies_in
+from sluice.plan.topic.retention import Cut, lower_lag
 
 _OF_CLASS: Final = "allowShorterKeep"
 _NO_LIMIT: Final = "100%"
@@ -41,6 +42,7 @@ class RetentionChange:
         consents = _own_consents(topic.spec) | (
             {_OF_CLASS: normal(of.allow_shorter_keep)} if of.allow_shorter_keep else {}
         )
+        policy = topic.spec.config.get(CLEANUP_POLICY)
         wanted = AppliedRetention(
             class_=of.name,
             keep=normal(of.keep),
@@ -48,6 +50,7 @@ class RetentionChange:
             at_most=normal(of.at_most) if of.at_most else None,
             late_records=of.late_records,
             until_consumed_by=topic.spec.retention.until_consumed_by,
+            cleanup_policy=policy if "compact" in policies_in(policy) else None,
             earlier_consents=consents or None,
         )
         return cls(topic, topic.status.retention, wanted)
@@ -55,24 +58,24 @@ class RetentionChange:
     @property
     def spec(self) -> TopicSpec:
         """The Topic's spec with the consents that count: its own new ones, and a new one of its class."""
-        if self.had is None and self.wanted is None:
+        if not self._consents:
             return self.topic.spec
         consents = {key: value for key, value in self._consents.items() if not self._is_earlier(key)}
         if self._is_lowered and self.had and self.wanted and consents.get(_OF_CLASS) == self.wanted.keep:
-            if self.wanted.until_consumed_by is not None:
-                consents[KEEP] = self.wanted.keep
+            consents[KEEP] = self.wanted.keep
             if _extra(self.wanted) >= _extra(self.had):  # else the Topic gives up more than the class asks for
                 consents[RETENTION_MS] = str(self.wanted.longest_ms)
         consents.pop(_OF_CLASS, None)
         return self.topic.spec.model_copy(update={"allow_shorter_retention": consents})
 
     def observed(self, seen: ObservedTopic) -> ObservedTopic:
-        """The topic with the cuts that none of Kafka's settings shows, because Sluice itself deletes the records."""
-        if self.had is None and self.wanted is None:
+        """The topic with the cuts that only a class makes: Sluice deletes records, or compaction comes earlier."""
+        lag = tuple(self._earlier_compaction(seen))
+        if self.had is None and self.wanted is None and not lag:
             return seen
         kept = seen.config.get(RETENTION_MS)
         trimming = tuple(self._trimming(int(kept.value) if kept and kept.value else None))
-        return dataclasses.replace(seen, classed=True, trimming=trimming)
+        return dataclasses.replace(seen, classed=True, trimming=trimming or lag)
 
     def explained(self, plan: TopicPlan, seen: ObservedTopic) -> TopicPlan:
         """The plan with the retention that is wanted, and with all that there is to know of a refusal."""
@@ -81,16 +84,20 @@ class RetentionChange:
             groups = () if any(cut.key == DISK for cut in seen.trimming) else tuple(wanted.until_consumed_by.groups)
             shorter = dataclasses.replace(plan.shorter, trim_ms=milliseconds(wanted.keep), kept_for=groups)
             plan = dataclasses.replace(plan, shorter=shorter)
+        elif plan.shorter is not None and seen.trimming:
+            plan = dataclasses.replace(plan, shorter=dataclasses.replace(plan.shorter, compacts=True))
         if plan.shorter is not None and problem is not None and problem.reason is Reason.SHORTER_RETENTION_REFUSED:
             notes = () if problem.waiting else self._notes(plan.shorter.refused)
             problem = dataclasses.replace(problem, message=". ".join([problem.message, *notes]))
-        return dataclasses.replace(plan, problem=problem, retention=self.wanted) if self.had or self.wanted else plan
+        return dataclasses.replace(plan, problem=problem, retention=self.wanted)
 
     @property
     def _consents(self) -> Mapping[str, str]:
         return _consents(self.topic.spec, self.wanted)
 
     def _is_earlier(self, key: str) -> bool:
+        if self.topic.status.retention_generation == self.topic.generation:
+            return key in self._consents
         earlier = (self.had.earlier_consents if self.had else None) or {}
         return key in earlier and earlier[key] == self._consents.get(key)
 
@@ -101,6 +108,14 @@ class RetentionChange:
         if had is None or wanted is None:
             return False
         return had.class_ == wanted.class_ and milliseconds(wanted.keep) < milliseconds(had.keep)
+
+    def _earlier_compaction(self, seen: ObservedTopic) -> Iterator[Cut]:
+        """A compacted topic keeps every record for its lag, which is how it keeps a class's promise."""
+        topic, wanted = self.topic, self.wanted
+        stays_compacted = wanted.cleanup_policy if wanted else self.had or topic.status.floors
+        if stays_compacted:
+            lags = lower_lag(config_changes(topic.spec, topic.status.config_keys, seen.config), seen.config)
+            yield from [Cut(KEEP, in_short(lags[0]), in_short(lags[1]))] if lags else []
 
     def _trimming(self, in_kafka_ms: int | None) -> Iterator[Cut]:
         if self.wanted is None or (new := self.wanted.until_consumed_by) is None:
@@ -122,6 +137,11 @@ class RetentionChange:
 
     def _notes(self, refused: tuple[Cut, ...]) -> Iterator[str]:
         had, wanted = self.had, self.wanted
+        if had is None and wanted and [cut.key for cut in refused] == [KEEP] and wanted.until_consumed_by:
+            yield (
+                "If the Topic is from a backup and nothing has changed, give that consent: without its status, Sluice"
+                " can't tell that it has deleted consumed records before"
+            )
         for cut in refused:
             if cut.new is not None and self._is_earlier(cut.key) and same_value(self._consents[cut.key], cut.new):
                 yield (
@@ -164,7 +184,7 @@ def with_spent_consent(had: AppliedRetention | None, cluster: MessagingClusterSp
 
 def is_waiting(refused: frozenset[str]) -> bool:
     """Whether a topic keeps the retention that it had; ``refused`` are keys that weren't changed."""
-    return bool(refused & (RETENTION_KEYS | TRIMMING_KEYS))
+    return bool(refused & (RETENTION_KEYS | TRIMMING_KEYS | {MIN_LAG}))
 
 
 def applied(topic: Topic, wanted: AppliedRetention | None, refused: frozenset[str]) -> AppliedRetention | None:
@@ -175,6 +195,13 @@ def applied(topic: Topic, wanted: AppliedRetention | None, refused: frozenset[st
         return None
     still = dict((had.earlier_consents or {}).items() & _consents(topic.spec, wanted).items())
     return had.model_copy(update={"earlier_consents": still or None})
+
+
+def applied_generation(topic: Topic, refused: frozenset[str]) -> int | None:
+    """``status.retentionGeneration``; ``refused`` are keys that weren't changed."""
+    if topic.spec.retention is not None or not topic.spec.allow_shorter_retention:
+        return None
+    return topic.status.retention_generation if is_waiting(refused) else topic.generation
 
 
 def floor_lowered(had: AppliedRetention | None, has: AppliedRetention | None) -> str | None:

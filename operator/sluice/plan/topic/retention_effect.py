@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
 from pydantic import Field
 
 from sluice.api.base import ConditionType, Model
+from sluice.api.duration import milliseconds
 from sluice.api.objects import Key, clusters_of, key_of
 from sluice.api.reasons import Reason
+from sluice.api.retention import RetentionClass
 from sluice.api.retention_status import Shortening
 from sluice.plan.group.lag import Ends
 from sluice.plan.kafka_types import TopicPartition
@@ -104,17 +106,29 @@ class ChangeRow(Model):
     replays: list[str] = Field(default_factory=list)
 
 
-def change_rows(cluster: Key, topics: Iterable[Mapping[str, Any]]) -> list[ChangeRow]:
-    """Lines for the Topics of a cluster whose shorter retention waits, by the bodies of Topics of all clusters."""
+def change_rows(
+    cluster: Key, classes: Sequence[RetentionClass], topics: Iterable[Mapping[str, Any]]
+) -> list[ChangeRow]:
+    """Lines for the Topics of a cluster whose shorter retention waits, by the bodies of Topics of all clusters.
+
+    A Topic that hasn't heard of its lower class yet, for example a paused one, has a line without numbers.
+    """
     rows = []
     for body in topics:
         status = body.get("status") or {}
-        if cluster in clusters_of(body) and (status.get("shortening") or is_refused(status)):
-            known = {
+        lowered = [f"keep {status['retention']['keep']} → {of.keep}" for of in classes if is_lowered(body, of)]
+        if cluster in clusters_of(body) and (status.get("shortening") or is_refused(status) or lowered):
+            known = {"changes": lowered} | {
                 key: value for key, value in (status.get("shortening") or {}).items() if key in ChangeRow.model_fields
             }
             rows.append(ChangeRow(topic=name_in_kafka(body), object="/".join(key_of(body)[1:]), **known))
     return sorted(rows, key=lambda row: (row.topic, row.object))
+
+
+def is_lowered(body: Mapping[str, Any], of: RetentionClass) -> bool:
+    """Whether the topic of a Topic's body has had this class with a longer ``keep``, and the Topic still names it."""
+    had, wanted = ((body.get(part) or {}).get("retention") or {} for part in ("status", "spec"))
+    return had.get("class") == wanted.get("class") == of.name and milliseconds(had["keep"]) > milliseconds(of.keep)
 
 
 def is_refused(status: Mapping[str, Any]) -> bool:

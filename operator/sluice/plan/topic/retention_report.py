@@ -15,7 +15,7 @@ from sluice.api.objects import Key, clusters_of, key_of
 from sluice.api.topic import CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS
 from sluice.plan.ownership import has_in_kafka, name_in_kafka
 from sluice.plan.text import written
-from sluice.plan.topic.lifetime import Brokers, lifetime
+from sluice.plan.topic.lifetime import Brokers, lifetime, policies_in
 
 FOR_EVER: Final = "for ever"
 WHILE_HELD: Final = "while held"
@@ -42,12 +42,19 @@ class KeptTopic(_Part):
     """End of its deletion window, if it is in one."""
 
     @classmethod
-    def of(cls, config: Mapping[str, str | None], brokers: Brokers, oldest_ms: int | None) -> KeptTopic:
-        """By the settings that the topic has in Kafka."""
+    def of(
+        cls,
+        config: Mapping[str, str | None],
+        brokers: Brokers,
+        oldest_ms: int | None,
+        own: Mapping[str, str | None] | None = None,
+    ) -> KeptTopic:
+        """By the settings that the topic has in Kafka. An override ends, so only its ``own`` ones promise a time."""
         span = lifetime(config, brokers)
+        shortest = span.shortest if span.shortest == math.inf else lifetime(own or config, brokers).shortest
         return cls(
             keeps=_in_words(config),
-            shortest_ms=None if span.shortest == math.inf else int(span.shortest),
+            shortest_ms=None if shortest == math.inf else int(shortest),
             longest_ms=None if span.longest == math.inf else int(span.longest),
             oldest_ms=oldest_ms,
         )
@@ -122,16 +129,6 @@ def with_window_ends(facts: RetentionFacts, ends: Mapping[str, str]) -> Retentio
     return RetentionFacts(topics=facts.topics | updated)
 
 
-def without_extras(facts: RetentionFacts, extras_ms: Mapping[str, int]) -> RetentionFacts:
-    """The facts without the time that restored topics keep in addition: it ends before a new record needs it."""
-    updated = {
-        name: kept.model_copy(update={"shortest_ms": max(0, kept.shortest_ms - extra)})
-        for name, extra in extras_ms.items()
-        if (kept := facts.topics.get(name)) is not None and kept.shortest_ms is not None
-    }
-    return RetentionFacts(topics=facts.topics | updated)
-
-
 def rows(
     facts: RetentionFacts, cluster: tuple[str, str], bodies: Iterable[Mapping[str, Any]], now: datetime
 ) -> list[Row]:
@@ -188,7 +185,7 @@ def _at(start: datetime, length_ms: int | None) -> str:
 
 
 def _in_words(config: Mapping[str, str | None]) -> str:
-    policies = {one.strip() for one in (config.get(CLEANUP_POLICY) or "").split(",")} - {""}
+    policies = policies_in(config.get(CLEANUP_POLICY))
     limits = [
         words(int(value))
         for key, words in ((RETENTION_MS, in_short), (RETENTION_BYTES, lambda size: f"{written(size)} a partition"))

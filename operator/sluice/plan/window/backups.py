@@ -20,11 +20,15 @@ _FIELDS: Final = ("deniesWrites", "settings", "retentionPausedAt", "restored")
 def note_of(status: DeletedTopicStatus) -> str:
     """Text of the annotation `BEFORE_WINDOW`."""
     fields = status.manifest()
+    fields.get("restored", {}).pop("missed", None)
     return json.dumps({name: fields[name] for name in _FIELDS if fields.get(name)}, sort_keys=True)
 
 
 def recalled(window: DeletedTopic, config: Config, rules: Rules) -> DeletedTopicStatus:
-    """The status; if it remembers nothing, with those changes of the annotation that Kafka still has."""
+    """The status; if it remembers nothing, with those changes of the annotation that Kafka still has.
+
+    A restore stays one: the topic is in use again.
+    """
     status = window.status
     if status.denies_writes or status.settings or status.restored is not None:
         return status
@@ -33,10 +37,18 @@ def recalled(window: DeletedTopic, config: Config, rules: Rules) -> DeletedTopic
     except ValidationError:  # somebody has edited it: the topic is taken as it is found
         return status
     raised = own_retention(dataclasses.replace(window, status=noted), config.get(RETENTION_MS))
-    settings = [one for one in noted.settings if is_lifted(one.name, config) or one == raised]
+    denies = noted.denies_writes and stop_rule(window.spec.topic_name) in rules.acls
+    restored = noted.restored
+    # Producers are allowed last, and earlier releases didn't note the completion.
+    complete = restored is not None and (restored.complete or (noted.denies_writes and not denies))
+    settings = [one for one in noted.settings if one == raised or (is_lifted(one.name, config) and not complete)]
+    if restored is not None:
+        longer = restored.retention_ms if any(one.name == RETENTION_MS for one in settings) else None
+        restored = restored.model_copy(update={"complete": complete, "retention_ms": longer})
     known = {
-        "denies_writes": noted.denies_writes and stop_rule(window.spec.topic_name) in rules.acls,
+        "denies_writes": denies,
         "settings": settings,
         "retention_paused_at": noted.retention_paused_at if settings else None,
+        "restored": restored,
     }
     return status.model_copy(update=known)

@@ -1,22 +1,23 @@
 """Floors of a topic: records that were written under ``atLeast`` stay, whatever becomes of the Topic or its class.
 
-A floor uses the present ``atLeast`` of its class, so the cluster's owner can lower it, and nobody else.
+A floor uses the present ``atLeast`` of its class, so the cluster's owner can lower it, and nobody else. A lower
+``keep`` counts only with the class's own consent.
 """
 
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from datetime import datetime, timedelta
 from typing import Final
 
 from sluice.api.cluster import MessagingClusterSpec
-from sluice.api.duration import milliseconds
+from sluice.api.duration import milliseconds, normal
 from sluice.api.floor import Floor
 from sluice.api.objects import Topic
 from sluice.api.reasons import Reason
 from sluice.api.retention import DISK, GROUPS, KEEP
-from sluice.api.topic import RETENTION_MS, TopicSpec
+from sluice.api.topic import CLEANUP_POLICY, RETENTION_MS, TopicSpec
 from sluice.plan.problem import Problem
 from sluice.plan.times import stamp
 from sluice.plan.topic.changes import TopicPlan, kafka_name
@@ -49,42 +50,43 @@ def floors_of(topic: Topic, cluster: MessagingClusterSpec, known: Iterable[Floor
         if (of := classes.get(floor.class_)) is None:
             by_class[floor.class_] = floor
         elif of.at_least is not None:
-            by_class[floor.class_] = floor.model_copy(update={"at_least": of.at_least, "keep": of.keep})
+            has_consent = normal(of.allow_shorter_keep or "") == normal(of.keep)
+            keep = of.keep if has_consent else max(of.keep, floor.keep, key=milliseconds)
+            by_class[floor.class_] = floor.model_copy(update={"at_least": of.at_least, "keep": keep})
     if (of := class_of(topic.spec, cluster)) is not None and of.at_least is not None:
-        by_class[of.name] = Floor(class_=of.name, at_least=of.at_least, keep=of.keep)
+        keep = by_class[of.name].keep if of.name in by_class else of.keep
+        by_class[of.name] = Floor(class_=of.name, at_least=of.at_least, keep=keep)
     return [floor for _, floor in sorted(by_class.items()) if end_of(floor, now) > now]
 
 
-def bound(spec: TopicSpec, floors: Iterable[Floor]) -> TopicSpec:
-    """The spec without consents to a retention that would break the floor of a former class."""
-    former = [floor for floor in floors if floor.left_at is not None]
-    if not former:
+def within_floors(spec: TopicSpec, floors: Sequence[Floor]) -> TopicSpec:
+    """The spec without consents to a retention that would break a floor."""
+    if not floors:
         return spec
     allowed = {
         key: value
         for key, value in spec.allow_shorter_retention.items()
-        if not any(_breaks(key, value, floor) for floor in former)
+        if not any(_breaks(key, value, floor) for floor in floors)
     }
     return spec.model_copy(update={"allow_shorter_retention": allowed})
 
 
-def explained(topic: Topic, plan: TopicPlan) -> TopicPlan:
-    """The plan of a `bound` spec, which asks for no consent where a floor is in the way."""
+def explain_floors(topic: Topic, plan: TopicPlan) -> TopicPlan:
+    """The plan of a spec `within_floors`, which asks the Topic for no consent where a floor is in the way."""
     if plan.shorter is None or plan.problem is None or plan.problem.reason is not Reason.SHORTER_RETENTION_REFUSED:
         return plan
     cuts = plan.shorter.refused
-    broken = [
-        (after(floor.left_at, floor.at_least), floor)
-        for floor in topic.status.floors
-        if floor.left_at is not None and any(_breaks(cut.key, cut.new, floor) for cut in cuts)
-    ]
+    broken = [floor for floor in topic.status.floors if any(_breaks(cut.key, cut.new, floor) for cut in cuts)]
     if not broken:
         return plan
-    until, floor = max(broken, key=lambda pair: pair[0])
+    refusal = f"the retention of topic {kafka_name(topic)} isn't shortened ({', '.join(map(str, cuts))}), because"
+    if not (former := [(after(floor.left_at, floor.at_least), floor) for floor in broken if floor.left_at]):
+        message = f"{refusal} in a class with atLeast only the cluster's owner can consent, with allowShorterKeep"
+        return dataclasses.replace(plan, problem=dataclasses.replace(plan.problem, message=message))
+    until, floor = max(former, key=lambda pair: pair[0])
     message = (
-        f"the retention of topic {kafka_name(topic)} isn't shortened ({', '.join(map(str, cuts))}), because retention"
-        f" class {floor.class_} guarantees that the topic's records are kept until {stamp(until)} (atLeast:"
-        f" {floor.at_least}). Set that class in spec.retention, or ask the cluster's owner to lower atLeast"
+        f"{refusal} retention class {floor.class_} guarantees that the topic's records are kept until {stamp(until)}"
+        f" (atLeast: {floor.at_least}). Set that class in spec.retention, or ask the cluster's owner to lower atLeast"
     )
     return dataclasses.replace(plan, problem=Problem(Reason.BELOW_FLOOR, message))
 
@@ -92,6 +94,8 @@ def explained(topic: Topic, plan: TopicPlan) -> TopicPlan:
 def _breaks(key: str, value: str | None, floor: Floor) -> bool:
     """Whether a change by which the topic keeps less could delete promised records."""
     if key in (GROUPS, DISK):  # these concern records that are older than ``keep``
+        return False
+    if key == CLEANUP_POLICY and floor.left_at is None:  # the settings of a class keep its promise with any policy
         return False
     if key == KEEP:
         return milliseconds(value or "") < milliseconds(floor.keep)

@@ -25,7 +25,7 @@ from sluice.plan.topic.config import holds
 from sluice.plan.topic.lifetime import Brokers
 from sluice.plan.user.open_access import SETTING
 from sluice.plan.window.floors import after, end_of
-from sluice.plan.window.windows import own_retention, promised_ms
+from sluice.plan.window.windows import promised_ms
 
 _LARGEST: Final = 2**63 - 1
 _NO_DELETION: Final = {RETENTION_MS: "-1", RETENTION_BYTES: "-1"}
@@ -34,6 +34,8 @@ KEYS: Final = (CLEANUP_POLICY, *_NO_DELETION, *_NO_COMPACTION)
 """Settings that have to be known."""
 _CATCH_UP: Final = (timedelta(hours=1), timedelta(days=7))
 """Shortest and longest time for which a restored topic loses no record to its ``retention.ms``."""
+_PROPAGATION: Final = timedelta(minutes=1)
+"""Time in which brokers hear of a new window's rule."""
 _MS: Final = timedelta(milliseconds=1)
 
 Config = Mapping[str, ConfigValue]
@@ -64,32 +66,37 @@ def why_unstopped(name: str, rules: Rules) -> str:
     return f"the topic has no ACLs, and the first one would lock out its consumers if {SETTING} is true there"
 
 
-def remembered(
-    window: DeletedTopic, config: Config, rules: Rules, earlier: Iterable[DeletedTopic], now: datetime
-) -> DeletedTopicStatus:
-    """The status that has to be written before anything is changed in Kafka.
+def remembered(window: DeletedTopic, config: Config, own: Config, rules: Rules, now: datetime) -> DeletedTopicStatus:
+    """The status that has to be written before anything is changed in Kafka, which has ``config``.
 
-    A rule that exists already is somebody else's, and stays after the window. ``earlier`` are the topic's former
-    windows: it may still have the longer retention that follows a restore.
+    A rule that exists already is somebody else's, and stays after the window. The topic may still have the longer
+    retention that follows a restore: its ``own`` one has been paused for that much longer.
     """
     status, name = window.status, window.spec.topic_name
     denies = status.denies_writes or not (why_unstopped(name, rules) or stop_rule(name) in rules.acls)
     new = {
-        key: FormerSetting(name=key, value=config[key].value or "", overridden=config[key].overridden)
-        for key in _lifted(window, config).keys() - {one.name for one in status.settings}
+        key: FormerSetting(name=key, value=own[key].value or "", overridden=own[key].overridden)
+        for key in _lifted(window, own).keys() - {one.name for one in status.settings}
     }
     paused_at = status.retention_paused_at or (now if new else None)
-    if RETENTION_MS in new:
-        for own in filter(None, (own_retention(one, config[RETENTION_MS]) for one in earlier)):
-            paused_at = now - (int(config[RETENTION_MS].value or 0) - int(own.value)) * _MS
-            new[RETENTION_MS] = own
+    if RETENTION_MS in new and (longer := config[RETENTION_MS].value) != own[RETENTION_MS].value:
+        paused_at = now - (int(longer or 0) - int(new[RETENTION_MS].value)) * _MS
     settings = sorted([*status.settings, *new.values()], key=lambda one: one.name)
     return status.model_copy(update={"denies_writes": denies, "settings": settings, "retention_paused_at": paused_at})
 
 
-def to_keep(window: DeletedTopic, config: Config) -> dict[str, str]:
+def to_keep(window: DeletedTopic, config: Config, own: Config) -> dict[str, str]:
     """Settings to change, so that Kafka removes no record."""
-    return {key: value for key, value in _lifted(window, config).items() if not holds(value, config[key])}
+    return {key: value for key, value in _lifted(window, own).items() if not holds(value, config[key])}
+
+
+def is_undone(window: DeletedTopic, config: Config, rules: Rules, now: datetime) -> bool:
+    """Whether Kafka lacks the rule or a setting of a window that was in place: the topic may be in use again."""
+    status, name = window.status, window.spec.topic_name
+    if status.stopped_at is None or now - status.stopped_at < _PROPAGATION:
+        return False
+    is_allowed = status.denies_writes and stop_rule(name) not in rules.acls and not why_unstopped(name, rules)
+    return is_allowed or any(one.name in to_keep(window, config, config) for one in status.settings)
 
 
 def is_lifted(key: str, config: Config) -> bool:
@@ -98,13 +105,14 @@ def is_lifted(key: str, config: Config) -> bool:
     return value is not None and holds(value, config.get(key))
 
 
-def _lifted(window: DeletedTopic, config: Config) -> dict[str, str]:
-    """A ceiling is a promise, too: with one, the topic keeps its settings. A held topic doesn't show its policy."""
+def _lifted(window: DeletedTopic, own: Config) -> dict[str, str]:
+    """A ceiling is a promise, too: with one, the topic keeps its settings. What was lifted once stays lifted."""
     if window.spec.at_most is not None:
         return {}
-    policy = config[CLEANUP_POLICY].value if CLEANUP_POLICY in config else None
+    policy = own[CLEANUP_POLICY].value if CLEANUP_POLICY in own else None
     lifted = {**({} if policy == "compact" else _NO_DELETION), **({} if policy == "delete" else _NO_COMPACTION)}
-    return {key: value for key, value in lifted.items() if key in config}
+    keys = {*lifted, *(one.name for one in window.status.settings)} & own.keys()
+    return {key: value for key, value in (_NO_DELETION | _NO_COMPACTION).items() if key in keys}
 
 
 def counted(window: DeletedTopic, end_offsets: int, now: datetime, *, empty: bool) -> DeletedTopicStatus:

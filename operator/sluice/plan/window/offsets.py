@@ -3,10 +3,20 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
+from datetime import timedelta
+from typing import Final
 
-from sluice.api.objects import DeletedTopic
+from sluice.api.objects import DeletedTopic, Topic
+from sluice.api.topic import DeletionPolicy
 from sluice.plan.group.snapshot import Positions, Snapshot
+from sluice.plan.times import stamp
+from sluice.plan.topic.changes import kafka_name
+from sluice.plan.window.opening import name_for
+from sluice.plan.window.windows import is_open, is_original
+
+_SAME_ACCIDENT: Final = timedelta(days=1)
+"""A group that is deleted at most this long before a Topic comes back with the topic."""
 
 
 def snapshot_prefix(window: DeletedTopic) -> str:
@@ -23,9 +33,38 @@ def newer_snapshots(
         before = saved[group].positions if group in saved else {}
         now = {**before, **{place: offset for place, offset in positions.items() if place.topic == name}}
         if now != before:
-            called = snapshot_prefix(window) + hashlib.sha256(group.encode()).hexdigest()[:8]
-            newer[group] = Snapshot(called, group, at, {name: window.spec.topic_id}, now)
+            newer[group] = Snapshot(_name(window.name, group), group, at, {name: window.spec.topic_id}, now)
     return newer
+
+
+def last_snapshots(
+    group: str, positions: Positions, topics: Iterable[Topic], windows: Iterable[DeletedTopic], at: str
+) -> list[tuple[str, Snapshot]]:
+    """Namespaces and snapshots of a group that is about to be deleted: for open windows, and for those to come."""
+    keepers = {
+        (one.spec.former.namespace, one.name, one.spec.topic_name, one.spec.topic_id)
+        for one in windows
+        if is_original(one) and is_open(one)
+    } | {
+        (one.namespace, name_for(one), kafka_name(one), one.status.topic_id or "")
+        for one in topics
+        if one.spec.deletion_policy is DeletionPolicy.DELETE and (one.status.deletion_window or one.status.floors)
+    }
+    return [
+        (namespace, Snapshot(_name(window, group), group, at, {topic: topic_id}, offsets))
+        for namespace, window, topic, topic_id in sorted(keepers)
+        if (offsets := {place: offset for place, offset in positions.items() if place.topic == topic})
+    ]
+
+
+def recent_snapshots(window: DeletedTopic, saved: Mapping[str, Snapshot]) -> dict[str, Snapshot]:
+    """The saved snapshots without those of groups that were deleted long before the Topic: these stay deleted."""
+    since = stamp(window.spec.deleted_at - _SAME_ACCIDENT)
+    return {group: snapshot for group, snapshot in saved.items() if snapshot.taken_at >= since}
+
+
+def _name(window: str, group: str) -> str:
+    return f"{window}-{hashlib.sha256(group.encode()).hexdigest()[:8]}"
 
 
 def expired(snapshot: Snapshot, committed: Positions) -> Positions:

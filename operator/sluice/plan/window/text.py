@@ -7,6 +7,7 @@ from datetime import datetime, timedelta
 from sluice.api.deleted_topic import Restoration
 from sluice.api.duration import in_short
 from sluice.api.objects import DeletedTopic, Key
+from sluice.plan.hold.held_topics import not_deleted
 from sluice.plan.text import count
 from sluice.plan.times import stamp
 from sluice.plan.window.keeping import deciding_floor
@@ -49,8 +50,19 @@ def in_window(window: DeletedTopic, until: datetime, unstopped: str) -> str:
     )
 
 
-def held(window: DeletedTopic, hold: Key) -> str:
-    """The message for a topic that a hold keeps after its window."""
+def undone(window: DeletedTopic) -> str:
+    """The message for a window that starts again."""
+    return (
+        f"the deletion window of topic {window.spec.topic_name} starts again, because Kafka no longer had its ACL or"
+        " its settings. If Kubernetes was restored from a backup, the topic may be in use. To undo the deletion:"
+        f" {how_to_restore(window)}"
+    )
+
+
+def held(window: DeletedTopic, hold: Key | None) -> str:
+    """The message for a topic that a hold keeps after its window; ``hold`` is None if only Kafka shows it."""
+    if hold is None:
+        return f"{not_deleted(window.spec.topic_name, None)}. To undo the deletion: {how_to_restore(window)}"
     return (
         f"the deletion window of topic {window.spec.topic_name} is over, but {hold} keeps its records. Sluice deletes"
         f" the topic when its last hold ends. To undo the deletion: {how_to_restore(window)}"

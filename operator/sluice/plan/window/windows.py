@@ -15,8 +15,6 @@ from sluice.api.objects import Cluster, DeletedTopic, InvalidSpecError, Key, Top
 from sluice.api.topic import RETENTION_MS
 from sluice.plan.kafka_types import ConfigValue
 from sluice.plan.times import stamp
-from sluice.plan.topic.changes import ObservedTopic
-from sluice.plan.topic.config import config_changes
 from sluice.plan.topic.retention_change import with_spent_consent
 from sluice.plan.window.floors import left
 
@@ -149,34 +147,6 @@ def promised_ms(topic: Topic) -> int:
     """The longest time for which a Topic keeps records: by its floors, and by the retention that was last applied."""
     applied = topic.status.retention.longest_ms if topic.status.retention else 0
     return max([applied, *(milliseconds(floor.keep) for floor in topic.status.floors)])
-
-
-def after_restore(topic: Topic, observed: ObservedTopic, windows: Iterable[DeletedTopic]) -> ObservedTopic:
-    """A restored topic as if it had its own ``retention.ms`` already, or a longer one that it gets later."""
-    setting = observed.config.get(RETENTION_MS)
-    own = next(filter(None, (own_retention(window, setting) for window in windows)), None)
-    if own is None or setting is None:
-        return observed
-    requested = topic.spec.config.get(RETENTION_MS, "").strip()
-    is_raised = requested.isdecimal() and max(int(own.value) + 1, promised_ms(topic)) <= int(requested) <= int(
-        setting.value or 0
-    )
-    seen = ConfigValue(requested, True) if is_raised else ConfigValue(own.value, own.overridden)
-    config = {**observed.config, RETENTION_MS: seen}
-    if RETENTION_MS in config_changes(topic.spec, topic.status.config_keys, config):
-        return observed
-    return dataclasses.replace(observed, config=config)
-
-
-def catch_up_extras(bodies: Iterable[Body]) -> dict[str, int]:
-    """Milliseconds by which restored topics have more ``retention.ms`` than their own for now, by topic."""
-    return {
-        one.spec.topic_name: restored.retention_ms - int(own.value)
-        for one in readable_ones(bodies)
-        if is_original(one) and (restored := one.status.restored) and restored.complete and restored.retention_ms
-        for own in one.status.settings
-        if own.name == RETENTION_MS
-    }
 
 
 def ends(bodies: Iterable[Body]) -> dict[str, str]:

@@ -1679,6 +1679,38 @@ spec:
           of group {{ $labels.group }} pile up in {{ $labels.topic }}'
         description: The number of waiting dead letters has been growing for 30 minutes, and is {{ $value | humanize }} now.
         runbook_url: https://docs.example/runbooks/SluiceDeadLettersGrowing.md
+    - alert: SluiceUnconsumedAtRisk
+      expr: 'max by (kind, namespace, name) (sluice_object_condition_failing{kind="Topic", reason="UnconsumedAtRisk"})
+
+        '
+      for: 5m
+      labels:
+        severity: warning
+      annotations:
+        summary: 'Topic {{ $labels.namespace }}/{{ $labels.name }}: unconsumed records may soon be deleted'
+        description: The oldest unconsumed record has used up half of untilConsumedBy.atMost, or a disk is nearly at whileDiskBelow.
+          The condition KeptUntilConsumed names the groups.
+        runbook_url: https://docs.example/runbooks/SluiceUnconsumedAtRisk.md
+    - alert: SluiceRetentionPromiseBroken
+      expr: "max by (kind, namespace, name, type, reason) (\n  sluice_object_condition_failing{kind=\"Topic\", type=~\"KeptUntilConsumed|FloorKept|CeilingKept\"\
+        , status=\"False\"}\n)\n"
+      labels:
+        severity: warning
+      annotations:
+        summary: 'Topic {{ $labels.namespace }}/{{ $labels.name }} doesn''t keep records as promised: {{ $labels.reason }}'
+        description: Records were deleted before they were consumed, can be deleted before atLeast, or stay beyond atMost.
+          The Topic's condition {{ $labels.type }} has the details.
+        runbook_url: https://docs.example/runbooks/SluiceRetentionPromiseBroken.md
+    - alert: SluiceHoldBroken
+      expr: 'max by (kind, namespace, name) (sluice_object_ready{kind="RetentionHold", reason="HoldBroken"} == 0)
+
+        '
+      labels:
+        severity: critical
+      annotations:
+        summary: 'RetentionHold {{ $labels.namespace }}/{{ $labels.name }}: held records were deleted'
+        description: Somebody has deleted records or a topic in Kafka despite the hold. The other records are still held.
+        runbook_url: https://docs.example/runbooks/SluiceHoldBroken.md
     - alert: SluiceReplayFailed
       expr: "max by (kind, namespace, name, reason) (\n  sluice_object_ready{kind=\"ReplayJob\", reason=~\"Refused|.*Failed|.*Exceeded|.*Lost|InvalidRecord\"\
         } == 0\n)\nunless\nmax by (kind, namespace, name, reason) (\n  min_over_time(\n    sluice_object_ready{kind=\"ReplayJob\"\

@@ -679,6 +679,32 @@ tests:
         exp_samples:
           - labels: '{severity="warning", broker="1", namespace="demo", cluster="kafka"}'
             value: 1
+  - name: 'promises of retention that are at risk or broken alarm, and one that can not be checked does not'
+    interval: 1m
+    input_series:
+      - series: 'sluice_object_condition_failing{kind="Topic",namespace="demo",name="risk",type="KeptUntilConsumed",status="True",reason="UnconsumedAtRisk"}'
+        values: '1x10'
+      - series: 'sluice_object_condition_failing{kind="Topic",namespace="demo",name="lost",type="KeptUntilConsumed",status="False",reason="UnconsumedDeleted"}'
+        values: '1x10'
+      - series: 'sluice_object_condition_failing{kind="Topic",namespace="demo",name="late",type="FloorKept",status="False",reason="LateRecords"}'
+        values: '1x10'
+      - series: 'sluice_object_condition_failing{kind="Topic",namespace="demo",name="ahead",type="CeilingKept",status="False",reason="FutureRecords"}'
+        values: '1x10'
+      - series: 'sluice_object_condition_failing{kind="Topic",namespace="demo",name="silent",type="FloorKept",status="Unknown",reason="KafkaUnreachable"}'
+        values: '1x10'
+      - series: 'sluice_object_ready{kind="RetentionHold",namespace="demo",name="broken",reason="HoldBroken"}'
+        values: '0x10'
+      - series: 'sluice_object_ready{kind="RetentionHold",namespace="demo",name="well",reason="Enforced"}'
+        values: '1x10'
+    promql_expr_test:
+      - expr: count by (alertname, name) (ALERTS{alertname=~"SluiceUnconsumed.*|SluiceRetention.*|SluiceHold.*", alertstate="firing"})
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{alertname="SluiceUnconsumedAtRisk", name="risk"}', value: 1}
+          - {labels: '{alertname="SluiceRetentionPromiseBroken", name="lost"}', value: 1}
+          - {labels: '{alertname="SluiceRetentionPromiseBroken", name="late"}', value: 1}
+          - {labels: '{alertname="SluiceRetentionPromiseBroken", name="ahead"}', value: 1}
+          - {labels: '{alertname="SluiceHoldBroken", name="broken"}', value: 1}
   - name: 'a disk in balance, whose old segments go as new ones come, alarms nobody; one that is nearly full does'
     interval: 1m
     input_series:

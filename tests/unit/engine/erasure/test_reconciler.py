@@ -428,3 +428,28 @@ async def test_copies_are_in_status_and_certificate_and_so_is_a_cluster_that_can
     assert [one["where"] for one in scene.status(key)["copies"]] == ["MessagingCluster kafka/away", "topic archive"]
     assert scene.certificates()[0]["copies"] == scene.status(key)["copies"]
     assert "may also be in 2 other places" in scene.message(key)
+
+
+async def test_an_erasure_leaves_the_lags_to_a_window_that_has_opened_meanwhile(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    week = "604800000"
+    scene = await Scene(monkeypatch, {**COMPACTED, MAX_LAG: week}).filled()
+    scene.cleaners.clear()
+    key = scene.erase()
+    await scene.run(key, looks=4)
+    assert scene.phase(key) == "Compacting"
+    scene.delete(scene.topic)
+    former = {"namespace": "ns", "name": TOPIC, "spec": {}}
+    spec = {"topicName": TOPIC, "topicId": "id-1", "deletedAt": "2026-11-24T00:00:00Z", "window": "7d"}
+    window = scene.put("DeletedTopic", "gone", spec | {"former": former}, namespace=CLUSTER.namespace)
+    settings = [
+        {"name": MAX_LAG, "value": week, "overridden": True},
+        {"name": MIN_LAG, "value": "0", "overridden": False},
+    ]
+    scene.context.index.put(scene.kube.put({**scene.kube.objects[window], "status": {"settings": settings}}))
+    lifted = dict.fromkeys((MIN_LAG, MAX_LAG), str(2**63 - 1))
+    scene.kafka.configs[TOPIC] |= lifted
+    await scene.run(key)
+    assert scene.config == COMPACTED | lifted
+    assert len(scene.certificates()) == 1

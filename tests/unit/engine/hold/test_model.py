@@ -232,7 +232,10 @@ class History:
             if name not in self.model.deleted:
                 assert has["cleanup.policy"] in ("", asked["cleanup.policy"]), name
                 longer = name in self.model.restored and int(has["retention.ms"]) > int(asked["retention.ms"]) > 0
-                assert has["retention.ms"] == asked["retention.ms"] or longer, name
+                # A shorter time waits together with a new policy.
+                waits = name in kept and self.world.condition(Key("Topic", "ns", name)) == ("False", "Held")
+                waits = waits and not 0 <= int(has["retention.ms"]) < int(asked["retention.ms"])
+                assert has["retention.ms"] == asked["retention.ms"] or longer or waits, name
             elif name in WINDOWED:
                 rules |= on_topic(name, ["Write"])
                 assert "delete" not in has["cleanup.policy"] or has["retention.ms"] == "-1", name

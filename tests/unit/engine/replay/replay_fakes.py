@@ -242,7 +242,7 @@ def seen_as(monkeypatch: pytest.MonkeyPatch, change: Callable[[Observed], Observ
 
 
 async def _observe(
-    _: ReplayKafka, job: Any, notes: Sequence[str], now: datetime, snapshots: Any, beside: int = 1
+    _: ReplayKafka, job: Any, notes: Sequence[str], now: datetime, snapshots: Any, *_rest: Any
 ) -> Observed:
     def topic(name: str) -> TopicDescription:
         return TopicDescription(name, f"id-{name}", tuple(PartitionDescription(n, 0, 0, (0,), (0,)) for n in range(3)))

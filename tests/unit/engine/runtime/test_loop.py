@@ -367,6 +367,7 @@ async def test_only_conditions_that_report_a_problem_have_a_series_until_it_is_o
     bad = [
         ("FloorKept", "False", "DeletedEarly"),
         ("KeptUntilConsumed", "Unknown", "LagUnknown"),
+        ("KeptUntilConsumed", "True", "UnconsumedAtRisk"),
         ("Stuck", "True", "NoCommits"),
         ("Backpressure", "False", "CannotSlow"),
     ]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from datetime import timedelta
 from typing import Any
 
 import pytest
@@ -43,12 +44,12 @@ async def test_topic_cluster_and_command_show_what_a_lower_class_deletes_and_who
     effect = "This deletes up to 3 records (about 3Ki). Still needed by group billing and by replay ns/slow"
     assert effect in await stage.refused()
     assert effect in of_cluster(stage, LOWERED)
-    [row] = change_rows(CLUSTER, [stage.kube.objects[KEY]])
+    [row] = change_rows(CLUSTER, [], [stage.kube.objects[KEY]])
     assert (row.topic, row.records, row.bytes, row.groups, row.replays) == ("orders", 3, 3072, ["billing"], ["ns/slow"])
     stage.classes(LOWERED | CONSENT)
     await stage.look()
     assert effect in stage.told("RetentionShortened")[0]
-    assert change_rows(CLUSTER, [stage.kube.objects[KEY]]) == []
+    assert change_rows(CLUSTER, [], [stage.kube.objects[KEY]]) == []
 
 
 @pytest.mark.parametrize(
@@ -75,7 +76,7 @@ async def test_an_effect_that_can_not_be_counted_is_not_taken_for_none(stage: St
     stage.classes(LOWERED)
     assert "Sluice can't count what this deletes" in await stage.refused()
     assert "hasn't counted" in of_cluster(stage, LOWERED)
-    assert change_rows(CLUSTER, [stage.kube.objects[KEY]])[0].records is None
+    assert change_rows(CLUSTER, [], [stage.kube.objects[KEY]])[0].records is None
 
 
 async def test_a_class_that_is_lowered_raised_and_lowered_again_asks_again(stage: Stage) -> None:
@@ -103,7 +104,66 @@ async def test_a_topics_own_consent_counts_once_in_a_class_too(stage: Stage) -> 
     assert "The consent to retention.ms was set before this change" in await stage.refused()
 
 
+async def test_a_paused_topic_is_named_as_not_counted(stage: Stage) -> None:
+    body = stage.kube.objects[KEY]
+    body["metadata"]["annotations"] = {"sluice.dev/paused": "true"}
+    [row] = change_rows(CLUSTER, Retention.model_validate({"classes": [LOWERED]}).classes, [body])
+    assert (row.topic, row.changes, row.records) == ("orders", ["keep 7d → 3d"], None)
+    assert "ns/orders keeps records for longer than 3d" in of_cluster(stage, LOWERED)
+    assert "hasn't counted" in of_cluster(stage, LOWERED)
+
+
+async def test_a_topic_from_a_backup_is_told_why_it_needs_consent_and_is_watched_meanwhile(stage: Stage) -> None:
+    stage.topic(until={"groups": ["billing"], "atMost": "14d"})
+    await stage.look()
+    stage.context.index.put(stage.kube.put({**stage.kube.objects[KEY], "status": {}}))
+    stage.restart()
+    stage.now += timedelta(days=10)
+    assert "If the Topic is from a backup and nothing has changed, give that consent" in await stage.refused()
+    assert stage.condition(KEY, "KeptUntilConsumed") == ("True", "UnconsumedAtRisk")
+
+
+async def test_a_ceiling_is_not_claimed_for_a_topic_with_tiered_storage(stage: Stage) -> None:
+    stage.classes(STANDARD | {"atMost": "30d"})
+    stage.kafka.configs["orders"]["remote.storage.enable"] = "true"
+    await stage.look()
+    assert stage.condition(KEY, "CeilingKept") == ("False", "TieredStorage")
+    stage.topic(config={"remote.storage.enable": "True"})
+    assert "can't be guaranteed with tiered storage" in await stage.refused()
+
+
 # Floors
+
+
+@pytest.mark.parametrize("of", ["payments", None], ids=["in the class", "by leaving it"])
+async def test_only_the_class_consents_to_a_lower_keep_of_a_floor(stage: Stage, of: str | None) -> None:
+    stage.topic("payments")
+    await stage.look()
+    stage.classes(PAYMENTS | {"keep": "366d"})
+    told = await stage.refused()
+    assert "set allowShorterKeep: 366d" in told
+    assert "allowShorterRetention" not in told
+    lower = {"retention.ms": str(366 * DAY)}
+    stage.topic(of, allowShorterRetention=lower, **({} if of else {"config": lower}))
+    await stage.refused()
+    stage.classes(PAYMENTS | {"keep": "366d", "allowShorterKeep": "366d"})
+    await stage.look()
+    assert stage.days == 366
+
+
+@pytest.mark.parametrize("waits", ["for consent", "for the floor's end"])
+async def test_drift_is_repaired_while_a_change_waits(stage: Stage, waits: str) -> None:
+    stage.topic("payments")
+    await stage.look()
+    promised = dict(stage.kafka.configs["orders"])
+    if waits == "for consent":
+        stage.classes(PAYMENTS | {"keep": "366d"})
+    else:
+        stage.topic(None)
+    await stage.refused()
+    stage.kafka.configs["orders"] |= {"retention.bytes": "1000000", "message.timestamp.before.max.ms": str(900 * DAY)}
+    await stage.reconcile(KEY)
+    assert stage.kafka.configs["orders"] == promised
 
 
 @pytest.mark.parametrize(

@@ -6,11 +6,12 @@ from typing import Any
 
 import pytest
 
+from sluice.engine.runtime.holds import all_overrides
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.plan.group.lag import BatchTime
 from sluice.plan.topic.lifetime import Brokers
-from sluice.plan.topic.retention_report import KeptTopic, RetentionFacts, without_extras
-from sluice.plan.window.windows import catch_up_extras
+from sluice.plan.topic.retention_report import KeptTopic
+from tests.unit.engine.kafka_fakes import CLUSTER
 from tests.unit.engine.window.test_beside_others import hold, release
 from tests.unit.engine.window.test_where_features_meet import WEEK, from_backup
 from tests.unit.engine.window.window_fakes import DAY, ORDERS, Shop
@@ -79,9 +80,10 @@ async def test_the_report_promises_a_new_record_no_more_than_the_topics_own_rete
     await shop.run(days=100)
     shop.restore(window)
     await shop.run()
-    facts = RetentionFacts(topics={"orders": KeptTopic.of(shop.kafka.configs["orders"], Brokers(), None)})
-    extras = catch_up_extras(shop.context.index.list("DeletedTopic"))
-    assert without_extras(facts, extras).topics["orders"].shortest_ms == 365 * DAY
+    config = await shop.kafka.describe_topic_configs({"orders": list(shop.kafka.configs["orders"])})
+    own = all_overrides(shop.context.index).own(CLUSTER, shop.kafka.topics["orders"], config["orders"])
+    kept = KeptTopic.of(shop.kafka.configs["orders"], Brokers(), None, {key: one.value for key, one in own.items()})
+    assert (shop.days(), kept.shortest_ms) == (400 + 100 + 7, 365 * DAY)
 
 
 async def test_a_hold_says_that_consumed_records_go_at_its_end(shop: Shop) -> None:

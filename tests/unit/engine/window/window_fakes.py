@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 from sluice.api.objects import Key, key_of
+from sluice.engine.group import window_offsets
 from sluice.engine.hold import reconciler as holds
 from sluice.engine.runtime.reconciler import Outcome, Reconciler
 from sluice.engine.topic.reconciler import TopicReconciler
@@ -42,8 +43,9 @@ def with_journals_in_memory(monkeypatch: pytest.MonkeyPatch) -> None:
         pass
 
     use_audit_log(monkeypatch, lambda kafka: kafka.journal)
-    monkeypatch.setattr(journal, "keep_others_out", nothing)
-    monkeypatch.setattr(journal, "Ledger", lambda kafka, _: kafka.journal)
+    for module in (journal, window_offsets):
+        monkeypatch.setattr(module, "keep_others_out", nothing)
+        monkeypatch.setattr(module, "Ledger", lambda kafka, _: kafka.journal)
     monkeypatch.setattr(holds, "_PAUSE", 0.0)
 
 

@@ -11,6 +11,7 @@ from sluice.plan.importing.conversion import Conversion
 from sluice.plan.importing.from_kafka import Importer
 from sluice.plan.importing.inventory import Inventory, TopicFacts
 from sluice.plan.importing.temporary import with_own_settings
+from sluice.plan.settings.overrides import Overrides
 from sluice.plan.window.keeping import stop_rule
 
 Body = dict[str, Any]
@@ -20,11 +21,16 @@ LIFTED = {"retention.ms": "-1", "retention.bytes": "-1"}
 
 
 def imported(
-    config: dict[str, str], erasures: Sequence[Body] = (), windows: Sequence[Body] = (), **more: Any
+    config: dict[str, str],
+    erasures: Sequence[Body] = (),
+    windows: Sequence[Body] = (),
+    holds: Sequence[Body] = (),
+    **more: Any,
 ) -> Conversion:
     """The import of topic orders, by way of the ConfigMap's format."""
     topics = {"orders": TopicFacts(partitions=1, replicas=(3,), config=config, id="id-1")}
-    inventory = with_own_settings(Inventory(cluster_id="id", topics=topics, **more), CLUSTER, erasures, windows)
+    overrides = Overrides(holds, windows, erasures)
+    inventory = with_own_settings(Inventory(cluster_id="id", topics=topics, **more), CLUSTER, overrides)
     return Importer(Inventory.model_validate_json(inventory.model_dump_json()), "shared", "data", []).run()
 
 
@@ -64,6 +70,14 @@ def test_a_topic_in_an_erasure_is_written_as_it_was_before() -> None:
     assert config_of(made) == {MIN_LAG: "60000", "segment.ms": "9"}
     assert len(made.notes) == 2
     assert all("before Erasure data/ann changed it" in note for note in made.notes)
+
+
+def test_a_held_topic_is_written_with_its_own_policy() -> None:
+    status = {"topics": [{"name": "orders", "topicId": "id-1", "cleanupPolicy": "compact", "overridden": True}]}
+    hold = {"kind": "RetentionHold", "metadata": {"namespace": "data", "name": "case"}, "spec": {}, "status": status}
+    made = imported({"cleanup.policy": ""}, holds=[hold])
+    assert config_of(made) == {"cleanup.policy": "compact"}
+    assert "before RetentionHold data/case changed it" in made.notes[0]
 
 
 def test_lowered_settings_that_no_erasure_remembers_are_left_out() -> None:

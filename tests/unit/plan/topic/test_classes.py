@@ -139,7 +139,7 @@ def consumed(of: str, cap: str, **spec: Any) -> dict[str, Any]:
         ),
         (consumed("personal", "10d"), "Set 9d16h or less"),
         (consumed("standard", "14d", config={"retention.bytes": "1"}), "could delete unconsumed records"),
-        (consumed("standard", "14d", config={"cleanup.policy": "compact"}), "a class deletes records by their age"),
+        (consumed("standard", "14d", config={"cleanup.policy": "compact"}), "can't have untilConsumedBy"),
     ],
 )
 def test_a_cap_that_contradicts_the_class_gets_a_sentence(wrong: dict[str, Any], sentence: str) -> None:
@@ -205,7 +205,7 @@ def lowered(*, had: str, keep: str, consent: str | None, name: str = "standard")
 
 
 def test_a_class_consents_once_to_the_value_that_it_names() -> None:
-    week = {"retention.ms": str(7 * DAY)}
+    week = {"retention.ms": str(7 * DAY), "keep": "7d"}
     assert lowered(had="30d", keep="7d", consent="168h").spec.allow_shorter_retention == week
     assert lowered(had="30d", keep="7d", consent=None).spec.allow_shorter_retention == {}
     assert lowered(had="30d", keep="3d", consent="7d").spec.allow_shorter_retention == {}

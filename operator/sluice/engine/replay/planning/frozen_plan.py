@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
 
-from sluice.api.objects import ReplayJob
+from sluice.api.objects import ReplayJob, cluster_key
 from sluice.api.replay import Ordering
 from sluice.engine.replay.clusters import Kafkas
 from sluice.engine.replay.planning.continuation import rest_of, take_over
@@ -16,6 +16,7 @@ from sluice.engine.replay.planning.observation import known_snapshots, observe
 from sluice.engine.replay.planning.residency import boundary_of
 from sluice.engine.replay.planning.schemas import schemas_of
 from sluice.engine.runtime import conditions
+from sluice.engine.runtime.holds import own_settings_in
 from sluice.engine.runtime.reconciler import Context
 from sluice.journal.ledger import Ledger, LedgerEntry, LedgerState
 from sluice.plan.replay.planning.continuation import Done
@@ -80,7 +81,8 @@ async def _look(
     known, parts = await known_snapshots(kafkas, job, context.fence, now), parts_of(job)
 
     async def look(part: ReplayJob) -> Observed:
-        observation = await observe(kafkas, part, notes, now, known, len(parts))
+        own = own_settings_in(context.index, cluster_key(job.spec.cluster_ref, job.namespace))
+        observation = await observe(kafkas, part, notes, now, known, len(parts), own)
         observation = replace(
             observation, target_keep_ms=trimmed_after(observation.target.id, context.index.list("Topic"))
         )

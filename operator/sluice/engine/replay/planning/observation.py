@@ -38,6 +38,7 @@ from sluice.plan.replay.planning.range import refusal as range_refusal
 from sluice.plan.replay.planning.redrive import TargetTopic, origins
 from sluice.plan.replay.planning.selection import remembers_ids
 from sluice.plan.replay.planning.topics import dead_letter_topic
+from sluice.plan.settings.overrides import OwnSettings
 
 _TOPIC_RETRY: Final = 5.0
 _LIMIT: Final = "max.message.bytes"
@@ -53,11 +54,17 @@ async def known_snapshots(kafkas: Kafkas, job: ReplayJob, fence: Callable[[], No
 
 
 async def observe(
-    kafkas: Kafkas, job: ReplayJob, notes: Sequence[str], now: datetime, known: Snapshots, beside: int = 1
+    kafkas: Kafkas,
+    job: ReplayJob,
+    notes: Sequence[str],
+    now: datetime,
+    known: Snapshots,
+    beside: int = 1,
+    own: OwnSettings = lambda _, config: config,
 ) -> Observed:
     """Inputs for planning a job that reads one topic; ``known`` are the snapshots that ranges name.
 
-    ``beside``: the number of topics that are observed at the same time.
+    ``beside``: the number of topics that are observed at the same time. ``own`` gives a target's own settings.
 
     Raises:
         WaitingError: a topic doesn't exist (yet).
@@ -70,7 +77,7 @@ async def observe(
     topics = await _topics(admin, [*targets, *pointed, *([dead] if dead is not None else [])], None)
     there = {partition.id for partition in source.partitions}
     wanted = [TopicPartition(source.name, n) for n in wanted_partitions(job.spec, source) if n in there]
-    looking = asyncio.gather(*(_target(admin, topics[name], now) for name in targets))
+    looking = asyncio.gather(*(_target(admin, topics[name], now, own) for name in targets))
     target_checks = await looking
     target, *others = (one for one, _ in target_checks)
     unnoticed = [warning for _, warning in target_checks if warning] if job.spec.ordering is Ordering.REFUSE else []
@@ -131,10 +138,12 @@ async def _topics(admin: KafkaAdmin, names: Sequence[str], where: str | None) ->
     return descriptions
 
 
-async def _target(admin: KafkaAdmin, topic: TopicDescription, now: datetime) -> tuple[TargetTopic, str | None]:
+async def _target(
+    admin: KafkaAdmin, topic: TopicDescription, now: datetime, own: OwnSettings
+) -> tuple[TargetTopic, str | None]:
     """A topic that records go to, and a warning if it may have writers that weren't noticed."""
     configs = (await admin.describe_topic_configs({topic.name: TARGET_CONFIGS})).get(topic.name, {})
-    config = {key: value.value for key, value in configs.items() if value.value is not None}
+    config = {key: value.value for key, value in own(topic, configs).items() if value.value is not None}
     writers = await live_writers(admin, topic, now)
     return TargetTopic(topic, config, writers.live), writers.warning
 

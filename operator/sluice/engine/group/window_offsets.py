@@ -1,0 +1,47 @@
+"""Saves the offsets of a group that is about to be deleted, for the deletion windows of its topics."""
+
+from __future__ import annotations
+
+from sluice.api.objects import Cluster, key_of
+from sluice.engine.runtime.bulk import readable
+from sluice.engine.runtime.reconciler import Context
+from sluice.journal.internal_topic import keep_others_out
+from sluice.journal.ledger import TOPIC as LEDGER
+from sluice.journal.ledger import Ledger
+from sluice.journal.rewind_ledger import snapshot_record
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.plan.kafka_types import SHARE
+from sluice.plan.times import stamp
+from sluice.plan.window.offsets import last_snapshots
+from sluice.plan.window.opening import KIND
+from sluice.plan.window.windows import readable_ones
+
+
+async def save_for_windows(context: Context, cluster: Cluster, admin: KafkaAdmin, group: str) -> bool:
+    """Save the offsets where the windows will find them: the Topics may be deleted a moment earlier, or later.
+
+    Returns False if that is due and has to wait, because the group has members.
+
+    Raises:
+        KafkaError: the offsets can't be read or saved now.
+    """
+    index = context.index
+    statuses = (body.get("status") or {} for body in index.of_cluster(cluster.key, "Topic"))
+    if not index.of_cluster(cluster.key, KIND) and not any(
+        s.get("deletionWindow") or s.get("floors") for s in statuses
+    ):
+        return True
+    if (await admin.list_groups()).get(group, SHARE) == SHARE:
+        return True
+    positions = (await admin.each_group_offsets({group: None})).all()[group]
+    names = {place.topic for place in positions}
+    topics = [readable(context, key_of(body)) for body in index.claiming(cluster.key, "Topic", names)]
+    windows = readable_ones(index.claiming(cluster.key, KIND, names))
+    snapshots = last_snapshots(group, positions, filter(None, topics), windows, stamp(context.clock()))
+    if snapshots and not (await admin.each_group([group])).all()[group].empty:
+        return False
+    if snapshots and cluster.spec.external is None:
+        await keep_others_out(admin, (LEDGER,))
+    for namespace, snapshot in snapshots:
+        await Ledger(admin, context.fence).put(*snapshot_record(namespace, snapshot))
+    return True

@@ -1,0 +1,104 @@
+"""Settings that Sluice gives a topic for a while, and the topic's own settings beneath them.
+
+Whoever decides something by ``cleanup.policy``, ``retention.*`` or the compaction lags asks here. Kafka's values say
+only what Kafka does today.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, field
+from typing import Any, Final
+
+from sluice.api.former_setting import FormerSetting
+from sluice.api.objects import Key
+from sluice.api.reasons import Reason
+from sluice.api.topic import CLEANUP_POLICY, RETENTION_MS
+from sluice.plan.erasure.settings import LOWERED, lowered_topics
+from sluice.plan.hold.held_topics import FIND_HOLD, LOCKED, UNKNOWN_HOLD, held_topics
+from sluice.plan.kafka_types import ConfigValue, TopicDescription
+from sluice.plan.window.windows import Windows, is_open, own_retention
+
+Body = Mapping[str, Any]
+Config = Mapping[str, ConfigValue]
+OwnSettings = Callable[[TopicDescription, Config], Config]
+"""`Overrides.own` for one cluster."""
+
+
+@dataclass(frozen=True)
+class Override:
+    """The changes that one object has made to a topic's settings.
+
+    Attributes:
+        owner: the object; None if only Kafka shows that there is one.
+        former: the values that the topic gets back.
+        locked: prefixes of the keys whose changes wait for the override's end.
+        reason: of a Topic whose change waits.
+        why: the end of the sentence that says so.
+    """
+
+    owner: Key | None
+    former: Config = field(default_factory=dict)
+    locked: tuple[str, ...] = ()
+    reason: Reason = Reason.PROGRESSING
+    why: str = ""
+
+
+OF_UNKNOWN_HOLD: Final = Override(None, locked=LOCKED, reason=Reason.HELD, why=f"{UNKNOWN_HOLD}. {FIND_HOLD}")
+
+
+class Overrides:
+    """The overrides of all topics, by the bodies of all RetentionHolds, DeletedTopics and Erasures."""
+
+    def __init__(self, holds: Iterable[Body] = (), windows: Iterable[Body] = (), erasures: Iterable[Body] = ()) -> None:
+        self.holds, self.windows, self._lowered = held_topics(holds), Windows(windows), lowered_topics(erasures)
+
+    def of(self, cluster: Key, name: str, topic_id: str, config: Config) -> list[Override]:
+        """The overrides of a topic that has ``config`` in Kafka. Of two with the same key, the later one is beneath."""
+        overrides = []
+        # A hold shares no key with the others. It is first, so that a Topic names what lasts longest.
+        if (held := self.holds.find(cluster, name, topic_id)) is not None:
+            why = f"{held.by} keeps its records. Sluice applies the change when the topic's last hold ends"
+            former = {CLEANUP_POLICY: held.policy} if held.policy else {}
+            overrides.append(Override(held.by, former, LOCKED, Reason.HELD, why))
+        # The latest window is on top: it may have opened while consumers caught up after an earlier one.
+        for window in reversed(self.windows.of(cluster, name, topic_id)):
+            if window.spec.topic_id not in ("", topic_id):
+                continue
+            if is_open(window):
+                overrides.append(Override(window.key, _by_name(window.status.settings)))
+            elif (own := own_retention(window, config.get(RETENTION_MS))) is not None:
+                overrides.append(Override(window.key, _by_name([own])))
+        # An erasure is last: none begins in a window, but a window may open during one.
+        if (lowered := self._lowered.get(topic_id)) is not None:
+            why = f"{lowered.by} has Kafka compact the topic. Sluice applies the change afterwards"
+            overrides.append(Override(lowered.by, lowered.former, tuple(LOWERED), Reason.PROGRESSING, why))
+        return overrides
+
+    def own(self, cluster: Key, topic: TopicDescription, config: Config) -> dict[str, ConfigValue]:
+        """The own settings of a topic that has ``config`` in Kafka."""
+        return own_settings(config, self.of(cluster, topic.name, topic.id, config))
+
+
+def own_settings(config: Config, overrides: Iterable[Override]) -> dict[str, ConfigValue]:
+    """The settings of ``config`` that a topic has when all its overrides have ended.
+
+    A key that goes back to the cluster's default gets the present default, if that is known.
+    """
+    own = dict(config)
+    for override in overrides:
+        for key in override.former.keys() & own.keys():
+            former, default = override.former[key], own[key].default
+            value = former.value if former.overridden or default is None else default
+            own[key] = dataclasses.replace(own[key], value=value, overridden=former.overridden)
+    return own
+
+
+def keys_of(kind: str, overrides: Iterable[Override]) -> set[str]:
+    """The keys that objects of a kind will put back."""
+    return {key for one in overrides if one.owner is not None and one.owner.kind == kind for key in one.former}
+
+
+def _by_name(settings: Iterable[FormerSetting]) -> Config:
+    return {one.name: ConfigValue(one.value, one.overridden) for one in settings}

@@ -1,0 +1,79 @@
+"""The plan of a Topic under all that has a say about its settings: overrides, class, floors, a read-only cluster."""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Sequence
+
+from sluice.api.objects import Cluster, Topic
+from sluice.api.reasons import Reason
+from sluice.api.topic import RETENTION_MS, TopicSpec
+from sluice.plan.kafka_types import Broker, ConfigValue
+from sluice.plan.problem import Problem
+from sluice.plan.read_only import is_read_only, topic_withheld
+from sluice.plan.settings.overrides import Override, own_settings
+from sluice.plan.topic.changes import ObservedTopic, TopicPlan, kafka_name, plan_topic
+from sluice.plan.topic.classes import class_of, ends_compaction, with_repairs
+from sluice.plan.topic.config import config_changes
+from sluice.plan.topic.retention_change import RetentionChange
+from sluice.plan.window.floors import explain_floors, within_floors
+from sluice.plan.window.windows import promised_ms
+
+
+def plan_with_constraints(
+    topic: Topic,
+    declared: TopicSpec,
+    cluster: Cluster,
+    in_kafka: ObservedTopic,
+    overrides: Sequence[Override],
+    brokers: Sequence[Broker],
+    *,
+    resizes: bool,
+) -> TopicPlan:
+    """Plan a Topic whose spec has the settings of its class; ``declared`` is the spec as its user wrote it."""
+    name, of = kafka_name(topic), class_of(topic.spec, cluster.spec)
+    # Changes are judged against the topic's own settings, so an override takes no guard away.
+    locked = tuple(prefix for one in overrides for prefix in one.locked)
+    observed = dataclasses.replace(in_kafka, config=own_settings(in_kafka.config, overrides), locked=locked)
+    if (why := ends_compaction(name, declared, topic.status.retention, observed.config)) is not None:
+        return TopicPlan(problem=Problem(Reason.INVALID_SPEC, why))
+    observed = _while_catching_up(topic, observed, in_kafka, has_ceiling=of is not None and of.at_most is not None)
+    # A class adds cuts, and consents. Floors come after it, since they cancel consents.
+    change = RetentionChange.of(topic, of)
+    observed = change.observed(observed)
+    spec = within_floors(change.spec, topic.status.floors)
+    plan = plan_topic(name, spec, topic.status.config_keys, observed, brokers, resizes=resizes)
+    plan = with_repairs(plan, topic.status.retention, observed)
+    # The first problem is the one that is reported: one that the user has to solve comes before one that passes.
+    plan = _explain_overrides(name, explain_floors(topic, plan), overrides)
+    return change.explained(topic_withheld(plan, observed) if is_read_only(cluster) else plan, observed)
+
+
+def _while_catching_up(
+    topic: Topic, observed: ObservedTopic, in_kafka: ObservedTopic, *, has_ceiling: bool
+) -> ObservedTopic:
+    """A restored topic keeps its longer ``retention.ms`` while its Topic asks for its own, or for one in between.
+
+    Its window sets that one at the end. Any other value, and a ceiling, end the longer one now, which may need consent.
+    """
+    own, longer = observed.config.get(RETENTION_MS), in_kafka.config.get(RETENTION_MS)
+    if own is None or longer is None or own == longer:
+        return observed
+    asked = topic.spec.config.get(RETENTION_MS, "").strip()
+    lowest = max(int(own.value or 0) + 1, promised_ms(topic))
+    if asked.isdecimal() and lowest <= int(asked) <= int(longer.value or 0):
+        own = ConfigValue(asked, overridden=True)
+    if has_ceiling or RETENTION_MS in config_changes(topic.spec, topic.status.config_keys, {RETENTION_MS: own}):
+        own = longer
+    return dataclasses.replace(observed, config={**observed.config, RETENTION_MS: own})
+
+
+def _explain_overrides(name: str, plan: TopicPlan, overrides: Sequence[Override]) -> TopicPlan:
+    """The plan with a problem that names the keys that wait. A hold that nobody knows of is named in any case."""
+    for one in overrides:
+        is_due = plan.problem is None and any(key.startswith(one.locked) for key in plan.deferred)
+        if is_due or (one.owner is None and any(key.startswith(one.locked) for key in plan.refused)):
+            keys = ", ".join(sorted(plan.deferred or plan.refused))
+            message = f"{keys} of topic {name} can't be changed, because {one.why}"
+            return dataclasses.replace(plan, problem=Problem(one.reason, message, waiting=True), shorter=None)
+    return plan

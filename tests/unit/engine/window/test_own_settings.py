@@ -1,0 +1,136 @@
+"""Guards decide by a topic's own settings: the same with a hold, a window or a restore as without."""
+
+from __future__ import annotations
+
+import itertools
+from typing import Any
+
+import pytest
+
+from sluice.api.objects import Key
+from sluice.engine.cluster.dynamic_config import configure
+from sluice.engine.runtime.holds import all_overrides
+from sluice.engine.runtime.reconciler import Outcome
+from sluice.plan.window.keeping import KEYS
+from tests.unit.engine.kafka_fakes import CLUSTER, refusal
+from tests.unit.engine.window.test_beside_others import hold, release
+from tests.unit.engine.window.window_fakes import DAY, OWN, Shop
+
+POLICY, TIME = "cleanup.policy", "retention.ms"
+WEEK = str(7 * DAY)
+OVERRIDES = ["hold", "window", "hold and window", "restore", "restore and window"]
+
+
+async def override(shop: Shop, key: Key, how: str) -> None:
+    if "hold" in how:
+        hold(shop)
+        await shop.run()
+    if how != "hold":
+        shop.delete(key)
+        await shop.run()
+    if "restore" in how:
+        await shop.run(days=3)
+        shop.restore(*shop.windows())
+        await shop.run()
+    if how == "restore and window":
+        shop.delete(key)
+        await shop.run()
+
+
+@pytest.mark.parametrize("how", OVERRIDES)
+@pytest.mark.parametrize("config", [{}, {POLICY: "compact,delete", TIME: str(DAY)}], ids=["defaults", "set"])
+async def test_the_own_settings_are_those_from_before(shop: Shop, config: dict[str, str], how: str) -> None:
+    key = await shop.in_use(None, deletionWindow="30d", config=config)
+    before = (await shop.kafka.describe_topic_configs({"orders": KEYS}))["orders"]
+    await override(shop, key, how)
+    now = (await shop.kafka.describe_topic_configs({"orders": KEYS}))["orders"]
+    assert now != before
+    assert all_overrides(shop.context.index).own(CLUSTER, shop.kafka.topics["orders"], now) == before
+
+
+async def default_of(shop: Shop, days: int) -> list[str]:
+    """Ask for another default retention; the problems with it."""
+    spec = {**OWN, "allowedNamespaces": ["ns", "other"], "config": {"log.retention.ms": str(days * DAY)}}
+    shop.put("MessagingCluster", CLUSTER.name, spec, namespace=CLUSTER.namespace)
+    cluster: Any = shop.context.index.resource(CLUSTER)
+    return [one.message for one in (await configure(shop.context, cluster, shop.kafka, 3)).problems]  # type: ignore[arg-type]
+
+
+@pytest.mark.parametrize("how", OVERRIDES)
+async def test_a_shorter_default_names_the_topic_and_stays_as_it_is_today(shop: Shop, how: str) -> None:
+    await override(shop, await shop.in_use(None, deletionWindow="30d"), how)
+    assert await default_of(shop, 90) == []
+    (problem,) = await default_of(shop, 30)
+    assert "Topics that use the default and have records: orders" in problem
+    assert shop.kafka.defaults["log.retention.ms"] == str(90 * DAY)
+
+
+STATES = [{POLICY: policy} | time for policy in ("delete", "compact", "compact,delete") for time in ({}, {TIME: "-1"})]
+
+
+async def changed(before: Any, after: Any, consent: Any, *, held: bool) -> tuple[dict[str, str], bool]:
+    """The settings after a change, and whether the Topic is ready."""
+    shop = Shop()
+    key = await shop.in_use(None, config=before)
+    case = hold(shop) if held else None
+    await shop.run()
+    shop.topic(None, config=after, allowShorterRetention=consent)
+    await shop.run()
+    if case is not None:
+        release(shop, case)
+        await shop.run(topics=False)  # the Topic may be paused
+        between = shop.kafka.configs["orders"]
+        if "delete" in between[POLICY] and before.get(TIME) == "-1" and between.get(TIME) != "-1":
+            assert (TIME in consent, "delete" in after[POLICY] or POLICY not in consent) == (True, True)
+        await shop.run()
+    await shop.run()  # with a new policy, a time that was refused may be harmless
+    return shop.kafka.configs["orders"], shop.results[key] == Outcome()
+
+
+@pytest.mark.parametrize("keys", [(), (POLICY,), (TIME,), (POLICY, TIME)], ids=str)
+async def test_a_change_ends_the_same_with_a_hold_and_loses_nothing_more_on_its_way(keys: tuple[str, ...]) -> None:
+    for before, after in itertools.permutations(STATES, 2):
+        consent = {key: after.get(key, WEEK) for key in keys}
+        with_hold = await changed(before, after, consent, held=True)
+        assert with_hold == await changed(before, after, consent, held=False), (before, after)
+
+
+async def test_a_hold_opens_no_way_below_a_floor(shop: Shop) -> None:
+    key = await shop.in_use("payments")
+    case = hold(shop)
+    await shop.run()
+    shop.topic(None, config={POLICY: "compact"}, allowShorterRetention={POLICY: "compact", TIME: WEEK})
+    await shop.run()
+    release(shop, case)
+    await shop.run()
+    assert (shop.days(), shop.kafka.configs["orders"][POLICY]) == (400, "delete")
+    assert shop.condition(key) == ("False", "BelowFloor")
+
+
+async def test_a_hold_that_kafka_hides_its_topic_from_says_so_and_forgets_nothing(shop: Shop) -> None:
+    await shop.in_use(None, config={POLICY: "compact"})
+    case = hold(shop)
+    await shop.run()
+    shop.kafka.refused["orders"] = hidden = refusal("TOPIC_AUTHORIZATION_FAILED")
+    await shop.run(topics=False)
+    assert (shop.results[case], [reason for _, reason, _ in shop.events if reason == "HoldBroken"]) == (hidden, [])
+    release(shop, case)
+    await shop.run(topics=False)
+    assert shop.results[case] is hidden
+    del shop.kafka.refused["orders"]
+    await shop.run(topics=False)
+    assert (shop.kafka.configs["orders"][POLICY], shop.condition(case)) == ("compact", ("True", "Released"))
+
+
+async def test_a_held_topic_whose_namespace_goes_is_deleted_after_its_hold(shop: Shop) -> None:
+    key = await shop.in_use(None)
+    case = hold(shop)
+    await shop.run()
+    shop.kube.objects[Key("Namespace", "", "ns")]["metadata"]["deletionTimestamp"] = "2026-11-24T00:00:00Z"
+    shop.delete(key)
+    await shop.run()
+    await shop.run(days=60)
+    assert (key in shop.kube.objects, shop.kafka.deleted) == (False, [])
+    release(shop, case)
+    await shop.run()
+    assert (shop.kafka.deleted, shop.kafka.acls) == (["orders"], set())
