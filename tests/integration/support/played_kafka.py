@@ -117,6 +117,9 @@ class PlayedKafka:
     async def describe_broker_defaults(self) -> dict[str, ConfigValue]:
         return dict(self.defaults)
 
+    async def describe_broker_configs(self, brokers: Iterable[int]) -> dict[int, dict[str, ConfigValue]]:
+        return {broker: dict(self.defaults) for broker in brokers}
+
     async def alter_broker_configs(self, changes: dict[str, str | None], *, broker: int | None = None) -> None:
         if bad := self.refuses & changes.keys():
             raise KafkaRefusedError(Reason.KAFKA_REFUSED, f"all brokers: invalid value for {sorted(bad)[0]}")

@@ -303,8 +303,10 @@ class Workers:
             if condition["type"] == "Ready":
                 labels = (key.kind, key.namespace, key.name, condition["reason"])
                 metrics.replace(key, metrics.object_ready, {labels: float(condition["status"] == "True")})
-        failing = filter(status.is_failing, conditions)
-        series = {(key.kind, key.namespace, key.name, one["type"], one["status"], one["reason"]): 1 for one in failing}
+        series: dict[tuple[str, ...], float] = {
+            (key.kind, key.namespace, key.name, one["type"], one["status"], one["reason"]): 1
+            for one in filter(status.is_failing, conditions)
+        }
         metrics.replace(key, metrics.condition_failing, series)
 
     async def _tell(self, key: Key, reason: Reason, message: str, *, stalled: bool) -> None:
