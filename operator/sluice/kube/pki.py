@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ipaddress
+import re
 from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -23,6 +24,7 @@ _BACKDATED: Final = timedelta(minutes=10)
 """Clocks of nodes may be behind ours."""
 _LONGEST_CURVE_KEY: Final = 500
 """Characters of PEM. Only longer keys are cached: thousands of Users' keys would push them out."""
+_CERTIFICATE: Final = re.compile(r"-----BEGIN ((?:TRUSTED |X509 )?CERTIFICATE)-----[^-]*-----END \1-----")
 
 _Signer = ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey
 
@@ -140,6 +142,27 @@ def certificates_in(pem: str) -> list[str]:
         return [_pem(certificate) for certificate in x509.load_pem_x509_certificates(pem.encode())]
     except ValueError:
         return []
+
+
+def first_in(pem: str) -> str:
+    """The first of `certificates_in`; empty if there is none."""
+    return next(iter(certificates_in(pem)), "")
+
+
+def only_certificates(pem: str) -> str:
+    """The certificates of somebody else's file, as they are, and nothing else: it may have a private key too."""
+    return "".join(f"{block[0]}\n" for block in _CERTIFICATE.finditer(pem))
+
+
+def lowest_in(pem: str) -> dict[str, str]:
+    """The first certificate of a text, and those that aren't the issuer of another one there, with their subjects."""
+    found = {one: x509.load_pem_x509_certificate(one.encode()) for one in certificates_in(pem)}
+    above = {one.issuer for one in found.values() if one.issuer != one.subject}
+    return {
+        text: one.subject.rfc4514_string()
+        for place, (text, one) in enumerate(found.items())
+        if place == 0 or one.subject not in above
+    }
 
 
 def pair_in(keystore_pem: str) -> KeyPair | None:

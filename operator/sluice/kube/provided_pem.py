@@ -84,6 +84,12 @@ def issuers_of(pem: str, known_pem: str) -> Sequence[str]:
     return [one.public_bytes(serialization.Encoding.PEM).decode() for one in path[1:]]
 
 
+def with_issuers(pem: str, known_pem: str) -> str:
+    """The certificates of a text, and then the known CAs above them: OpenSSL trusts an intermediate only with them."""
+    given = pki.certificates_in(pem)
+    return "".join(dict.fromkeys([*given, *(issuer for one in given for issuer in issuers_of(one, known_pem))]))
+
+
 @lru_cache(maxsize=256)
 def _provided(key: tuple[str, str], files: tuple[tuple[str, str], ...]) -> Provided:
     """Cached, because the check of an RSA key holds up the event loop, and files are read in every reconciliation."""

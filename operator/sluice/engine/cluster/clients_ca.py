@@ -10,13 +10,13 @@ from typing import Final
 from sluice.api.objects import key_of
 from sluice.api.reasons import Reason
 from sluice.engine.cluster.objects import ClusterObjects
-from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.reconciler import Context
 from sluice.kube import pki
 from sluice.kube.pki import KeyPair
 from sluice.manifests import names
 from sluice.manifests.metadata import decode, encode
 from sluice.plan.certificates import Issuer, KeysInUse, issuer_of_clients
+from sluice.plan.text import named
 
 _FORMER: Final = "former"
 
@@ -47,12 +47,10 @@ class ClientsIssuer:
     async def hand_over(self, wanted: KeyPair, in_use: Sequence[KeysInUse]) -> str:
         """Have Users' certificates signed by ``wanted`` as soon as the nodes trust it, which run with ``in_use``.
 
-        Returns the authorities that nodes are to trust in clients (PEM).
-
-        Raises:
-            UserError: it can't sign.
+        Returns the authorities that nodes are to trust in clients (PEM). The CAs above ``wanted`` aren't among them:
+        anybody with a certificate of the company's root could log in, also under a super user's name.
         """
-        given = pki.certificates_in(wanted.cert_pem) if wanted == self.pair else self._tried(wanted)
+        given = list(pki.lowest_in(wanted.cert_pem))
         issuer = issuer_of_clients(given[0], self._present, in_use, self._context.clock())
         if self._pruning:
             ends = {one: min(end, pki.end_of(one) or end) for one, end in issuer.former.items()}
@@ -63,7 +61,7 @@ class ClientsIssuer:
             if signing != self.pair:
                 self._tell(issuer)
         others = {issuer.authority or given[0], *issuer.former}.difference(given)
-        return "\n".join([wanted.cert_pem, *sorted(others)])
+        return "\n".join(["".join(given), *sorted(others)])
 
     def _read(self) -> Issuer | None:
         body = self._objects.get("Secret", self._name)
@@ -81,21 +79,6 @@ class ClientsIssuer:
             return None  # as if it were gone: what nodes trust tells the same
         self.pair = pair
         return Issuer(given[0], former)
-
-    def _tried(self, wanted: KeyPair) -> list[str]:
-        """Certificates of an authority that can sign: nothing is begun with another."""
-        name = names.clients_ca_secret(self._objects.cluster.name)
-        try:
-            pki.issue(wanted, names.OPERATOR_PRINCIPAL, (), self._context.clock())
-        except pki.AuthorityError as error:
-            raise UserError(
-                Reason.IDENTITY_MISMATCH, f"Secret {name}: {error}. Restore ca.crt and ca.key, or replace both"
-            ) from error
-        if not (given := pki.certificates_in(wanted.cert_pem)):
-            raise UserError(
-                Reason.IDENTITY_MISMATCH, f"Secret {name}: ca.crt must contain certificates only: correct it"
-            )
-        return given
 
     async def _record(self, issuer: Issuer, signing: KeyPair) -> None:
         data = {"ca.crt": signing.cert_pem, "ca.key": signing.key_pem}
@@ -121,3 +104,13 @@ class ClientsIssuer:
                 f"{self._name}"
             )
             self._context.events.publish(cluster, "Normal", Reason.AUTHORITY_REPLACED, message)
+
+
+def further_authorities(secret: str, wanted: KeyPair) -> list[str]:
+    """A sentence on the CAs that brokers trust only because they follow the one that signs."""
+    if not (subjects := list(pki.lowest_in(wanted.cert_pem).values())[1:]):
+        return []
+    return [
+        f"brokers also accept certificates of {named('CA', subjects)}, even with the name of a super user: remove them"
+        f" from ca.crt of Secret {secret}, unless you need that"
+    ]

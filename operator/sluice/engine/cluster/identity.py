@@ -7,15 +7,18 @@ import uuid
 from collections.abc import Collection, Mapping, Sequence
 from datetime import datetime
 
+from sluice.api.certificates import Subject
 from sluice.api.objects import Cluster
 from sluice.api.reasons import Reason
 from sluice.engine.cluster.certificates_in_use import running_keys
-from sluice.engine.cluster.clients_ca import ClientsIssuer
+from sluice.engine.cluster.clients_ca import ClientsIssuer, further_authorities
+from sluice.engine.cluster.keys.authority import KeySecret
 from sluice.engine.cluster.objects import ClusterObjects, record
 from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.reconciler import Context
 from sluice.kube import pki
 from sluice.kube.pki import KeyPair
+from sluice.kube.provided_pem import with_issuers
 from sluice.manifests import labels, names
 from sluice.manifests.metadata import decode
 from sluice.manifests.node import Node
@@ -123,7 +126,9 @@ class Keys:
         self.cluster_ca = KeyPair("", "")
         self.clients_ca = KeyPair("", "")
         self.trusted_pem = ""
-        """Authorities that nodes, operator and clients trust in certificates of nodes and operator."""
+        """Authorities that nodes trust in certificates of nodes and operator: those that sign, and none above them."""
+        self.notes: list[str] = []
+        """Sentences on authorities that somebody has put into their Secrets."""
         self.trusted_clients_pem = ""
         """Authorities that nodes trust in certificates of clients."""
         self._trust = Trust()
@@ -142,16 +147,24 @@ class Keys:
         self.cluster_ca = await self._authority(names.cluster_ca_secret(name), f"{name} cluster CA")
         issuer = ClientsIssuer(self._context, self._objects)
         self.clients_ca = await self._authority(names.clients_ca_secret(name), f"{name} clients CA", issuer.pair)
+        self._decide_trust()
+        trusted = {ca for one in self._running.values() for ca in one.among_peers.trusts}
+        known_to_all = self._trust.settled and pki.first_in(self.cluster_ca.cert_pem) in trusted
+        self._check(names.cluster_ca_secret(name), Subject.CA, trusted, known=known_to_all)
+        signs = [pki.first_in(issuer.pair.cert_pem)] if issuer.pair else []
+        self._check(names.clients_ca_secret(name), Subject.CLIENTS_CA, signs, known=self.clients_ca == issuer.pair)
+        self.notes += further_authorities(names.clients_ca_secret(name), self.clients_ca)
         clients_in_use = [one.among_clients for one in self._running.values()]
         self.trusted_clients_pem = await issuer.hand_over(self.clients_ca, clients_in_use)
-        self._decide_trust()
-        await self._objects.ensure(self._objects.owned_secret(names.ca_cert_secret(name), {"ca.crt": self.trusted_pem}))
+        before = decode(self._objects.get("Secret", names.ca_cert_secret(name))).get("ca.crt", "")
+        published = with_issuers("\n".join([self.cluster_ca.cert_pem, *self._trust.former]), before)
+        await self._objects.ensure(self._objects.owned_secret(names.ca_cert_secret(name), {"ca.crt": published}))
         held = decode(self._objects.get("Secret", names.operator_secret(name)))
         # (Whoever deleted it together with the authority hasn't locked the operator out: nodes accept each other's.)
         known = [KeyPair(held.get("tls.crt", ""), held.get("tls.key", ""))]
         known += [one.pair for one in self._running.values()]
         pair = self._leaf(names.operator_secret(name), known, names.OPERATOR_PRINCIPAL, frozenset())
-        data = {"tls.crt": pair.cert_pem, "tls.key": pair.key_pem, "ca.crt": self.trusted_pem}
+        data = {"tls.crt": pair.cert_pem, "tls.key": pair.key_pem, "ca.crt": published}
         await self._objects.ensure(self._objects.owned_secret(names.operator_secret(name), data))
         if data != held:
             self._context.clusters.changed(self._cluster.key)
@@ -166,14 +179,17 @@ class Keys:
         """Expiry of the certificate that each node runs with, by the node's name."""
         return {name: one.among_peers.not_after for name, one in self._running.items()}
 
+    def _check(self, name: str, subject: Subject, in_force: Collection[str], *, known: bool) -> None:
+        """Begin nothing with a CA that is refused. One that is ``known`` is reported only when it is to sign."""
+        secret = KeySecret(self._objects, name, subject)
+        if (error := secret.refusal(in_force, self._context.clock())) is not None and not known:
+            raise error
+        self.notes += secret.warnings
+
     def _decide_trust(self) -> None:
-        self.trusted_pem, now = self.cluster_ca.cert_pem, self._context.clock()
-        if not (present := pki.certificates_in(self.cluster_ca.cert_pem)):
-            return  # said when it is to sign
-        self._trust = certificates.trust(present[0], (one.among_peers for one in self._running.values()), now)
-        self.trusted_pem = "\n".join([self.trusted_pem, *(one for one in self._trust.former if one not in present)])
-        if not self._trust.settled:
-            self._issue(names.OPERATOR_PRINCIPAL, frozenset())  # nothing is begun with one that can't sign
+        present, peers = pki.first_in(self.cluster_ca.cert_pem), (one.among_peers for one in self._running.values())
+        self._trust = certificates.trust(present, peers, self._context.clock())
+        self.trusted_pem = "\n".join([present, *self._trust.former])
 
     async def ensure_nodes(
         self, nodes: Sequence[Node], hosts: Mapping[int, frozenset[str]], kept: Collection[int]

@@ -14,6 +14,7 @@ from sluice.engine.cluster.failover.lost_machines import recover
 from sluice.engine.cluster.kafka import RunningKafka
 from sluice.engine.cluster.keys.listener_files import ShakeHands
 from sluice.engine.cluster.keys.reload import load_keys
+from sluice.engine.cluster.keys.untrusted_brokers import UntrustedBrokers
 from sluice.engine.cluster.list_order import as_running
 from sluice.engine.cluster.nodes import delete_unused_files
 from sluice.engine.cluster.objects import ClusterObjects
@@ -57,6 +58,7 @@ class ClusterReconciler:
         self._context = context
         self._probing = probing
         self._shake = shake
+        self._untrusted = UntrustedBrokers(shake)
         self._data = ClusterData(context)
         self._kafka = RunningKafka(context, probing)
         self._watches = UpgradeWatches(context, read)
@@ -112,6 +114,7 @@ class ClusterReconciler:
     async def _forget(self, key: Key) -> None:
         self._probing.forget(key)
         self._kafka.forget(key)
+        self._untrusted.forget(key)
         self._watches.forget(key)
         self._token_keys.forget(key)
         self._leaderships.unknown(key)
@@ -163,6 +166,7 @@ class ClusterReconciler:
 
         await self._act(cluster, objects, seen, decided)
         undone = [*refused, *await recover(self._context, cluster, objects, seen, kafka), *token_keys.problems]
+        undone += await self._untrusted.find(objects, unreachable=bool(kafka.unreachable))
         replicas = await self._reassignments.advance(cluster, objects, seen, kafka, decided)
         astray = await self._leaderships.advance(cluster, readiness(objects, seen.desired.nodes), decided, kafka)
 

@@ -28,6 +28,7 @@ from sluice.engine.runtime.strimzi_login import with_strimzi_login
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kube.client import Kube
+from sluice.kube.pki import only_certificates
 from sluice.plan.ownership import allows_namespace
 from sluice.plan.read_only import is_read_only
 
@@ -261,7 +262,7 @@ class Clusters:
         servers = tuple(external.bootstrap_servers)
         ca = cert = key = mechanism = username = password = None
         if external.tls is not None and (trust := external.tls.ca_secret_ref) is not None:
-            ca = (await self._secret(cluster, trust.name, trust.key))[trust.key]
+            ca = trusted_in(cluster, trust.name, (await self._secret(cluster, trust.name, trust.key))[trust.key])
         if (login := external.authentication) is not None:
             if external.tls is None and login.type in _NEED_TLS:
                 # (The schema refuses it too, but may not always have done so.)
@@ -302,3 +303,14 @@ class Clusters:
                 Reason.CLUSTER_NOT_READY,
                 f"Secret {name} of MessagingCluster {cluster.namespace}/{cluster.name} has a value that isn't text",
             ) from error
+
+
+def trusted_in(cluster: Cluster, secret: str, text: str) -> str:
+    """The certificates in a file of CAs. Clients in other namespaces get them, so a private key beside them is dropped.
+
+    Raises:
+        ClusterNotReadyError: it has none.
+    """
+    if not (certificates := only_certificates(text)):
+        raise ClusterNotReadyError(cluster.namespace, cluster.name, f"Secret {secret} has no CA certificate in PEM")
+    return certificates

@@ -18,6 +18,7 @@ from sluice.api.objects import Cluster, User
 from sluice.api.reasons import Reason
 from sluice.api.user import AuthenticationType
 from sluice.engine.runtime.errors import ClusterNotReadyError, UserError, WaitingError
+from sluice.engine.runtime.kafka_clients import trusted_in
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.settings import with_port
 from sluice.kube.compare import differs
@@ -226,7 +227,8 @@ async def _where(context: Context, cluster: Cluster, user: User, secret: Held) -
     if external is not None:
         ca_pem = None
         if external.tls is not None and (trusted := external.tls.ca_secret_ref) is not None:
-            ca_pem = (await _cluster_secret(context, cluster, trusted.name, trusted.key))[trusted.key]
+            files = await _cluster_secret(context, cluster, trusted.name, trusted.key)
+            ca_pem = trusted_in(cluster, trusted.name, files[trusted.key])
         addresses = ",".join(map(with_port, external.bootstrap_servers))
         return ClientAccess(name, addresses, tls=external.tls is not None, ca_pem=ca_pem)
     listener = user.spec.listener or listener_for(cluster, user.spec.authentication, secret.listener_in(cluster))

@@ -89,7 +89,7 @@ class Reloading:
         """One look, then reloads and one restart at most. True if all is done."""
         objects = ClusterObjects(cast(Any, self.api), self.cluster)
         await objects.load()
-        keys = node_keys(self.context, objects, Identity("id", {}, {}, "", "4.4.0", "4.4.0"), self._shake_hands)
+        keys = node_keys(self.context, objects, Identity("id", {}, {}, "", "4.4.0", "4.4.0"), self.shake_hands)
         await keys.ensure_authorities()
         wanted = await keys.tls_secrets(self.nodes, {}, [])
         hosts = frozenset({"demo"})
@@ -143,7 +143,7 @@ class Reloading:
         data = self.api.secret(secret) | {key.replace("_", "."): value for key, value in values.items()}
         self.api.objects[Key("Secret", "ns", secret)]["data"] = encode({k: v for k, v in data.items() if v is not None})
 
-    async def _shake_hands(self, host: str, port: int, cert_pem: str, key_pem: str) -> Handshake:
+    async def shake_hands(self, host: str, port: int, cert_pem: str, key_pem: str) -> Handshake:
         files, (keystore, truststore) = self.loaded[int(host.split("-")[2])], _PORTS[port]
         accepted = self.accepts(files[truststore], key_pem + cert_pem)
         return Handshake(pki.certificates_in(files[keystore])[0], "" if accepted else "unknown CA")

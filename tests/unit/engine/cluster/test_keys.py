@@ -40,11 +40,9 @@ async def test_nodes_get_to_another_authority_one_by_one_and_none_is_ever_a_stra
     assert rig.api.secret("demo-ca-cert")["ca.crt"] == authority
 
 
-async def test_who_wants_to_give_clients_time_has_both_trusted_first(rig: Rig) -> None:
+async def test_who_wants_to_give_clients_time_gives_them_both_first(rig: Rig) -> None:
     former, new = rig.api.secret("demo-cluster-ca"), pki.make_authority("another", NOW)
     rig.replace(KeyPair(former["ca.crt"] + new.cert_pem, former["ca.key"]))
-    for _ in range(3):
-        assert await rig.restart_one()
     assert not await rig.restart_one(), "nothing goes on by itself"
     assert rig.api.secret("demo-ca-cert")["ca.crt"] == former["ca.crt"] + new.cert_pem
     rig.replace(KeyPair(new.cert_pem + former["ca.crt"], new.key_pem))

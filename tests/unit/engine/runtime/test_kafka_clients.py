@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+from datetime import UTC, datetime
 from typing import Any
 
 import pytest
@@ -13,6 +14,7 @@ from sluice.engine.runtime.errors import ClusterNotFoundError, ClusterNotReadyEr
 from sluice.engine.runtime.index import Index
 from sluice.engine.runtime.kafka_clients import Clusters
 from sluice.kafka.settings import ConnectionSettings
+from sluice.kube.pki import make_authority
 from sluice.plan.kafka_types import ClusterDescription
 
 KEY = Key("MessagingCluster", "kafka", "demo")
@@ -124,7 +126,8 @@ async def test_a_client_in_use_turns_read_only_though_the_same_edit_names_a_miss
 
 async def test_an_external_cluster_is_reached_as_its_spec_says() -> None:
     rig = Rig()
-    rig.secrets = {"login": {"username": "me", "password": "hunter2\n"}, "trust": {"pem": "ca"}}
+    ca = make_authority("company", datetime.now(UTC))
+    rig.secrets = {"login": {"username": "me", "password": "hunter2\n"}, "trust": {"pem": ca.key_pem + ca.cert_pem}}
     external = {
         "bootstrapServers": ["k:9092"],
         "tls": {"caSecretRef": {"name": "trust", "key": "pem"}},
@@ -134,7 +137,7 @@ async def test_an_external_cluster_is_reached_as_its_spec_says() -> None:
     await rig.clusters.connect(REF, "kafka")
     settings = rig.made[0].settings
     assert (settings.sasl_mechanism, settings.username, settings.password) == ("SCRAM-SHA-512", "me", "hunter2")
-    assert settings.ca_pem == "ca"
+    assert settings.ca_pem == ca.cert_pem
     assert "hunter2" not in repr(settings)
 
 

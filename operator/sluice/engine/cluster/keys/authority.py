@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import hashlib
 import secrets
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from datetime import datetime, timedelta
 from typing import Final
 
 from sluice.api.certificates import NOUNS, KeyStatus, Subject
 from sluice.api.reasons import Reason
+from sluice.engine.cluster.keys.authority_checks import authority_defect, chain_in
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.reconciler import Context
@@ -29,6 +31,8 @@ _FIELDS: Final = {
 }
 SOURCE: Final = "source"
 """The Secret from which a CA was copied. It tells a copy from a CA that somebody has put there."""
+COPIED: Final = "source-digest"
+"""Digest of the key that was copied. It tells the copy from a CA that somebody has put over it."""
 _LONGEST_NAME: Final = 64
 
 
@@ -41,6 +45,9 @@ class KeySecret:
         self.subject = subject
         self.before = status_before(subject, objects.cluster.annotations, objects.cluster.status.keys)
         """The subject's status before this look."""
+        self.warnings: list[str] = []
+        """Sentences on a CA that signs though it has a defect."""
+        self._outdated = False
 
     @property
     def exists(self) -> bool:
@@ -66,8 +73,54 @@ class KeySecret:
     @property
     def has_own_name(self) -> bool:
         """Whether its CA is named as those that Sluice creates."""
-        facts, own = pki.inspect(self.pair, self.pair.cert_pem), _common_name(self._objects.cluster.name, self.subject)
-        return facts is not None and facts.common_name.startswith(own)
+        return self._is_own(self.pair.cert_pem)
+
+    @property
+    def is_copy(self) -> bool:
+        """Whether its CA was checked and copied from a source in ``spec.keys``."""
+        return self.data.get(COPIED) == key_digest(self.pair.key_pem)
+
+    def _is_own(self, pem: str) -> bool:
+        subject = next(iter(pki.lowest_in(pem).values()), "")
+        return subject.startswith(f"CN={_common_name(self._objects.cluster.name, self.subject)}")
+
+    def refusal(self, in_force: Collection[str], now: datetime) -> UserError | None:
+        """The error for a CA that must not take over from those that sign now, whoever has put it into the Secret.
+
+        A CA with a defect gets a warning instead if it signs already, or if there is no other.
+        """
+        if (why := why_unusable(self.pair, now)) is not None:
+            return unusable(self.name, why)
+        if self.has_own_name or self.is_copy:
+            return None
+        chain = chain_in(self._objects, self.name, now)
+        defect = authority_defect(self._objects, self.subject, chain, now) if chain else None
+        why = defect.message if defect else None if chain else "ca.key or ca.crt is malformed. Provide them again"
+        if why is not None and in_force and pki.first_in(self.pair.cert_pem) not in in_force:
+            return UserError(Reason.CERTIFICATE_REFUSED, f"Secret {self.name}: {why}")
+        self.warnings = [f"the CA in Secret {self.name} signs, but {why}"] if why else []
+        return None
+
+    def outdated(self, in_force: Collection[str]) -> UserError | None:
+        """The error for a CA that Sluice has replaced, and that came back from a backup or from Git."""
+        if self.why_kept is not None or (created := pki.start_of(self.pair.cert_pem)) is None:
+            return None
+        history, successor = self.history, pki.first_in(self.data.get("next.crt", ""))
+        later = [pki.start_of(one) for one in in_force if self._is_own(one)]
+        if history.number < (self.before.rotations or 0):
+            later.append(self.before.since)
+        elif history.latest and not successor:  # (A successor is older than the rotation with which it takes over.)
+            later.append(history.latest.replace(microsecond=0))
+        self._outdated = successor in in_force or any(time is not None and created < time for time in later)
+        if not self._outdated:
+            return None
+        rotate = f"run kubectl sluice rotate cluster {self._objects.cluster.name} --{self.subject.value}"
+        return UserError(
+            Reason.IDENTITY_MISMATCH,
+            f"Secret {self.name} has a CA again that Sluice has replaced, and that may have leaked. If a tool writes"
+            " this Secret, stop it. Then restore the Secret's latest version, or for a new CA"
+            f" {'delete the Secret' if self.subject is Subject.QUORUM_CA else rotate}",
+        )
 
     @property
     def life(self) -> Life | None:
@@ -122,6 +175,8 @@ class KeySecret:
         elif kept and open_request(self.subject, annotations, self.history, self.before):
             request = asked
             refused = f"{kept}. To clear this refusal, remove the cluster's annotation {self.subject.annotation}"
+        if self._outdated and self.before.since and self.before.expires:
+            life = Life(self.before.since, self.before.expires)  # (It is the evidence.)
         return KeyStatus(
             since=life and life.since.replace(microsecond=0),
             expires=life and life.ends,
@@ -150,7 +205,7 @@ class WantedAuthority:
         self.problems: list[Problem] = []
 
     async def ensure(self, signing: KeyPair | None) -> KeyPair:
-        """The CA to hand over to. That is ``signing``, the one in force, if the Secret has none that can sign.
+        """The CA to hand over to. That is ``signing``, the one in force, if the Secret's is refused.
 
         Raises:
             UserError: neither can sign.
@@ -164,11 +219,11 @@ class WantedAuthority:
         elif (history := secret.due(self._renew_at(), now)) is not None:
             new, others = self._new(now), pki.certificates_in(secret.pair.cert_pem)[1:]
             await secret.write({"ca.crt": "".join([new.cert_pem, *others]), "ca.key": new.key_pem}, history)
-        if (why := why_unusable(secret.pair, now)) is not None:
-            if signing is None or why_unusable(signing, now) is not None:
-                raise unusable(secret.name, why)
-            message = f"{unusable(secret.name, why).message}. Until then, the present CA signs"
-            self.problems.append(Problem(Reason.IDENTITY_MISMATCH, message))
+        in_force = [pki.first_in(signing.cert_pem)] if signing and why_unusable(signing, now) is None else []
+        if (error := secret.refusal(in_force, now) or secret.outdated(in_force)) is not None:
+            if signing is None or not in_force:
+                raise error
+            self.problems.append(Problem(error.reason, f"{error.message}. Until then, the present CA signs"))
             return signing
         self.problems += secret.unkept_lifetime()
         return secret.pair
@@ -197,6 +252,11 @@ def _common_name(cluster: str, subject: Subject) -> str:
 def as_data(pair: KeyPair, stem: str = "ca") -> dict[str, str]:
     """A certificate and its key as values of a Secret."""
     return {f"{stem}.crt": pair.cert_pem, f"{stem}.key": pair.key_pem}
+
+
+def key_digest(key_pem: str) -> str:
+    """A digest by which a key is recognised."""
+    return hashlib.sha256(key_pem.encode()).hexdigest()
 
 
 def life_of(pem: str) -> Life | None:

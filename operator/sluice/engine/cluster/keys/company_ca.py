@@ -1,12 +1,10 @@
 """CAs from the company's PKI. Once checked, they are copied into the cluster's Secrets, which begins a handover.
 
-Only the CA that signs is copied to ``ca.crt``, since brokers trust all of that: with the root, anybody who has one of
-the company's certificates could log in. Clients need the CAs above it, which are kept beside it.
+Only the CA that signs is copied to ``ca.crt``. Clients need the CAs above it, which are kept beside it.
 """
 
 from __future__ import annotations
 
-import hashlib
 from collections.abc import Mapping
 from datetime import datetime
 from typing import Final
@@ -14,24 +12,21 @@ from typing import Final
 from sluice.api.certificates import Subject
 from sluice.api.company_pki import CertificateSource
 from sluice.api.keys import ClusterKeys
-from sluice.engine.cluster.keys.authority import SOURCE, KeySecret, as_data, new_authority
+from sluice.engine.cluster.keys.authority import COPIED, SOURCE, KeySecret, as_data, key_digest, new_authority
+from sluice.engine.cluster.keys.authority_checks import ISSUERS, authority_defect, chain_in
 from sluice.engine.cluster.keys.company_sources import Offer, Sources
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.kube import pki
 from sluice.kube.pki import KeyPair
-from sluice.kube.provided_pem import issuers_of, stored_chain
+from sluice.kube.provided_pem import issuers_of
 from sluice.manifests import cert_manager, names
 from sluice.manifests.metadata import decode
-from sluice.plan import certificate_checks as checks
 from sluice.plan.certificate_checks import Chain, Defect
 from sluice.plan.cluster.company_pki import Choice, by_lifetime
 from sluice.plan.cluster.keys.schedule import Policy
 from sluice.plan.problem import Problem
 
-_ISSUERS: Final = "issuers.crt"
-_COPIED: Final = "source-digest"
-"""Digest of the key that was copied. It tells the copy from a CA that somebody has put over it."""
 _KEPT: Final = "kept-"
 """Prefix of the files of a CA that somebody had put into the Secret. They may be the only copy of its key."""
 
@@ -62,11 +57,11 @@ class CompanyAuthorities:
             if source is not None:
                 await self._adopt(secret, source)
             elif SOURCE in secret.data and _put_by_hand(secret):
-                await secret.write({SOURCE: None, _COPIED: None})
+                await secret.write({SOURCE: None, COPIED: None})
             elif SOURCE in secret.data:
                 lifetime = Policy.of(self._cluster.spec).lifetime(secret.subject)
                 own = new_authority(self._cluster.name, secret.subject, self._now, lifetime)
-                await secret.write({**as_data(own), SOURCE: None, _COPIED: None})
+                await secret.write({**as_data(own), SOURCE: None, COPIED: None})
         lacking = (keys.ca and not self._listeners.exists) or (keys.clients_ca and not self._clients.exists)
         if lacking and not self._objects.all("StatefulSet"):
             first = min(self.problems, key=lambda problem: problem.waiting)
@@ -84,12 +79,12 @@ class CompanyAuthorities:
 
     def above(self, authorities: str) -> str:
         """The CAs above these listeners' CAs. OpenSSL trusts an intermediate CA only with them."""
-        known = self._listeners.data.get(_ISSUERS, "")
+        known = self._listeners.data.get(ISSUERS, "")
         return "".join(issuer for one in pki.certificates_in(authorities) for issuer in issuers_of(one, known))
 
     def chained(self, pair: KeyPair, authorities: str) -> KeyPair:
         """A broker's certificate with the intermediate CAs above it, for clients that trust only the company's root."""
-        if not (known := self._listeners.data.get(_ISSUERS)):
+        if not (known := self._listeners.data.get(ISSUERS)):
             return pair
         return KeyPair("".join([pair.cert_pem, *issuers_of(pair.cert_pem, authorities + known)[:-1]]), pair.key_pem)
 
@@ -102,9 +97,9 @@ class CompanyAuthorities:
         choice = self._choose(secret, offer)
         if (taken := choice.taken) is not None:
             values = {"ca.crt": taken.first.pem, "ca.key": taken.key_pem, SOURCE: offer.secret_name}
-            values[_COPIED] = _digest(taken.key_pem)
+            values[COPIED] = key_digest(taken.key_pem)
             if _put_by_hand(secret) and secret.pair.key_pem != taken.key_pem:
-                values |= as_data(secret.pair, f"{_KEPT}{_digest(secret.pair.key_pem)[:8]}")
+                values |= as_data(secret.pair, f"{_KEPT}{key_digest(secret.pair.key_pem)[:8]}")
             await secret.write(values | (self._issuers(taken) if for_listeners else {}))
         if (report := offer.to_report(choice.defect)) is not None:
             meanwhile = "The present CA stays in use" if secret.exists else "Until then Sluice creates no node"
@@ -114,16 +109,12 @@ class CompanyAuthorities:
         chain, for_listeners = offer.chain, secret is self._listeners
         if isinstance(chain, Defect):
             return Choice(None, chain)
-        check = checks.listeners_authority_defect if for_listeners else checks.clients_authority_defect
-        # The other's CA, and the one that still signs in its place.
-        signer = (names.clients_issuer_secret if for_listeners else names.cluster_issuer_secret)(self._cluster.name)
-        others = [(self._clients if for_listeners else self._listeners).data, self._data(signer)]
-        # (With this chain's certificates, so that it is seen if one of them has signed the other.)
-        chains = filter(None, (self._chain(data, chain.pem) for data in others))
-        shared = next(filter(None, (checks.shared_authority(chain, other) for other in chains)), None)
-        if defect := self._in_the_way(secret, offer) or check(chain, self._now) or shared:
+        if defect := self._in_the_way(secret, offer) or authority_defect(
+            self._objects, secret.subject, chain, self._now
+        ):
             return Choice(None, defect)
-        return by_lifetime(chain, self._chain(secret.data), self._now) if for_listeners else Choice(chain)
+        held = chain_in(self._objects, secret.name, self._now)
+        return by_lifetime(chain, held, self._now) if for_listeners else Choice(chain)
 
     def _in_the_way(self, secret: KeySecret, offer: Offer) -> Defect | None:
         if offer.secret_name in (self._listeners.name, self._clients.name):
@@ -136,16 +127,12 @@ class CompanyAuthorities:
                 )
         return None
 
-    def _chain(self, data: Mapping[str, str], further: str = "") -> Chain | None:
-        known = data.get("ca.crt", "") + self._listeners.data.get(_ISSUERS, "") + further
-        return stored_chain(data.get("ca.key", ""), known, self._now)
-
     def _issuers(self, chain: Chain) -> dict[str, str]:
         """The CAs above a new listeners' CA, and above those that are still trusted."""
         signer = self._data(names.cluster_issuer_secret(self._cluster.name))
         former = self.above("".join(text for key, text in sorted(signer.items()) if key.endswith(".crt")))
         issuers = [*(one.pem for one in chain.certificates[1:]), *pki.certificates_in(former)]
-        return {_ISSUERS: "".join(dict.fromkeys(issuers))}
+        return {ISSUERS: "".join(dict.fromkeys(issuers))}
 
     def _data(self, name: str) -> Mapping[str, str]:
         return decode(self._objects.get("Secret", name))
@@ -153,9 +140,4 @@ class CompanyAuthorities:
 
 def _put_by_hand(secret: KeySecret) -> bool:
     """Whether the Secret has a key that Sluice has neither created nor copied."""
-    key = secret.pair.key_pem
-    return bool(key) and not secret.has_own_name and secret.data.get(_COPIED) != _digest(key)
-
-
-def _digest(key_pem: str) -> str:
-    return hashlib.sha256(key_pem.encode()).hexdigest()
+    return bool(secret.pair.key_pem) and not secret.has_own_name and not secret.is_copy

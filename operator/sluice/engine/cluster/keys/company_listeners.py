@@ -13,7 +13,7 @@ from sluice.api.objects import Cluster
 from sluice.engine.cluster.advertised_hosts import host_of, hosts_in_use
 from sluice.engine.cluster.keys import trust_bundle
 from sluice.engine.cluster.keys.company_sources import Sources
-from sluice.engine.cluster.keys.listeners_ca import users_without
+from sluice.engine.cluster.keys.users_trust import Lacking, users_without
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.reconciler import Context
@@ -111,7 +111,8 @@ class ListenerCertificates:
             held_back |= stopped
             found = filter(None, [one.report, Defect(wait.why, passing=True) if wait and not wait.planned else None])
             if wait and wait.planned:
-                notes.append(f"listener {one.name}: {wait.why}")
+                left_out = lacking.get(one.taken.root.pem, Lacking()).notes("the new root") if one.taken else []
+                notes += [f"listener {one.name}: {wait.why}", *left_out]
                 switches.append(wait.planned.replace(microsecond=0))
             problems += [_problem(one.name, defect, chain, stopped, self._now) for defect in found]
         await self._record(chains)
@@ -160,20 +161,20 @@ class ListenerCertificates:
 
     async def _publish(
         self, judged: Sequence[_Judged], *, reloaded: bool
-    ) -> tuple[dict[str, Root], dict[str, Sequence[str]], list[Problem]]:
+    ) -> tuple[dict[str, Root], dict[str, Lacking], list[Problem]]:
         """Record the roots that clients need. Returns them, Users who lack them, and why they can't be recorded."""
         recorded, published = trust_bundle.recorded_roots(self._objects), trust_bundle.published(self._objects)
         needed = {chain.root.pem for one in judged for chain in (one.held, one.taken) if chain is not None}
         roots = company_pki.next_roots(recorded, needed, self._now, reloaded=reloaded)
         # (A root that is in use already needn't be followed into Users' Secrets.)
         coming = needed - {one.held.root.pem for one in judged if one.held is not None}
-        lacking: dict[str, Sequence[str]] = {}
+        lacking = dict.fromkeys(needed, Lacking())
         for pem in needed.intersection(published):
-            if roots[pem].since is None:
-                lacking[pem] = (
-                    await users_without(self._context, self._cluster, pem, set(published)) if pem in coming else ()
-                )
-                roots[pem] = roots[pem] if lacking[pem] else Root(since=self._now)
+            waiting = roots[pem].since is None
+            if pem in coming:
+                lacking[pem] = await users_without(self._context, self._cluster, pem, set(published), waiting=waiting)
+            if waiting and not lacking[pem].awaited:
+                roots[pem] = Root(since=self._now)
         try:
             await trust_bundle.publish(self._objects, roots)
         except (UserError, WaitingError) as error:
@@ -182,7 +183,7 @@ class ListenerCertificates:
             self._context.enqueue(self._cluster.key)  # the next look writes ca.crt
         return roots, lacking, []
 
-    def _why_wait(self, one: _Judged, roots: Mapping[str, Root], lacking: Mapping[str, Sequence[str]]) -> Wait | None:
+    def _why_wait(self, one: _Judged, roots: Mapping[str, Root], lacking: Mapping[str, Lacking]) -> Wait | None:
         if one.taken is None:
             return None
         pem = one.taken.root.pem
@@ -190,7 +191,7 @@ class ListenerCertificates:
             exists=any(listener.name == one.name for listener in self._cluster.status.listeners),
             published=pem in roots and pem in trust_bundle.published(self._objects),
             since=roots.get(pem, Root()).since,
-            lacking=lacking.get(pem, ()),
+            lacking=lacking.get(pem, Lacking()).awaited,
         )
         said = one.asked.switch_after
         wait = timedelta(milliseconds=milliseconds(said)) if said else Policy.of(self._cluster.spec).overlap

@@ -98,6 +98,12 @@ class Held:
         return BrokerKeys(self.node, self.loaded, in_use.trusts, in_use.issuer)
 
 
+def held_files(objects: ClusterObjects) -> list[Held]:
+    """The Secrets of all brokers."""
+    marked = [(body, body["metadata"].get("labels") or {}) for body in objects.all("Secret")]
+    return [Held(body) for body, marks in marked if marks.get(labels.PART) == node_files.LISTENERS_PART]
+
+
 Leaf = Callable[[int, Held | None, frozenset[str], bool], KeyPair]
 """Gives a broker's own certificate: by its id, its Secret, the names that it needs, and whether other files change."""
 
@@ -124,8 +130,7 @@ class ListenerFiles:
 
     def all(self) -> list[Held]:
         """The Secrets as they are now."""
-        marked = [(body, body["metadata"].get("labels") or {}) for body in self._objects.all("Secret")]
-        return [Held(body) for body, marks in marked if marks.get(labels.PART) == node_files.LISTENERS_PART]
+        return held_files(self._objects)
 
     async def confirm(self, peers_ca: KeyPair, clients_ca: KeyPair) -> None:
         """Shake hands with every listener of the brokers that haven't shown their files, as a client of these CAs."""

@@ -2,19 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence, Set
+from collections.abc import Callable, Sequence
 from datetime import UTC, datetime
-from typing import Any, Final
+from typing import Final
 
 from sluice.api.certificates import KeyStatus, Subject
-from sluice.api.objects import Cluster, is_paused, key_of, ready_condition
+from sluice.api.objects import key_of
 from sluice.api.reasons import Reason
 from sluice.engine.cluster.keys.authority import KeySecret, WantedAuthority, as_data, bundle, life_of
+from sluice.engine.cluster.keys.users_trust import Lacking, users_without
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.runtime.reconciler import Context
 from sluice.kube import pki
 from sluice.kube.pki import KeyPair
-from sluice.manifests import labels, names
+from sluice.kube.provided_pem import with_issuers
+from sluice.manifests import names
 from sluice.manifests.metadata import decode
 from sluice.plan.cluster.keys.handover import BrokerKeys, Handover, Signer, hand_over, recovered
 from sluice.plan.cluster.keys.schedule import Policy
@@ -32,7 +34,9 @@ class ListenersAuthority:
         wanted: the CA that should sign.
         issuer: the Secret with the record of the handover. It also has the history of the brokers' certificates.
         signing: the CA that signs now; None if its key is lost.
-        trusted: the CAs that brokers, the operator and clients trust.
+        trusted: the CAs that brokers trust: those that sign. With the company's root, anybody who has one of its
+            certificates could log in.
+        chains: these with the rest of their ``ca.crt``, for the operator and for clients.
 
     Args:
         further: gives the certificates that clients need besides these CAs.
@@ -48,8 +52,9 @@ class ListenersAuthority:
         self.issuer = KeySecret(objects, names.cluster_issuer_secret(name), Subject.CERTIFICATES)
         facts = pki.inspect(self.issuer.pair, self.issuer.pair.cert_pem)
         self.signing = self.issuer.pair if facts is not None else None
-        self.trusted = ""
+        self.trusted = self.chains = ""
         self._step = Handover(Signer(None))
+        self._left_out: list[str] = []
 
     async def hand_over(
         self, wanted: KeyPair, brokers: Sequence[BrokerKeys], certificates_end: datetime | None
@@ -58,19 +63,19 @@ class ListenersAuthority:
         now, first = self._context.clock(), pki.certificates_in(wanted.cert_pem)[0]
         present = self._read(first, brokers)
         life = life_of(self.signing.cert_pem) if self.signing else None
+        lacking = await self._lacking(first, present) if first != present.authority else Lacking()
         step = self._step = hand_over(
             first,
             present,
             brokers,
-            unaware=await self._unaware(first, present) if first not in (present.authority, present.announced) else (),
+            unaware=lacking.awaited,
             overlap=Policy.of(self._cluster.spec).overlap,
             last_moment=life.last_moment if life else certificates_end or now,
             now=now,
         )
-        signer, before = step.signer, self.signing.cert_pem if self.signing else ""
+        signer, self._left_out = step.signer, lacking.notes("the new CA")
         self.signing = wanted if signer.authority == first else self.signing
-        # (With the rest of its chain, without which OpenSSL doesn't trust an intermediate CA.)
-        former = bundle(*signer.former, before if signer.former and signer.authority != present.authority else "")
+        former = bundle(*signer.former)
         record: dict[str, str | None] = {
             **(as_data(self.signing) if self.signing else {}),
             _FORMER: former or None,
@@ -78,15 +83,19 @@ class ListenersAuthority:
             _ANNOUNCED_AT: stamp(signer.announced_at) if signer.announced_at else None,
         }
         await self.issuer.write(record)
-        self.trusted = bundle(wanted.cert_pem, self.signing.cert_pem if self.signing else "", former)
-        await self._publish()
+        self.trusted = bundle(first, signer.authority or "", former)
+        await self._publish(bundle(wanted.cert_pem, self.signing.cert_pem if self.signing else "", former))
         if signer.authority != present.authority:
             message = "the new listeners' CA signs the brokers' certificates from now on"
-            self._context.events.publish(self._cluster, "Normal", Reason.AUTHORITY_REPLACED, message)
+            told = ". ".join([message, *self._left_out])
+            self._context.events.publish(
+                self._cluster, "Warning" if self._left_out else "Normal", Reason.AUTHORITY_REPLACED, told
+            )
 
     def status(self) -> KeyStatus:
         """Its status."""
-        return self.wanted.status(self._step.under_way).model_copy(update={"signs_at": self._step.signs_at})
+        under_way = self._step.under_way and ". ".join([self._step.under_way, *self._left_out])
+        return self.wanted.status(under_way).model_copy(update={"signs_at": self._step.signs_at})
 
     def _read(self, wanted: str, brokers: Sequence[BrokerKeys]) -> Signer:
         data = self.issuer.data
@@ -102,47 +111,23 @@ class ListenersAuthority:
             return Signer(authority, former)
         return Signer(authority, former, data.get(_ANNOUNCED), announced_at)
 
-    async def _publish(self) -> None:
+    async def _publish(self, given: str) -> None:
         """Write the CAs that clients trust, and have the Secrets of Users and of replays' workers follow."""
         name = names.ca_cert_secret(self._cluster.name)
         before = decode(self._objects.get("Secret", name)).get("ca.crt")
-        trusted = bundle(self.trusted, self._further(self.trusted))
+        self.chains = bundle(with_issuers(given, before or ""))
+        trusted = bundle(self.chains, self._further(self.trusted))
         await self._objects.ensure(self._objects.owned_secret(name, {"ca.crt": trusted}))
         if before not in (None, trusted):
             for kind in ("User", "ReplayJob"):
                 for body in self._context.index.of_cluster(self._cluster.key, kind):
                     self._context.enqueue(key_of(body))
 
-    async def _unaware(self, wanted: str, present: Signer) -> list[str]:
-        """Secrets for clients that have the CA in force, but not ``wanted``.
-
-        Users that are paused or not ready aren't waited for: nobody updates their Secrets.
-        """
-        cluster, own = self._cluster, names.ca_cert_secret(self._cluster.name)
-        if wanted not in pki.certificates_in(decode(self._objects.get("Secret", own)).get("ca.crt", "")):
-            return [own]
-        return await users_without(self._context, cluster, wanted, {present.authority, *present.former})
-
-
-async def users_without(context: Context, cluster: Cluster, wanted: str, in_force: Set[str | None]) -> list[str]:
-    """Secrets of Users that have a CA in force, but not ``wanted``. These Users are reconciled."""
-    users = {
-        (body["metadata"]["namespace"], body["status"].get("secretName")): key_of(body)
-        for body in context.index.of_cluster(cluster.key, "User")
-        if _follows(body)
-    }
-    unaware = []
-    for namespace in sorted({namespace for namespace, _ in users}):
-        for body in await context.kube.list("v1", "Secret", namespace, {labels.CLUSTER: cluster.name}):
-            if (user := users.get((namespace, body["metadata"]["name"]))) is None:
-                continue
-            trusts = pki.certificates_in(decode(body).get("ca.crt", ""))
-            if wanted not in trusts and not in_force.isdisjoint(trusts):
-                unaware.append(f"{namespace}/{body['metadata']['name']}")
-                context.enqueue(user)
-    return unaware
-
-
-def _follows(user: Mapping[str, Any]) -> bool:
-    """Whether Sluice keeps this User's Secret up to date."""
-    return not is_paused(user) and ready_condition(user).get("status") == "True"
+    async def _lacking(self, wanted: str, present: Signer) -> Lacking:
+        """Secrets for clients that have the CA in force, but not ``wanted``."""
+        own, in_force = names.ca_cert_secret(self._cluster.name), {present.authority, *present.former}
+        announced = wanted == present.announced
+        lacking = await users_without(self._context, self._cluster, wanted, in_force, waiting=not announced)
+        if announced or wanted in pki.certificates_in(decode(self._objects.get("Secret", own)).get("ca.crt", "")):
+            return lacking
+        return Lacking([own], lacking.left_out)

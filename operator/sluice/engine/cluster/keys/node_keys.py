@@ -9,6 +9,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
+from dataclasses import replace
 from datetime import datetime
 
 from sluice.engine.cluster.identity import Keys
@@ -93,7 +94,8 @@ class KeysAtStart:
 
     def view(self) -> KeysView:
         """The result of this look."""
-        return KeysView() if self._files is None else files_view(self._files, self._context.clock())
+        view = KeysView() if self._files is None else files_view(self._files, self._context.clock())
+        return replace(view, awaited=self._keys.notes)
 
 
 NodeKeys = KeysAtStart | ReloadedKeys

@@ -47,7 +47,7 @@ class Quorum:
         self._policy = Policy.of(objects.cluster.spec)
         self._trust = Trust()
         self.error: UserError | None = None
-        """Set if the CA can't sign."""
+        """Set if the CA is refused."""
         self.secret = KeySecret(objects, names.quorum_ca_secret(objects.cluster.name), Subject.QUORUM_CA)
         self._running = running_keys(objects, self.secret.pair.cert_pem)
 
@@ -58,7 +58,7 @@ class Quorum:
             await secret.write(as_data(self._new(now, 1)) | as_data(self._new(now, 2), "next"))
         elif why_unusable(self._next, now) is not None:
             await secret.write(as_data(self._new(now, 2), "next"))
-        return bundle(secret.pair.cert_pem, self._next.cert_pem)
+        return bundle(self._authority, self._next.cert_pem)
 
     async def ensure(self) -> None:
         """Let the successor take over if that is requested or due, and the last replacement is complete.
@@ -69,9 +69,11 @@ class Quorum:
         now, secret = self._context.clock(), self.secret
         if not self._behind(now) and (history := secret.due(self._renew_at(), now)) is not None:
             successors = as_data(self._next) | as_data(self._new(now, 2), "next")
-            await secret.write({**successors, _FORMER: secret.pair.cert_pem}, history)
-        if (why := why_unusable(secret.pair, now)) is not None:
-            self.error = unusable(secret.name, why)
+            await secret.write({**successors, _FORMER: self._authority}, history)
+        peers = [one.among_peers for one in self._running.values() if one.among_peers.not_after > now]
+        trusted, in_force = {ca for one in peers for ca in one.trusts}, {one.issuer for one in peers if one.issuer}
+        self.error = secret.refusal(trusted, now) or secret.outdated(in_force)
+        if self.error is not None:
             return
         self._trust = certificates.trust(self._authority, (one.among_peers for one in self._running.values()), now)
         if not set(self._trust.former) <= set(pki.certificates_in(secret.data.get(_FORMER, ""))):
@@ -85,8 +87,8 @@ class Quorum:
 
     @property
     def trusted(self) -> str:
-        """The CAs that nodes and the operator trust."""
-        return bundle(self.secret.pair.cert_pem, self._next.cert_pem, self.secret.data.get(_FORMER, ""))
+        """The CAs that nodes trust: those that sign, and none above them."""
+        return bundle(self._authority, self._next.cert_pem, self.secret.data.get(_FORMER, ""))
 
     @property
     def node_ends(self) -> dict[str, datetime]:
@@ -158,7 +160,7 @@ class Quorum:
 
     @property
     def _authority(self) -> str:
-        return next(iter(pki.certificates_in(self.secret.pair.cert_pem)), "")
+        return pki.first_in(self.secret.pair.cert_pem)
 
     def _behind(self, now: datetime) -> list[str]:
         """Nodes that run with a valid certificate of another CA."""

@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 
 from sluice.api.certificates import KeysStatus, KeyStatus, Subject
 from sluice.api.reasons import Reason
-from sluice.engine.cluster.clients_ca import ClientsIssuer
+from sluice.engine.cluster.clients_ca import ClientsIssuer, further_authorities
 from sluice.engine.cluster.keys.authority import WantedAuthority, as_data, bundle, life_of, unusable
 from sluice.engine.cluster.keys.company_ca import CompanyAuthorities
 from sluice.engine.cluster.keys.company_listeners import ListenerCertificates, Presented
@@ -23,6 +23,7 @@ from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.reconciler import Context
 from sluice.kube import pki
 from sluice.kube.pki import KeyPair
+from sluice.kube.provided_pem import with_issuers
 from sluice.manifests import names, node_files
 from sluice.manifests.metadata import Body, decode
 from sluice.manifests.node import Node
@@ -136,7 +137,9 @@ class ReloadedKeys:
         )
         secrets = (self._ca.issuer, self._ca.wanted.secret, self._clients_ca.secret, self._quorum.secret)
         measure(self._context, self._objects, status, self._files, self._presented.lives)
-        view = replace(files_view(self._files, now), awaited=[*self._presented.notes, *self._company.notes()])
+        notes = [*self._presented.notes, *self._company.notes(), *(note for one in secrets for note in one.warnings)]
+        notes += further_authorities(self._clients_ca.secret.name, self._clients_ca.secret.pair)
+        view = replace(files_view(self._files, now), awaited=notes)
         return view.with_authorities(
             status,
             {one.subject: one.history.unaudited(one.before) for one in secrets},
@@ -162,11 +165,14 @@ class ReloadedKeys:
                 pair = pki.issue(signing, names.OPERATOR_PRINCIPAL, (), now)
         elif not pair.cert_pem:
             pair = next((one.pair for one in self._files.all()), pair)  # brokers accept each other's
-        trusted = bundle(self._ca.trusted, self._company.above(self._ca.trusted))
+        trusted = bundle(self._ca.chains, self._company.above(self._ca.trusted))
         data = {**held, **as_data(pair, "tls"), "ca.crt": trusted}
         if self._quorum.error is None:
             known = [KeyPair(held.get("quorum.crt", ""), held.get("quorum.key", "")), before]
-            data |= {**as_data(self._quorum.for_operator(known), "quorum"), "quorum-ca.crt": self._quorum.trusted}
+            chains = with_issuers(
+                self._quorum.trusted, bundle(self._quorum.secret.pair.cert_pem, held.get("quorum-ca.crt", ""))
+            )
+            data |= {**as_data(self._quorum.for_operator(known), "quorum"), "quorum-ca.crt": chains}
         await self._objects.ensure(self._objects.owned_secret(name, data))
         if data != held:
             self._context.clusters.changed(self._cluster.key)

@@ -1,0 +1,230 @@
+"""CAs that come from outside: put into a Secret by hand, or brought back by a restore."""
+
+from __future__ import annotations
+
+import copy
+from dataclasses import replace
+from datetime import timedelta
+from typing import Any, cast
+
+import pytest
+
+from sluice.api.certificates import Subject
+from sluice.api.objects import Key
+from sluice.api.reasons import Reason
+from sluice.engine.cluster.keys.untrusted_brokers import UntrustedBrokers
+from sluice.engine.cluster.objects import ClusterObjects
+from sluice.engine.runtime.errors import ClusterNotReadyError, UserError
+from sluice.engine.runtime.kafka_clients import trusted_in
+from sluice.kube import pki
+from sluice.kube.pki import KeyPair
+from sluice.manifests import labels
+from sluice.manifests.metadata import decode, encode
+from tests.support import company_pki
+from tests.support.company_pki import authority, leaf
+from tests.unit.engine.cluster.keys_fakes import CLUSTER, Rig
+from tests.unit.engine.cluster.reloading_fakes import Reloading
+
+CAS = {Subject.CA: "demo-cluster-ca", Subject.CLIENTS_CA: "demo-clients-ca", Subject.QUORUM_CA: "demo-quorum-ca"}
+ROOT = authority("Company root")
+HOUR = timedelta(hours=1)
+
+
+def by_hand(issued, *more):
+    return KeyPair("".join([*(one.pem for one in issued.chain), *more]), pki.key_pem_of(issued.key))
+
+
+async def with_keys(overlap="10s"):
+    cluster = Reloading(caOverlap=overlap)
+    cluster.now = company_pki.NOW
+    await cluster.settle()
+    return cluster
+
+
+async def without_keys():
+    cluster = Rig()
+    cluster.now = company_pki.NOW
+    await cluster.settle()
+    return cluster
+
+
+def put(cluster, secret, pair):
+    cluster.put(secret, ca_crt=pair.cert_pem, ca_key=pair.key_pem)
+
+
+def truststores(cluster):
+    files = [*cluster.loaded.values(), *map(decode, cluster.started.values())]
+    return "".join(text for one in files for name, text in one.items() if name.endswith("-ca.pem"))
+
+
+@pytest.mark.parametrize("subject", CAS)
+async def test_nodes_never_trust_the_root_above_a_ca_though_clients_and_the_operator_get_it(subject):
+    cluster = await with_keys()
+    first, second = authority("Kafka", ROOT), authority("Kafka 2", authority("Next root"))
+    needs = {Subject.CA: ("demo-ca-cert", "ca.crt"), Subject.QUORUM_CA: ("demo-operator", "quorum-ca.crt")}
+    for issued in (first, second):
+        put(cluster, CAS[subject], by_hand(issued))
+        for _ in range(8):
+            cluster.now += timedelta(seconds=10)
+            await cluster.look()
+            assert cluster.refusals() == []
+            for one in (first, second):
+                assert one.by.pem not in truststores(cluster)
+                if subject in needs:
+                    published = cluster.api.secret(needs[subject][0])[needs[subject][1]]
+                    assert (one.pem in published) == (one.by.pem in published)
+        assert issued.pem in truststores(cluster)
+        assert (cluster.view.problems, cluster.view.notes()) == ([], [])
+
+
+@pytest.mark.parametrize("secret", ["demo-cluster-ca", "demo-clients-ca"])
+async def test_without_spec_keys_neither_the_root_reaches_nodes_nor_a_key_in_ca_crt_anybody(secret):
+    cluster, issued = await without_keys(), authority("Kafka", ROOT)
+    cluster.replace(by_hand(issued, pki.key_pem_of(issued.key)), secret)
+    await cluster.settle()
+    trusted = "".join(
+        decode(files)[name] for files in cluster.runs.values() for name in ("cluster-ca.pem", "clients-ca.pem")
+    )
+    published = cluster.api.secret("demo-ca-cert")["ca.crt"]
+    assert (issued.pem in trusted, ROOT.pem in trusted, "KEY-" in trusted + published) == (True, False, False)
+    assert (ROOT.pem in published) == (secret == "demo-cluster-ca")
+
+
+def test_of_an_external_clusters_file_of_cas_only_certificates_are_passed_on():
+    key = pki.key_pem_of(ROOT.key)
+    assert trusted_in(CLUSTER, "trust", key + ROOT.pem[:100] + key + ROOT.pem + key) == ROOT.pem
+    with pytest.raises(ClusterNotReadyError, match="Secret trust has no CA certificate"):
+        trusted_in(CLUSTER, "trust", key)
+
+
+async def test_a_further_ca_of_clients_is_trusted_and_named():
+    cluster, other = await with_keys(), authority("Partners")
+    put(cluster, "demo-clients-ca", by_hand(authority("Kafka", ROOT), other.pem))
+    await cluster.settle()
+    assert other.pem in truststores(cluster)
+    assert "brokers also accept certificates of CA CN=Partners" in cluster.view.notes()[0]
+
+
+@pytest.mark.parametrize("subject", CAS)
+@pytest.mark.parametrize("defect", ["isn't a CA", "are the same"])
+async def test_a_ca_that_keys_ca_would_refuse_is_refused_by_hand_too(subject, defect):
+    cluster = await with_keys()
+    other = cluster.api.secret(CAS[Subject.CA if subject is Subject.CLIENTS_CA else Subject.CLIENTS_CA])
+    before = truststores(cluster)
+    put(
+        cluster,
+        CAS[subject],
+        by_hand(leaf(ROOT)) if defect == "isn't a CA" else KeyPair(other["ca.crt"], other["ca.key"]),
+    )
+    await cluster.settle()
+    (problem,) = cluster.view.problems
+    assert (problem.reason, defect in problem.message) == (Reason.CERTIFICATE_REFUSED, True)
+    assert truststores(cluster) == before
+
+
+@pytest.mark.parametrize("secret", ["demo-cluster-ca", "demo-clients-ca"])
+async def test_without_spec_keys_it_is_refused_too(secret):
+    cluster = await without_keys()
+    cluster.replace(by_hand(leaf(ROOT)), secret)
+    with pytest.raises(UserError, match=f"Secret {secret}: certificate CN=kafka isn't a CA"):
+        await cluster.wanted()
+
+
+async def test_a_ca_that_signs_already_gets_a_warning():
+    cluster, issued = await with_keys(), authority("Kafka", ROOT)
+    put(cluster, "demo-cluster-ca", by_hand(issued))
+    await cluster.settle()
+    cluster.put("demo-cluster-ca", ca_crt=issued.pem)
+    await cluster.settle()
+    assert cluster.view.problems == []
+    assert "demo-cluster-ca signs, but the chain is incomplete" in cluster.view.notes()[0]
+
+
+async def rotate(cluster, subject, request="1"):
+    cluster.now += HOUR
+    cluster.annotations[subject.annotation] = request
+    await cluster.look()
+    audited = cluster.status.of(subject).model_copy(update={"rotations": cluster.view.unaudited[subject][-1].number})
+    cluster.view = replace(cluster.view, status=cluster.status.model_copy(update={subject.field: audited}))
+
+
+@pytest.mark.parametrize("subject", CAS)
+@pytest.mark.parametrize("parts", [("data",), ("data", "metadata")], ids=["from Git", "from a backup"])
+async def test_a_replaced_ca_that_comes_back_is_refused_until_there_is_a_new_one(subject, parts):
+    cluster, key = await with_keys(), Key("Secret", "ns", CAS[subject])
+    backup = copy.deepcopy(cluster.api.objects[key])
+    await rotate(cluster, subject)
+    await cluster.settle()
+    before = truststores(cluster)
+    cluster.api.objects[key].update({part: backup[part] for part in parts})
+    for _ in range(2):
+        await cluster.settle()
+        assert f"Secret {key.name} has a CA again that Sluice has replaced" in cluster.view.problems[0].message
+        assert truststores(cluster) == before
+    if subject is Subject.QUORUM_CA:
+        del cluster.api.objects[key]
+    else:
+        await rotate(cluster, subject, "2")
+    await cluster.settle()
+    assert cluster.view.problems == []
+
+
+@pytest.mark.parametrize("parts", [("data",), ("data", "metadata")], ids=["from Git", "from a backup"])
+async def test_a_rotation_that_is_undone_during_the_overlap_is_reported(parts):
+    cluster, key = await with_keys("7d"), Key("Secret", "ns", "demo-cluster-ca")
+    backup = copy.deepcopy(cluster.api.objects[key])
+    await rotate(cluster, Subject.CA)
+    cluster.api.objects[key].update({part: backup[part] for part in parts})
+    for _ in range(2):
+        await cluster.settle()
+        assert "has a CA again that Sluice has replaced" in cluster.view.problems[0].message
+
+
+async def test_brokers_with_a_ca_that_restored_secrets_lack_are_named_until_they_have_restarted():
+    cluster = await with_keys()
+    backup = copy.deepcopy(cluster.api.objects)
+    await rotate(cluster, Subject.CA)
+    await cluster.settle()
+    untrusted = UntrustedBrokers(cluster.shake_hands)
+
+    async def problems(*, unreachable):
+        objects = ClusterObjects(cast(Any, cluster.api), cluster.cluster)
+        await objects.load()
+        return [problem.message for problem in await untrusted.find(objects, unreachable=unreachable)]
+
+    assert await problems(unreachable=True) == []
+    cluster.api.objects.update(backup)
+    assert "delete pods demo-n-0-0, demo-n-1-0 together" in (await problems(unreachable=True))[0]
+    cluster.loaded[0] = cluster.api.secret("demo-n-0-listeners")
+    assert (await problems(unreachable=False))[0].startswith("broker demo-n-1 presents a certificate")
+    cluster.loaded[1] = cluster.api.secret("demo-n-1-listeners")
+    assert await problems(unreachable=False) == []
+
+
+@pytest.mark.parametrize(("paused", "ready"), [(True, "True"), (False, "False")])
+async def test_a_user_whose_secret_nobody_updates_is_named_during_the_overlap_and_not_waited_for(paused, ready):
+    cluster = await with_keys("1h")
+    meta = {"namespace": "shop", "name": "billing-kafka", "labels": {labels.CLUSTER: "demo"}}
+    cluster.api.put({"kind": "Secret", "metadata": meta, "data": encode(cluster.api.secret("demo-ca-cert"))})
+    notes = {"sluice.dev/paused": "true"} if paused else {}
+    cluster.context.index.put(
+        {
+            "kind": "User",
+            "metadata": {
+                "namespace": "shop",
+                "name": "billing",
+                "uid": "b",
+                "resourceVersion": "1",
+                "annotations": notes,
+            },
+            "spec": {"clusterRef": {"name": "demo", "namespace": "ns"}},
+            "status": {"secretName": "billing-kafka", "conditions": [{"type": "Ready", "status": ready}]},
+        }
+    )
+    await rotate(cluster, Subject.CA)
+    for _ in range(2):
+        await cluster.look()
+        assert "Secret shop/billing-kafka lacks the new CA" in cluster.view.notes()[0]
+    assert cluster.status.ca.signs_at == cluster.now + HOUR
+    cluster.now += HOUR
+    await cluster.settle()
