@@ -102,9 +102,12 @@ spec:
                               type: string
                               description: 'Start time: the range has records whose timestamp is at or after it.'
                             at:
-                              description: '`Earliest`: the first record that the partition still has.'
+                              description: '`Earliest`: the first record that the partition still has. `Waiting`, only with
+                                `mode: Redrive`: the first dead letter that no Redrive has read, according to the ledger in
+                                Kafka.'
                               enum: &id002
                               - Earliest
+                              - Waiting
                               type: string
                             ago:
                               maxLength: 32
@@ -267,7 +270,9 @@ spec:
                             type: string
                             description: 'Start time: the range has records whose timestamp is at or after it.'
                           at:
-                            description: '`Earliest`: the first record that the partition still has.'
+                            description: '`Earliest`: the first record that the partition still has. `Waiting`, only with
+                              `mode: Redrive`: the first dead letter that no Redrive has read, according to the ledger in
+                              Kafka.'
                             enum: *id002
                             type: string
                           ago:
@@ -403,7 +408,9 @@ spec:
                                   type: string
                                   description: 'Start time: the range has records whose timestamp is at or after it.'
                                 at:
-                                  description: '`Earliest`: the first record that the partition still has.'
+                                  description: '`Earliest`: the first record that the partition still has. `Waiting`, only
+                                    with `mode: Redrive`: the first dead letter that no Redrive has read, according to the
+                                    ledger in Kafka.'
                                   enum: *id002
                                   type: string
                                 ago:

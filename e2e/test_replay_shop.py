@@ -138,7 +138,7 @@ def test_dead_letters_of_a_connector_go_back_to_where_they_come_from(shop: Kubec
 
     solo.produce("sales-dlq", [letter(number, ("sales", "refunds")[number % 2], number % 3) for number in range(60)])
     flags = ("--redrive=Connect", "--source=sales-dlq", "--topic=sales", "--topic=refunds=refunds-retry")
-    assert "60 records" in replayed(shop, solo, "letters-again", *flags, "--accept-reordering")
+    assert "60 records" in replayed(shop, solo, "letters-again", *flags, "--from=Waiting", "--accept-reordering")
 
     job = f"{shop.namespace}/letters-again"
     letters = solo.read("sales-dlq")

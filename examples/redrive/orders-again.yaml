@@ -9,6 +9,8 @@ spec:
   mode: Redrive
   source:
     topic: orders-dlq
+    range:
+      from: {at: Waiting}
   redrive:
     format: Connect
     topics:

@@ -49,6 +49,7 @@ class From(StrEnum):
     """Named start of a range."""
 
     EARLIEST = "Earliest"
+    WAITING = "Waiting"
 
 
 class To(StrEnum):
@@ -68,7 +69,10 @@ class Start(Model):
     time: Timestamp | None = Field(
         default=None, description="Start time: the range has records whose timestamp is at or after it."
     )
-    at: From | None = Field(default=None, description="`Earliest`: the first record that the partition still has.")
+    at: From | None = Field(
+        default=None,
+        description="`Earliest`: the first record that the partition still has. `Waiting`, only with `mode: Redrive`: the first dead letter that no Redrive has read, according to the ledger in Kafka.",
+    )
     ago: Ago | None = Field(
         default=None,
         description="Start time as an age, such as `7d`, `6h` or `1h30m`: the range has records whose timestamps are at most this old when the plan is made. The plan records the resulting time.",

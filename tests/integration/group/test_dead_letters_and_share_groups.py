@@ -139,6 +139,15 @@ async def test_dead_letters_are_told_until_a_redrive_by_the_groups_name_has_sent
     assert total(here, "dead_letters") == 0
     await until(here, await here.apply("ReplayJob", "again", redrive(name, "Connect", orders)), "AlreadyCompleted")
 
+    for number in range(3):
+        client.produce(dlq, b"order", partition=number % 2, headers=headers)
+    assert client.flush(PATIENCE) == 0
+    source = {"deadLettersOf": name, "range": {"from": {"at": "Waiting"}}}
+    job = await here.apply("ReplayJob", "next-week", {**redrive(name, "Connect", orders), "source": source})
+    await here.settle(job)
+    assert (await run(here, job, tmp_path / "next-week", guarded))["progress"]["records"] == 3
+    assert len((await asyncio.to_thread(read_back, guarded, orders))[0]) == 15
+
 
 async def command(here: World, kubeconfig: Path, key: Key, *words: str) -> str:
     """Output of a command, while an operator looks after a group."""
@@ -218,7 +227,7 @@ async def test_a_share_group_starts_and_gives_up_as_its_spec_says_and_gets_its_d
             "Offset rejected by client.",
         ]
         assert await here.condition(key, WITHIN) == ("False", "TooManyDeadLetters")
-        flags = ("--cluster", "demo", "--dead-letters-of", name, "--accept-reordering")
+        flags = ("--cluster", "demo", "--dead-letters-of", name, "--accept-reordering", "--yes")
         await command(here, kubeconfig, key, "replay", "create", "again", *flags)
         await run(here, Key("ReplayJob", name, "again"), tmp_path, guarded)
         await asyncio.to_thread(work, consumer, deliveries, {b"good": 2, b"rejected": 2, b"released": 4})

@@ -106,9 +106,12 @@ spec:
                               type: string
                               description: 'Start time: the range has records whose timestamp is at or after it.'
                             at:
-                              description: '`Earliest`: the first record that the partition still has.'
+                              description: '`Earliest`: the first record that the partition still has. `Waiting`, only with
+                                `mode: Redrive`: the first dead letter that no Redrive has read, according to the ledger in
+                                Kafka.'
                               enum: &id002
                               - Earliest
+                              - Waiting
                               type: string
                             ago:
                               maxLength: 32
@@ -271,7 +274,9 @@ spec:
                             type: string
                             description: 'Start time: the range has records whose timestamp is at or after it.'
                           at:
-                            description: '`Earliest`: the first record that the partition still has.'
+                            description: '`Earliest`: the first record that the partition still has. `Waiting`, only with
+                              `mode: Redrive`: the first dead letter that no Redrive has read, according to the ledger in
+                              Kafka.'
                             enum: *id002
                             type: string
                           ago:
@@ -407,7 +412,9 @@ spec:
                                   type: string
                                   description: 'Start time: the range has records whose timestamp is at or after it.'
                                 at:
-                                  description: '`Earliest`: the first record that the partition still has.'
+                                  description: '`Earliest`: the first record that the partition still has. `Waiting`, only
+                                    with `mode: Redrive`: the first dead letter that no Redrive has read, according to the
+                                    ledger in Kafka.'
                                   enum: *id002
                                   type: string
                                 ago:

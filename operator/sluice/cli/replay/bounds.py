@@ -19,6 +19,7 @@ TIME: Final = "time:"
 
 EARLIEST: Final = "Earliest"
 LATEST: Final = "Latest"
+WAITING: Final = "Waiting"
 
 _DATE: Final = re.compile(r"\d{4}-\d{2}-\d{2}", re.ASCII)
 

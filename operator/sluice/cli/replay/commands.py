@@ -17,7 +17,8 @@ Start = Annotated[
     typer.Option(
         "--from",
         help="Start of the range, inclusive: Earliest, an offset, a time (RFC 3339, or 2026-11-01 for 00:00 "
-        "UTC), 6h or 7d (ago), snapshot:NAME, or snapshot:GROUP@TIME (where the group was then).",
+        "UTC), 6h or 7d (ago), snapshot:NAME, or snapshot:GROUP@TIME (where the group was then). For dead "
+        "letters also Waiting: the first that no Redrive has read.",
         show_default="Earliest",
     ),
 ]
@@ -133,8 +134,8 @@ def create(
         str | None,
         typer.Option(
             metavar="GROUP",
-            help="Redrive this ConsumerGroup's dead letters. The ConsumerGroup provides the defaults for --redrive and"
-            " --topic.",
+            help="Redrive this ConsumerGroup's dead letters: the waiting ones, unless you set a range or a selection."
+            " The ConsumerGroup provides the defaults for --redrive and --topic.",
         ),
     ] = None,
     topic: Annotated[
@@ -149,7 +150,10 @@ def create(
         bool, typer.Option("--only-back", help="With --rewind: move positions back only, so that no record is skipped.")
     ] = False,
     yes: Annotated[
-        bool, typer.Option("--yes", "-y", help="With --rewind: skip unread records without asking.")
+        bool,
+        typer.Option(
+            "--yes", "-y", help="Don't ask before a Rewind skips unread records, or a Redrive sends dead letters again."
+        ),
     ] = False,
     read_to_end: Annotated[
         bool, typer.Option("--read-to-end", help="If --to is a time: read each partition to its end.")

@@ -18,8 +18,8 @@ from sluice.api.objects import ConsumerGroup
 from sluice.api.replay import ReplayJobSpec
 from sluice.cli.kubernetes import current_namespace, kubernetes, one
 from sluice.cli.printing import printed
-from sluice.cli.replay.bounds import EARLIEST, LATEST, SNAPSHOT, copied, explained, goal, number
-from sluice.cli.replay.prompts import exists, may_skip, which
+from sluice.cli.replay.bounds import EARLIEST, LATEST, SNAPSHOT, WAITING, copied, explained, goal, number
+from sluice.cli.replay.prompts import exists, may_repeat, may_skip, which
 from sluice.plan.numbers import as_time, written
 
 
@@ -76,7 +76,8 @@ def run_create(
 ) -> int:
     """Create a replay, or print its manifest; the exit code says whether that could be done.
 
-    It is 2 if a number may be an offset or a time, and nobody is there to ask. ``yes``: a Rewind may skip records.
+    It is 2 if a number may be an offset or a time, and nobody is there to ask. ``yes``: a Rewind may skip records,
+    and a Redrive may send dead letters a second time.
     """
     if request.dead_letters_of is not None and (request.redrive is None or not request.topics):
         request = asyncio.run(_with_group(request, namespace or current_namespace(context), context))
@@ -118,6 +119,8 @@ async def _create(request: Request, body: dict[str, Any], context: str | None, *
         body["spec"] = _checked(request)["spec"]
         _explain(request, body)
         if _goes_ahead(body["spec"]) and not yes and not await may_skip(kube, body):
+            return 1
+        if request.redrive is not None and not (yes or request.dry_run or await may_repeat(kube, body)):
             return 1
         await kube.create(body)
     there = f"{request.name} -n {body['metadata']['namespace']}"
@@ -276,10 +279,25 @@ def _redrive(request: Request, form: str) -> dict[str, Any]:
 
 
 def _range(request: Request) -> dict[str, Any]:
-    start = copied("--from", request.start or EARLIEST, EARLIEST, request.now)
+    start = (
+        {"at": WAITING}
+        if _wants_waiting(request)
+        else copied("--from", request.start or EARLIEST, EARLIEST, request.now)
+    )
     end = copied("--to", request.end or LATEST, LATEST, request.now)
     bounds = {"from": start, "to": end, **({"readToEnd": True} if request.read_to_end else {})}
     return {"range": bounds, **({"onExpired": "Skip"} if request.skip_expired else {})}
+
+
+def _wants_waiting(request: Request) -> bool:
+    """Whether the range starts at the waiting dead letters, as a group's do unless flags choose some of them."""
+    if request.start is None:
+        selects = not selected(request.selection).keys().isdisjoint({"select", "excludeReplayed"})
+        return request.dead_letters_of is not None and request.end is None and not selects
+    waiting = request.start.capitalize() == WAITING
+    if waiting and request.redrive is None:
+        raise ValueError(f"--from {WAITING} works only with --redrive or --dead-letters-of: set another start")
+    return waiting
 
 
 def _rewind(request: Request, group: str) -> dict[str, Any]:

@@ -1,4 +1,4 @@
-"""Prompts before a replay is created: is a number an offset or a time, and may a Rewind skip records?
+"""Prompts before a replay is created: is a number an offset or a time, and may records be skipped or sent twice?
 
 Offsets are in Kafka, which this command may not reach. The operator reaches it: a dry run, created and deleted here,
 shows what a replay would do.
@@ -7,6 +7,7 @@ shows what a replay would do.
 from __future__ import annotations
 
 import asyncio
+import re
 import secrets
 import sys
 import time
@@ -19,11 +20,12 @@ from sluice.api.base import ConditionType
 from sluice.api.objects import ReplayJob
 from sluice.api.replay import ENDED, Mode
 from sluice.cli.kubernetes import one
-from sluice.cli.replay.bounds import OFFSET
+from sluice.cli.replay.bounds import OFFSET, WAITING
 from sluice.cli.replay.show import rewind_lines, sentence
 from sluice.cli.replay.watch import planned_only
 from sluice.kube.client import Kube
 from sluice.kube.errors import KubeError
+from sluice.plan.replay.planning.repeats import find_repeats
 
 KIND: Final = "ReplayJob"
 _PATIENCE: Final = 20.0
@@ -111,6 +113,34 @@ async def may_skip(kube: Kube, body: Mapping[str, Any]) -> bool:
     typer.echo(
         f"{name}: not created, because the group may skip records. To accept that, add --yes; to move positions back"
         " only, add --only-back",
+        err=True,
+    )
+    return False
+
+
+async def may_repeat(kube: Kube, body: Mapping[str, Any]) -> bool:
+    """Whether a Redrive may be created; if it sends dead letters a second time, a person has to agree."""
+    job, spec, name = await dry_run(kube, body), body["spec"], body["metadata"]["name"]
+    waiting = spec["source"]["range"]["from"].get("at") == WAITING
+    if job.status.plan is None:
+        if waiting or job.status.phase in ENDED:
+            return True  # the Redrive's own condition says why it waits or is refused
+        lines = [f"Sluice can't tell whether dead letters would be sent a second time: {sentence(job)}"]
+    else:
+        # With its own name and runId, a ReplayJob goes on where it was.
+        run = f" (runId {spec['runId']})" if "runId" in spec else ""
+        own = re.compile(re.escape(f"ReplayJob {job.namespace}/{name}{run} ") + r"(?!\()")
+        lines = [text for text in find_repeats(job.status.plan) if not own.match(text)]
+    if not lines:
+        return True
+    for line in lines:
+        typer.echo(f"{name}: {line}", err=True)
+    if interactive():
+        return typer.confirm("Create it?", err=True)
+    other = "set --from to an offset behind them" if waiting else f"set --from {WAITING}"
+    typer.echo(
+        f"{name}: not created, because dead letters may be sent a second time. To accept that, add --yes; to leave"
+        f" them out, {other}",
         err=True,
     )
     return False

@@ -5,8 +5,10 @@ An operator may die after any step. The next one finds in Kafka and Kubernetes w
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from weakref import WeakValueDictionary
 
 from sluice.api.objects import InvalidSpecError, Key, ReplayJob
 from sluice.api.replay import Mode
@@ -28,6 +30,7 @@ from sluice.engine.replay.planning.estimate import expected, unestimated
 from sluice.engine.replay.planning.frozen_plan import plan_of, planned_again, taken_up
 from sluice.engine.replay.planning.group_source import freeze_source
 from sluice.engine.replay.planning.residency import leaves_its_regions
+from sluice.engine.replay.planning.waiting_start import check_still_waiting
 from sluice.engine.replay.read_only import stopped_by_read_only
 from sluice.engine.replay.refused_namespaces import RefusedNamespaces
 from sluice.engine.replay.rewind.reconciler import Rewinds
@@ -44,6 +47,7 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import about
 from sluice.plan.replay.planning.continuation import Done
 from sluice.plan.replay.planning.frozen_plan import nothing
+from sluice.plan.replay.planning.redrive import sends_waiting
 from sluice.plan.replay.planning.target import across
 from sluice.plan.replay.planning.topics import written_topics
 from sluice.plan.replay.progress import complete
@@ -74,6 +78,8 @@ class ReplayJobReconciler:
         )
         self._entries = Entries(context, self._report, self._trail)
         self._rewinds = Rewinds(context, self._end, self._trail)
+        self._planning: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
+        """By dead-letter topic: a Redrive of waiting dead letters has to find the plan of another in the ledger."""
 
     def lane(self, key: Key) -> str:
         """Replays don't wait for one another."""
@@ -148,6 +154,9 @@ class ReplayJobReconciler:
         else:
             state, entry = State(stored_entry.state), stored_entry
         match next_action(state, wish_of(job)):
+            case Action.PLAN if sends_waiting(job.spec):
+                async with self._planning.setdefault(job.spec.source.topic, asyncio.Lock()):
+                    return await self._plan(job, kafkas, ledger, never_began=never_began)
             case Action.PLAN:
                 return await self._plan(job, kafkas, ledger, never_began=never_began)
             case Action.BEGIN | Action.GO_ON if why := await check_order(self._context, admin, job, entry):
@@ -224,6 +233,7 @@ class ReplayJobReconciler:
         if waiting is not None:
             return waiting
         why = leaves_its_regions(self._context, job, everywhere=entry.lasting is not None)
+        why = why or await check_still_waiting(self._context, kafkas.target, job, plan)
         if why is None:
             entry, why = await planned_again(self._context, kafkas, job, entry)
         if why is not None:
@@ -246,5 +256,8 @@ class ReplayJobReconciler:
             job, waiting = await self._guard.go_on(job, plan_sentence(job, entry.plan), entry.plan, entry.consents)
             if waiting is not None:
                 return waiting
+            if (why := await check_still_waiting(self._context, kafkas.target, job, entry.plan)) is not None:
+                await self._report.refused(job, why)
+                return Outcome(requeue_after=0.0)
             entry = await taken_up(self._context, kafkas, ledger, job, entry)
         return await self._running.run(job, kafkas, ledger, entry)

@@ -8,11 +8,14 @@ from typing import Any, Final, NamedTuple
 
 from sluice.api.group_dead_letters import DeadLetters
 from sluice.api.replay import Mode, ReplayPhase
+from sluice.api.replay_range import From
 from sluice.plan.group.lag import BatchTime, Ends, Lag
 from sluice.plan.text import count
 
 HOUR_SECONDS: Final = 3600.0
 _MARK_SECONDS: Final = 60.0
+LEFT_UNROUTABLE: Final = "dead letters before the start weren't sent"
+"""Identifies the warning of a Redrive's plan that starts behind unroutable dead letters."""
 
 Offsets = Mapping[int, int]
 """An offset in each partition of one topic."""
@@ -35,16 +38,26 @@ def redriven_spans(jobs: Iterable[Mapping[str, Any]]) -> dict[str, list[Span]]:
         completed = status.get("phase") in (ReplayPhase.COMPLETED, ReplayPhase.ALREADY_COMPLETED)
         if spec.get("mode") != Mode.REDRIVE or not completed or not plan:
             continue
-        if spec.get("dryRun") or spec.get("select") or spec.get("excludeReplayed") or _by_time(plan):
+        progress = status.get("progress") or {}
+        selects = spec.get("select") or spec.get("excludeReplayed")
+        if spec.get("dryRun") or _by_time(plan) or (selects and progress.get("filtered", not progress)):
             continue
-        if (status.get("progress") or {}).get("unroutable"):  # another Redrive may still send them
+        if progress.get("unroutable"):  # another Redrive may still send them
             continue
+        from_first = _leaves_none_before(spec, plan)
         spans.setdefault(plan["sourceTopicId"], []).extend(
-            Span(one["partition"], one["start"], one["end"])
+            Span(one["partition"], 0 if from_first else one["start"], one["end"])
             for one in plan.get("partitions") or ()
             if not _by_time(one)
         )
     return spans
+
+
+def _leaves_none_before(spec: Mapping[str, Any], plan: Mapping[str, Any]) -> bool:
+    """Whether the ledger has shown that all before a plan's start was read, perhaps by Redrives that are deleted."""
+    chosen = (spec.get("source") or {}).get("range") or {}
+    waiting = (chosen.get("from") or {}).get("at") == From.WAITING and not chosen.get("overrides")
+    return waiting and not any(LEFT_UNROUTABLE in warning for warning in plan.get("warnings") or ())
 
 
 def _by_time(part: Mapping[str, Any]) -> bool:

@@ -1,4 +1,4 @@
-"""A number that may be a time, and a Rewind that skips records, are asked about before a replay is created."""
+"""Questions before a replay is created: a number that may be a time, skipped records, dead letters sent twice."""
 
 from __future__ import annotations
 
@@ -34,6 +34,8 @@ class Operator:
     present: bool = True
     """Whether it plans at all."""
     may_delete: bool = True
+    sent_by: str = "n/last-week"
+    """The Redrive that has sent dead letters before."""
     objects: dict[str, dict[str, Any]] = field(default_factory=dict)
 
     @property
@@ -57,9 +59,13 @@ class Operator:
     def status(self, spec: Mapping[str, Any]) -> dict[str, Any]:
         assert spec["dryRun"]
         if "rewind" not in spec:
-            offsets = max(0, self.end - spec["source"]["range"]["from"]["offset"])
+            start = spec["source"]["range"]["from"]
+            offsets = max(0, self.end - start.get("offset", 0))
             ids = {"sourceTopicId": "s", "targetTopicId": "t"}
             plan = {"hash": "h", "plannedAt": "2026-11-24T00:00:00Z", "offsets": offsets, "partitions": [], **ids}
+            if "redrive" in spec and start != {"at": "Waiting"}:
+                again = "copied 12 of these offsets to sales by then: this replay copies them again"
+                plan["warnings"] = [f"ReplayJob {self.sent_by} {again}"]
             return {"phase": "Planned", "plan": plan}
         place = TopicPartition("sales", 0)
         topics = {"sales": TopicDescription("sales", "id", (PartitionDescription(0, 0, 0, (0,), (0,)),))}
@@ -192,3 +198,61 @@ def test_a_dry_run_that_may_not_be_deleted_is_left_to_the_operator(operator: Ope
     assert "is left for the operator to delete" in result.output
     (look,) = (body["spec"] for name, body in operator.objects.items() if "-look-" in name)
     assert look["ttlSecondsAfterFinished"] == 60
+
+
+REDRIVE = "replay create back -n n --cluster demo --dead-letters-of billing --redrive Spring --topic sales"
+
+
+@pytest.mark.parametrize(
+    ("more", "start"),
+    [
+        ("", "Waiting"),
+        ("--on-invalid Skip", "Waiting"),
+        ("--key k --from waiting", "Waiting"),
+        ("--from Earliest", "Earliest"),
+        ("--to 100", "Earliest"),
+        ("--key k", "Earliest"),
+        ("--exclude-replayed", "Earliest"),
+    ],
+)
+def test_a_groups_dead_letters_are_the_waiting_ones_unless_flags_choose_some(more: str, start: str) -> None:
+    result = run(f"{REDRIVE} {more} -o yaml")
+    assert yaml.safe_load(result.stdout)["spec"]["source"]["range"]["from"] == {"at": start}
+
+
+def test_a_copy_cannot_start_at_what_waits() -> None:
+    assert "--from Waiting works only with --redrive or --dead-letters-of" in run(f"{COPY} Waiting -o yaml").output
+
+
+def test_dead_letters_are_sent_a_second_time_only_after_a_yes(
+    operator: Operator, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    result = run(f"{REDRIVE} --from Earliest")
+    assert result.exit_code == 1
+    assert "ReplayJob n/last-week copied 12 of these offsets" in result.output
+    assert "add --yes; to leave them out, set --from Waiting" in result.output
+    assert typed(monkeypatch, f"{REDRIVE} --from Earliest", "n").exit_code == 1
+    assert operator.objects == {}
+    assert typed(monkeypatch, f"{REDRIVE} --from Earliest", "y").exit_code == 0
+    assert len(operator.created) == 1
+
+
+@pytest.mark.parametrize(
+    ("more", "sent_by", "present", "code"),
+    [
+        ("", "n/last-week", True, 0),
+        ("", "n/last-week", False, 0),
+        ("--from Earliest", "n/last-week", False, 1),
+        ("--from Earliest --yes", "n/last-week", True, 0),
+        ("--from Earliest --dry-run", "n/last-week", True, 0),
+        ("--from Earliest", "n/back", True, 0),
+        ("--from Earliest", "n/back (runId 1)", True, 1),
+        ("--from Earliest --run-id 2", "n/back", True, 1),
+    ],
+)
+def test_nobody_is_asked_if_no_dead_letter_can_be_sent_twice(
+    operator: Operator, more: str, sent_by: str, present: bool, code: int
+) -> None:
+    operator.sent_by, operator.present = sent_by, present
+    assert run(f"{REDRIVE} {more}").exit_code == code
+    assert len(operator.created) == 1 - code

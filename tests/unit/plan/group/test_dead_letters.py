@@ -101,6 +101,23 @@ def test_only_completed_redrives_of_all_records_end_the_waiting() -> None:
     assert dead_letters.redriven_spans(jobs) == {"id": [Span(0, 0, 9)]}
 
 
+def test_a_selection_that_left_nothing_out_ends_the_waiting_too() -> None:
+    plan = {"sourceTopicId": "id", "partitions": [{"partition": 0, "start": 0, "end": 9}]}
+    spec = {**REDRIVE, "excludeReplayed": True}
+    jobs = [
+        body("ReplayJob", spec, phase="Completed", plan=plan, progress={"records": 5, "filtered": n}) for n in (0, 4)
+    ]
+    assert dead_letters.redriven_spans(jobs) == {"id": [Span(0, 0, 9)]}
+
+
+@pytest.mark.parametrize(("warnings", "start"), [([], 0), (["some dead letters before the start weren't sent: …"], 7)])
+def test_a_redrive_of_what_waits_also_stands_for_deleted_redrives_before_it(warnings: list[str], start: int) -> None:
+    plan = {"sourceTopicId": "id", "partitions": [{"partition": 0, "start": 7, "end": 9}], "warnings": warnings}
+    spec = {**REDRIVE, "source": {"topic": "dlq", "range": {"from": {"at": "Waiting"}}}}
+    jobs = [body("ReplayJob", spec, phase="Completed", plan=plan)]
+    assert dead_letters.redriven_spans(jobs) == {"id": [Span(0, start, 9)]}
+
+
 def test_a_redrive_that_left_a_gap_counts_once_the_gap_is_gone() -> None:
     spans = [Span(0, 7, 9), Span(0, 0, 5)]
     assert dead_letters.redriven({}, spans, {0: 0}) == {0: 5}

@@ -35,6 +35,7 @@ from sluice.plan.replay.planning.overlap import by_partition, common, pairs, sin
 from sluice.plan.replay.planning.repeats import Repeats
 from sluice.plan.replay.planning.target import across
 from sluice.plan.replay.planning.topics import written_topics
+from sluice.plan.replay.planning.waiting_start import WaitingStart
 from sluice.plan.replay.position.counts import NOTHING
 from sluice.plan.replay.progress import Committed
 from sluice.plan.replay.repartition import withdrawn
@@ -87,6 +88,17 @@ async def _warn_of_repeats(context: Context, admin: KafkaAdmin, job: ReplayJob, 
                 # Earlier specs of this ReplayJob copy no more: what they have left is taken before anything begins.
                 repeats.add(replace(earlier, open=False) if own else earlier)
     return repeats.warnings()
+
+
+async def read_redrives(context: Context, admin: KafkaAdmin, job: ReplayJob, start: WaitingStart) -> None:
+    """Give ``start`` every other Redrive of its topic. Raises as `rest_of`."""
+    key, ledger = key_of(job), Ledger(admin, context.fence)
+    async with aclosing(ledger.written_to({start.source_id}, lambda other: other != key)) as entries:
+        async for one in entries:
+            if not isinstance(one, UnreadableEntry) and start.concerns(one.entry.plan):  # the plan warns of others
+                own = same_run(key, one.entry.key)
+                earlier = (await _how_far(context, admin, one, job, own)).earlier
+                start.add(replace(earlier, open=False) if own else earlier)
 
 
 async def check_order(context: Context, admin: KafkaAdmin, job: ReplayJob, entry: LedgerEntry) -> str | None:

@@ -15,6 +15,7 @@ from sluice.engine.replay.planning.live_writers import written_since_plan
 from sluice.engine.replay.planning.observation import known_snapshots, observe
 from sluice.engine.replay.planning.residency import boundary_of
 from sluice.engine.replay.planning.schemas import schemas_of
+from sluice.engine.replay.planning.waiting_start import add_waiting_start
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.holds import own_settings_in
 from sluice.engine.runtime.reconciler import Context
@@ -23,6 +24,7 @@ from sluice.plan.replay.planning.continuation import Done
 from sluice.plan.replay.planning.current_warnings import present_warnings
 from sluice.plan.replay.planning.frozen_plan import Planned, make, with_schemas_of
 from sluice.plan.replay.planning.observed import LIVE_WITHIN, Observed
+from sluice.plan.replay.planning.redrive import sends_waiting
 from sluice.plan.replay.planning.size import too_large
 from sluice.plan.replay.planning.topics import parts_of
 from sluice.plan.replay.position.counts import Counts
@@ -60,10 +62,12 @@ async def plan_of(
     ``everywhere``: residency and schemas count that Topics of other MessagingClusters for the same Kafka have.
 
     Raises:
-        WaitingError: a topic doesn't exist (yet).
+        WaitingError: a topic doesn't exist (yet), or another Redrive is to send the waiting dead letters.
     """
     now = context.clock()
     observations = await _look(context, kafkas, job, notes, now, everywhere=everywhere)
+    if sends_waiting(job.spec) and not whole_range:
+        observations = [await add_waiting_start(context, kafkas.target, job, one) for one in observations]
     schemas = tuple(one.schemas for one in observations)
     whole = await asyncio.to_thread(make, job.spec, observations, now)
     planned = whole if whole_range else await rest_of(context, kafkas.target, job, whole)

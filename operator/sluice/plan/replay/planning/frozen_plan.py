@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 from typing import Any, Final
 
@@ -109,6 +109,7 @@ class _Frozen:
         of = f"{look.source.name}: " if self.several else ""
         return [
             *range.snapshots_by_time(self.spec.source.range, look.snapshots),
+            *look.range_notes,
             *(f"{of}{warning}" for warning in replay_warnings.range_warnings(self.asked, look, now)),
             *(f"{of}{warning}" for warning in shortfalls(self.asked, look, self.ranges)),
             *(f"{of}{warning}" for warning in replay_warnings.transaction_warnings(self.asked, look, self.ranges, now)),
@@ -211,6 +212,9 @@ def hashed(spec: ReplayJobSpec, plan: ReplayPlan) -> ReplayPlan:
 
 def _freeze(spec: ReplayJobSpec, observed: Observed, now: datetime, *, several: bool) -> _Frozen:
     requested = {number: asked_for(spec, number, now, observed.snapshots) for number in observed.partitions}
+    for number, partition in observed.partitions.items():
+        if partition.redriven is not None:
+            requested[number] = replace(requested[number], from_offset=partition.redriven, waiting=True)
     ranges = {number: _bounds(requested[number], partition) for number, partition in observed.partitions.items()}
     return _Frozen(spec, observed, requested, ranges, several)
 

@@ -62,7 +62,8 @@ class SourcePartition:
     ``stable`` is the last stable offset, ``latest`` the high watermark; ``tail`` the end of a range by time, None where
     the partition is read to its end; ``oldest_ms`` the timestamp of the record that the range starts with;
     ``first_ms`` that of the first record there is, known only where none is as late as the range; ``future`` the first
-    record, in the range or not, that is later than the target takes.
+    record, in the range or not, that is later than the target takes; ``redriven`` the offset up to which Redrives have
+    read, known only where the range starts there.
     """
 
     earliest: int
@@ -73,6 +74,7 @@ class SourcePartition:
     oldest_ms: int | None = None
     first_ms: int | None = None
     future: int | None = None
+    redriven: int | None = None
 
 
 @dataclass(frozen=True)
@@ -95,6 +97,8 @@ class Observed:
     snapshots: Snapshots = field(default_factory=dict)
     notes: tuple[str, ...] = field(default=())
     """Further warnings, as of the credentials."""
+    range_notes: tuple[str, ...] = ()
+    """Warnings about dead letters before a waiting start."""
     dead_letters: TopicDescription | None = None
     """The dead-letter topic, if the replay has one."""
     target_keep_ms: int | None = None

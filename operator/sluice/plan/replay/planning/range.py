@@ -9,7 +9,7 @@ from typing import Any, Final, TypeVar
 
 from sluice.api.duration import milliseconds
 from sluice.api.group_snapshots import GroupSnapshotAt
-from sluice.api.replay_range import End, Range, RangeOverride, Start
+from sluice.api.replay_range import End, From, Range, RangeOverride, Start
 from sluice.plan.group.snapshot import Snapshot
 from sluice.plan.group.snapshot_choice import (
     NoSnapshot,
@@ -36,11 +36,23 @@ class Asked:
     from_time: datetime | None = None
     to_offset: int | None = None
     to_time: datetime | None = None
+    waiting: bool = False
+    """Whether ``from_offset`` is where earlier Redrives have stopped."""
 
 
 def numbers(chosen: Range, source: TopicDescription) -> list[int]:
     """Partitions of the range."""
     return sorted(set(chosen.partitions)) or [partition.id for partition in source.partitions]
+
+
+def has_waiting_start(chosen: Range) -> bool:
+    """Whether any partition starts at its first waiting dead letter."""
+    return any(bound.at is From.WAITING for bound in _each(chosen))
+
+
+def starts_at_waiting(chosen: Range, number: int) -> bool:
+    """Whether this partition starts at its first waiting dead letter."""
+    return _said(chosen, number)[0].at is From.WAITING
 
 
 def snapshots(chosen: Range) -> list[Reference]:

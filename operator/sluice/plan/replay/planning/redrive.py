@@ -12,6 +12,7 @@ from sluice.api.replay_redrive import Destination, OnUnroutable
 from sluice.api.replay_target import RESERVED_TOPICS
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.replay.planning import target as replay_target
+from sluice.plan.replay.planning.range import has_waiting_start
 from sluice.plan.text import some
 
 _OF_KAFKA: Final = frozenset(
@@ -49,6 +50,11 @@ def _said(spec: ReplayJobSpec, without: set[str] | None = None) -> dict[str, Any
     left_out = {"topics", *(without or ())}
     fields = spec.redrive.model_dump(mode="json", by_alias=True, exclude_defaults=True, exclude=left_out)
     return fields | {"topics": sorted([topic.origin, topic.goes_to] for topic in spec.redrive.topics)}
+
+
+def sends_waiting(spec: ReplayJobSpec) -> bool:
+    """Whether a Redrive starts where earlier ones have stopped."""
+    return spec.mode is Mode.REDRIVE and has_waiting_start(spec.source.range)
 
 
 def follows_pointers(spec: ReplayJobSpec) -> bool:
@@ -106,7 +112,11 @@ def refusal(
         return f"topic names like {reserved[0]} are reserved for Kafka and Sluice: choose another target"
     if problem := internal_source(spec):
         return problem
-    return None if spec.mode is Mode.REDRIVE else replay_target.refusal(spec.target, wanted, source, target)
+    if spec.mode is Mode.REDRIVE:
+        return None
+    if has_waiting_start(spec.source.range):
+        return "only dead letters are waiting, so the start Waiting needs mode: Redrive. Set another start for a Copy"
+    return replay_target.refusal(spec.target, wanted, source, target)
 
 
 def warnings(spec: ReplayJobSpec, wanted: Sequence[int], target: TopicDescription) -> list[str]:

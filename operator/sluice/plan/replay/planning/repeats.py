@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import Final
 
-from sluice.api.replay import ReplayJobSpec
+from sluice.api.replay import Mode, ReplayJobSpec
 from sluice.api.replay_plan import ReplayPlan
 from sluice.plan.replay.planning.earlier_replays import Earlier
 from sluice.plan.replay.planning.overlap import by_partition, common, pairs, stretches
-from sluice.plan.replay.planning.redrive import goal
+from sluice.plan.replay.planning.redrive import goal, sends_waiting
 
 _MOST_NAMED: Final = 5
 _AGAIN: Final = ": this replay copies them again"
@@ -44,6 +44,8 @@ class Repeats:
         if more := self._count - len(messages):
             jobs = "ReplayJob" if more == 1 else "ReplayJobs"
             messages.append(f"{more:,} more {jobs} copied some of these offsets to {to}")
+        if messages and self._spec.mode is Mode.REDRIVE and not sends_waiting(self._spec):
+            messages.append("to leave out what earlier Redrives have sent, set spec.source.range.from.at to Waiting")
         if self._unreadable:
             messages.append(
                 f"some of these records may already be in {to}: ReplayJob {', '.join(self._unreadable)} copied to it,"
@@ -71,6 +73,11 @@ class Repeats:
         both = pairs(self.wanted, [*earlier.done, *earlier.left])
         ids = {target for one, other in both if one.meets(other) for target in one.targets & other.targets}
         return ", ".join(sorted({topic.target for topic in self._plan.topics if topic.target_id in ids}))
+
+
+def find_repeats(plan: ReplayPlan) -> list[str]:
+    """The warnings of a plan that name a replay which has copied some of its records, each beginning with that name."""
+    return [text for text in plan.warnings if text.endswith(_AGAIN)]
 
 
 def repeated(plan: ReplayPlan, present: int) -> str | None:

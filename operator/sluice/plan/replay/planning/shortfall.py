@@ -7,6 +7,7 @@ from datetime import timedelta
 from typing import Final
 
 from sluice.api.replay_plan import ReplayPlan
+from sluice.plan.group.dead_letters import LEFT_UNROUTABLE
 from sluice.plan.numbers import as_time, written
 from sluice.plan.replay.planning.observed import Observed, SourcePartition, milliseconds
 from sluice.plan.replay.planning.range import Asked
@@ -19,7 +20,7 @@ _NONE: Final = "records, but none in the range"
 _NO_OFFSET: Final = "there is no offset"
 _UNREAD: Final = "nothing is read from"
 _DISORDER: Final = "records aren't in order of time"
-_OF_THE_RANGE: Final = (*CURTAILED, NOTHING, _NONE, _NO_OFFSET, _UNREAD, _DISORDER)
+_OF_THE_RANGE: Final = (*CURTAILED, LEFT_UNROUTABLE, NOTHING, _NONE, _NO_OFFSET, _UNREAD, _DISORDER)
 """Phrases that identify the warnings about a range."""
 _A_DAY: Final = timedelta(days=1)
 _JANUARY_1970_MS: Final = 31 * 86_400_000
@@ -37,8 +38,8 @@ def shortfalls(asked: Mapping[int, Asked], observed: Observed, ranges: Mapping[i
         messages.append(f"{NOTHING}: topic {observed.source.name} has no records there")
     elif len(empty) == len(filled):
         messages.extend(f"{NOTHING}: {_why(asked[number], partitions[number])}" for number in empty[:1])
-    elif empty:
-        messages.append(f"{named('partition', [*map(str, empty)], 'have')} {_NONE}")
+    elif unexpected := [str(number) for number in empty if not asked[number].waiting]:
+        messages.append(f"{named('partition', unexpected, 'have')} {_NONE}")
     messages += dict.fromkeys(
         message for number, one in asked.items() for message in _taken_for_times(one, partitions[number])
     )
@@ -81,6 +82,8 @@ def unread(plan: ReplayPlan) -> str | None:
 def _why(asked: Asked, partition: SourcePartition) -> str:
     """The reason that the range is empty in a partition that has records."""
     if asked.from_offset is not None and asked.from_offset >= partition.stable:
+        if asked.waiting:
+            return "earlier Redrives have read all dead letters"
         return f"it starts at offset {asked.from_offset}, and the partition ends at {partition.stable}"
     if asked.from_time is not None and partition.from_time is None:
         return f"every record is earlier than {written(utc(asked.from_time))}{_in_seconds(partition.first_ms)}"
@@ -103,7 +106,7 @@ def _in_seconds(first_ms: int | None) -> str:
 
 
 def _taken_for_times(asked: Asked, partition: SourcePartition) -> Iterator[str]:
-    for bound, offset in (("from", asked.from_offset), ("to", asked.to_offset)):
+    for bound, offset in (("from", None if asked.waiting else asked.from_offset), ("to", asked.to_offset)):
         if offset is not None and offset > partition.latest and (time := as_time(offset)) is not None:
             yield (
                 f"{_NO_OFFSET} {offset} yet (spec.source.range.{bound}.offset): if a time is meant, set"

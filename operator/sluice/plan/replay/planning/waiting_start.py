@@ -1,0 +1,83 @@
+"""The start ``Waiting`` of a Redrive: in each partition, the first dead letter that no other Redrive has read.
+
+A Redrive has read a dead letter if it has sent it, or has found that it can't be sent. One that a selection or a range
+by time may have passed over still waits, and so do all behind it, since a range has no gaps.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+
+from sluice.api.replay import ReplayJobSpec
+from sluice.api.replay_plan import ReplayPlan
+from sluice.plan.group.dead_letters import LEFT_UNROUTABLE
+from sluice.plan.replay.planning.earlier_replays import Earlier
+from sluice.plan.replay.planning.overlap import Stretch
+
+
+class WaitingStart:
+    """Takes other Redrives of one topic one by one, and keeps how far they have read without a gap."""
+
+    def __init__(self, spec: ReplayJobSpec, source_id: str, firsts: Mapping[int, int]) -> None:
+        """``firsts``: by partition, the first offset that can be waiting."""
+        self._origins = {topic.origin for topic in spec.redrive.topics}
+        self.source_id = source_id
+        self._firsts = firsts
+        self.reached = dict.fromkeys(firsts, 0)
+        """By partition, the offset up to which the Redrives have read."""
+        self._behind_gaps: set[tuple[int, int, int]] = set()
+        self._unfinished: dict[str, list[Stretch]] = {}
+        self._left_unroutable: tuple[str, str] | None = None
+        """Time and name of the last Redrive that did so."""
+
+    def concerns(self, plan: ReplayPlan) -> bool:
+        """Whether a plan is that of a Redrive of this topic."""
+        return plan.destinations is not None and plan.source_topic_id == self.source_id
+
+    def add(self, other: Earlier) -> None:
+        """Take a Redrive whose plan `concerns` this topic."""
+        if left := self._keep_own_partitions(other.left):
+            self._unfinished[other.name] = left
+        if not self._has_read_all(other):
+            return
+        done = [one for one in self._keep_own_partitions(other.done) if one.since is None and one.until is None]
+        if other.counts.unroutable and any(one.end > self._firsts[one.place[1]] for one in done):
+            self._left_unroutable = max(self._left_unroutable or ("", ""), (other.at, other.name))
+        spans, self._behind_gaps = self._behind_gaps | {(one.place[1], one.start, one.end) for one in done}, set()
+        for number, start, end in sorted(spans):
+            if start <= max(self.reached[number], self._firsts[number]):
+                self.reached[number] = max(self.reached[number], end)
+            else:
+                self._behind_gaps.add((number, start, end))
+
+    def find_rival(self, ends: Mapping[int, int]) -> str | None:
+        """The name of a Redrive that hasn't ended, and is to send waiting dead letters before ``ends``."""
+        for name, left in self._unfinished.items():
+            for one in left:
+                number = one.place[1]
+                if max(one.start, self.reached[number], self._firsts[number]) < min(one.end, ends[number]):
+                    return name
+        return None
+
+    def warnings(self) -> list[str]:
+        """A warning if dead letters before the start need another Redrive."""
+        if self._left_unroutable is None:
+            return []
+        return [
+            (
+                f"some {LEFT_UNROUTABLE}: ReplayJob {self._left_unroutable[1]} left them as unroutable. To send them,"
+                " create a Redrive with only their origins in spec.redrive.topics"
+            )
+        ]
+
+    def _keep_own_partitions(self, stretches: Iterable[Stretch]) -> list[Stretch]:
+        return [one for one in stretches if one.place[1] in self._firsts]
+
+    def _has_read_all(self, other: Earlier) -> bool:
+        """Whether nothing that the other Redrive has passed is left for this one.
+
+        Unroutable dead letters are left if this one has more origins, or if the other sent none: its format was wrong.
+        """
+        counts, origins = other.counts, {one.origin for one in other.plan.destinations or ()}
+        routes_no_more = not counts.unroutable or (counts.records > 0 and self._origins <= origins)
+        return other.known and not counts.filtered and routes_no_more

@@ -1,0 +1,196 @@
+"""Redrives from `Waiting`, week after week: each dead letter is sent once, whatever became of the earlier Redrives."""
+
+from __future__ import annotations
+
+import asyncio
+from dataclasses import replace
+
+import pytest
+
+from sluice.api.objects import Key
+from sluice.engine.replay.identity import run_of
+from sluice.engine.replay.planning import frozen_plan
+from sluice.engine.runtime.errors import WaitingError
+from sluice.plan.group.lag import BatchTime
+from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.replay.planning.observed import SourcePartition
+from sluice.plan.replay.position.counts import Counts
+from sluice.plan.replay.progress import Committed
+from tests.unit.engine.replay import replay_fakes
+from tests.unit.engine.replay.planning.test_continuation import delete, message
+from tests.unit.engine.replay.replay_fakes import JOB, seen_as, stage
+
+WAITING = {"from": {"at": "Waiting"}}
+DLQ = TopicPartition("source", 0)
+
+
+class Team:
+    """Its dead-letter topic has ``end`` records in partition 0, and none in partition 1."""
+
+    def __init__(self, monkeypatch):
+        self.here = stage(monkeypatch)
+        self._monkeypatch = monkeypatch
+        self._uid = 0
+        self.first, self.end, self.topic_id = 0, 12, "id-source"
+        self.here.kafka.batch_times = self._read_times
+        seen_as(monkeypatch, self._observe)
+
+    async def _read_times(self, offsets):
+        return {place: BatchTime(at, at, int(self.here.now.timestamp() * 1000), False) for place, at in offsets.items()}
+
+    def _observe(self, found):
+        partitions = {0: SourcePartition(self.first, self.end, self.end, oldest_ms=1), 1: SourcePartition(0, 0, 0)}
+        source = replace(found.source, id=self.topic_id)
+        return replace(found, source=source, partitions=partitions, target_config={"retention.ms": "86400000"})
+
+    def create(self, name, chosen=WAITING, origins=("orders",), **spec):
+        key = Key(JOB.kind, JOB.namespace, name)
+        self._uid += 1
+        self._monkeypatch.setattr(replay_fakes, "JOB", key)
+        self._monkeypatch.setattr("tests.unit.engine.replay.planning.test_continuation.JOB", key)
+        redrive = {"format": "Connect", "topics": [{"origin": one, "target": "target"} for one in origins]}
+        source = {"topic": "source", "range": chosen}
+        self.here.apply(
+            uid=str(self._uid), mode="Redrive", source=source, redrive=redrive, provenance="Headers", **spec
+        )
+        return key
+
+    async def start(self, name, *args, **spec):
+        """The offsets that a new Redrive is to send."""
+        self._key = self.create(name, *args, **spec)
+        await self.here.reconcile(3)
+        first = self.here.status["plan"]["partitions"][0]
+        return first["start"], first["end"]
+
+    async def send(self, position, **counts):
+        """Its worker comes so far, and then the ReplayJob is deleted."""
+        run = run_of(self.here.context.index.resource(self._key))
+        self.here.kafka.groups[run][DLQ] = Committed(position, Counts(**{"records": 1, **counts}))
+        await self.here.reconcile(2)
+        await delete(self.here)
+        self.here.context.index.remove(self._key, str(self._uid))
+
+    @property
+    def warnings(self):
+        return " | ".join(self.here.status["plan"]["warnings"])
+
+
+@pytest.fixture
+def team(monkeypatch):
+    return Team(monkeypatch)
+
+
+async def test_each_week_sends_only_the_new_dead_letters(team):
+    assert await team.start("week-1") == (0, 12)
+    assert "records are as old as" in team.warnings
+    await team.send(12)
+    team.end = 15
+    assert await team.start("week-2") == (12, 15)
+    assert not any(text in team.warnings for text in ("again", "none in the range", "records are as old as"))
+    await team.send(15)
+    assert await team.start("week-3") == (15, 15)
+    assert team.here.status["phase"] == "Completed"
+    assert "earlier Redrives have read all dead letters" in message(team.here)
+
+
+async def test_earliest_sends_all_again_and_says_how_not_to(team):
+    await team.start("week-1", {})
+    await team.send(12)
+    team.end = 15
+    assert await team.start("all", {}) == (0, 15)
+    assert "set spec.source.range.from.at to Waiting" in team.warnings
+    await team.send(15)
+    team.end = 16
+    assert await team.start("week-2") == (15, 16)
+
+
+@pytest.mark.parametrize(
+    ("chosen", "counts", "start"),
+    [
+        ({}, {"exhausted": 2, "invalid": 1, "unresolvable": 1}, 12),
+        ({}, {"filtered": 1}, 0),
+        ({}, {"unroutable": 12, "records": 0}, 0),
+        ({"from": {"offset": 4}}, {}, 0),
+        ({"to": {"time": "2026-11-01T00:00:00Z"}}, {}, 0),
+    ],
+    ids=["can't be sent", "selection", "wrong format", "gap", "time"],
+)
+async def test_what_an_earlier_redrive_may_have_passed_over_still_waits(team, chosen, counts, start):
+    await team.start("earlier", chosen)
+    await team.send(12, **counts)
+    team.end = 15
+    assert await team.start("later") == (start, 15)
+
+
+async def test_unroutable_dead_letters_wait_only_for_a_redrive_with_more_origins(team):
+    await team.start("week-1")
+    await team.send(12, unroutable=2)
+    team.end = 15
+    assert await team.start("same", dryRun=True) == (12, 15)
+    assert "ReplayJob ns/week-1 left them as unroutable" in team.warnings
+    assert await team.start("wider", origins=("orders", "payments"), dryRun=True) == (0, 15)
+    assert "this replay copies them again" in team.warnings
+
+
+async def test_a_gap_closes_whichever_side_was_sent_first(team):
+    await team.start("second-half", {"from": {"offset": 6}})
+    await team.send(12)
+    await team.start("first-half", {"to": {"offset": 6}})
+    await team.send(6)
+    assert await team.start("rest") == (12, 12)
+
+
+async def test_dead_letters_that_retention_deleted_unsent_are_told(team):
+    await team.start("week-1")
+    await team.send(12)
+    team.first, team.end = 14, 20
+    assert await team.start("week-2") == (14, 20)
+    assert "what was before is deleted" in team.warnings
+
+
+async def test_all_dead_letters_of_a_topic_that_was_created_again_are_waiting(team):
+    await team.start("week-1")
+    await team.send(12)
+    team.topic_id = "id-new"
+    assert await team.start("week-2") == (0, 12)
+
+
+async def test_a_redrive_goes_on_behind_one_that_stopped_which_then_is_refused(team):
+    await team.start("stopped")
+    await team.send(7)
+    assert await team.start("next") == (7, 12)
+    await team.send(12)
+    team.create("stopped")
+    await team.here.reconcile(2)
+    assert team.here.status["phase"] == "Refused"
+    assert "another one has taken some of its dead letters" in message(team.here)
+    assert not team.here.workers()
+
+
+async def test_a_redrive_that_stopped_goes_on_when_it_is_applied_again(team):
+    await team.start("stopped")
+    await team.send(7)
+    team.end = 15
+    assert await team.start("stopped") == (0, 12)
+    assert team.here.status["phase"] == "Running"
+
+
+async def test_of_two_redrives_that_are_created_together_one_waits_for_the_other(team, monkeypatch):
+    read = frozen_plan.rest_of
+
+    async def read_slowly(*args):
+        await asyncio.sleep(0)
+        return await read(*args)
+
+    monkeypatch.setattr(frozen_plan, "rest_of", read_slowly)
+    keys = [team.create("one"), team.create("two")]
+    results = await team.here.reconciler.reconcile(keys)
+    (waits,) = (result for result in results.values() if isinstance(result, WaitingError))
+    assert "has some of the waiting dead letters in its plan" in waits.message
+    assert len(team.here.kafka.entries) == 1
+
+
+async def test_a_copy_has_nothing_that_waits(team):
+    team.here.apply(source={"topic": "source", "range": WAITING})
+    await team.here.reconcile()
+    assert "the start Waiting needs mode: Redrive" in message(team.here)
