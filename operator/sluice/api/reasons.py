@@ -88,6 +88,7 @@ class Reason(StrEnum):
     BUDGET_BURNING = "BudgetBurning"
     BUDGET_SPENT = "BudgetSpent"
     NO_COMMITS = "NoCommits"
+    OPEN_TRANSACTION = "OpenTransaction"
     LAG_UNKNOWN = "LagUnknown"
     OFFSETS_RESTORED = "OffsetsRestored"
     OFFSETS_LOST = "OffsetsLost"

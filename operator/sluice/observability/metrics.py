@@ -108,7 +108,7 @@ class Metrics:
         )
         self.group_lag_seconds = BulkGauge(
             "sluice_consumer_group_lag_seconds",
-            "Age of the oldest record that isn't consumed.",
+            "Time for which the oldest record that isn't consumed has been waiting.",
             [*_OF_GROUP, "topic", "partition"],
             registry=registry,
         )

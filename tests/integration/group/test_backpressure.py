@@ -89,9 +89,24 @@ async def test_the_default_quota_is_read_apart_from_those_of_users(here: World) 
 
         await eventually(there)
 
+    async def set_for_client(rate: float) -> None:
+        entry = AlterClientQuotasRequest.EntryData
+        names = {"user": None, "client-id": here.namespace}
+        entity = [entry.EntityData(entity_type=type_, entity_name=name) for type_, name in names.items()]
+        change = entry(entity=entity, ops=[entry.OpData(key=PRODUCER_RATE, value=rate, remove=not rate)])
+        await here.admin.write(AlterClientQuotasRequest(entries=[change], validate_only=False), "default quota")
+
+        async def there() -> bool:
+            expected = {here.namespace: {PRODUCER_RATE: rate}} if rate else {}
+            return await here.admin.describe_client_quotas(None) == expected
+
+        await eventually(there)
+
     try:
+        await set_for_client(2e12)
         await set_default(1e12)
     finally:
+        await set_for_client(0.0)
         await set_default(0.0)
 
 
@@ -111,8 +126,9 @@ async def test_the_guides_group_slows_its_user_until_it_is_deleted_while_no_oper
     assert await look(here, group, user, 0) == {"name": shop, "namespace": here.namespace, "alsoWrites": ["audit-*"]}
 
     await asyncio.to_thread(write, config, orders, 2000)
-    await look(here, group, user, 0)
-    assert "bytesPerSecond" not in await look(here, group, user, 295)
+    await look(here, group, user, 5)
+    for seconds in (100, 100, 95):
+        assert "bytesPerSecond" not in await look(here, group, user, seconds)
     await asyncio.to_thread(write, config, orders, 7000)
     first = await look(here, group, user, 5)
     assert first["measuredBytesPerSecond"] == pytest.approx(1_400_000, rel=0.03)
@@ -123,6 +139,7 @@ async def test_the_guides_group_slows_its_user_until_it_is_deleted_while_no_oper
     for _ in range(2):
         here.restart()
         await look(here, group, user, 15)
+        await asyncio.to_thread(write, config, orders, 1)
         await look(here, group, user, 15)
     await has_quota(here, shop, FLOOR)
     assert await asyncio.to_thread(silence, config, orders, FLOOR) > 0  # a second's worth, twenty times a second

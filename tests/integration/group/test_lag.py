@@ -83,7 +83,7 @@ async def test_an_open_transaction_is_lag_until_it_is_aborted(here: World, kafka
     assert await here.condition(key, "LagWithinObjective") == ("True", "WithinObjective")
     await asyncio.to_thread(produce, kafka, name, 1, now_ms - 2 * HOUR_MS)
     await here.settle(key)
-    assert lag(here, name, name) == (1, 7200)
+    assert lag(here, name, name) == (1, 0), "a record that Sluice saw arrive is as old as it has waited"
 
 
 async def test_groups_inside_large_batches_have_the_age_of_their_own_record(here: World, kafka: KafkaCluster) -> None:

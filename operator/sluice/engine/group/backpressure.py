@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from typing import Final
 
@@ -13,14 +13,15 @@ from sluice.api.objects import Cluster, ConsumerGroup, Key, User
 from sluice.api.reasons import Reason
 from sluice.api.storage_status import Room
 from sluice.engine.group.step import Departure, Observed, Report, Reports, Scan
-from sluice.engine.group.write_rates import LONGEST, SHORTEST, WriteRates
+from sluice.engine.group.write_rates import WriteRates
 from sluice.engine.runtime.bulk import readable
 from sluice.engine.runtime.conditions import condition, write_fields
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.errors import KafkaError
-from sluice.plan.backpressure.quota import STEP, floor_of, named_users, own_rate
-from sluice.plan.backpressure.report import obstacle, summary, unwatched
+from sluice.plan.backpressure.quota import floor_of, named_users, own_rate
+from sluice.plan.backpressure.report import loosened, obstacle, summary, unwatched
 from sluice.plan.backpressure.steps import Producer, Situation, in_force, next_step, slowed_users, waiting_time
+from sluice.plan.backpressure.trend import LagTrend
 from sluice.plan.backpressure.write_rate import also_writes
 from sluice.plan.user.changes import desired_acls, user_name
 
@@ -58,8 +59,7 @@ class BackpressureStep:
     def __init__(self, context: Context) -> None:
         self._context = context
         self._rates = WriteRates()
-        self._lags: dict[Key, list[tuple[datetime, int]]] = {}
-        """Recent lag of each group in records, the oldest first."""
+        self._trends: dict[Key, LagTrend] = {}
 
     def wants(self, group: ConsumerGroup) -> bool:
         """Whether the group has backpressure."""
@@ -77,7 +77,7 @@ class BackpressureStep:
 
     async def leave(self, key: Key, group: ConsumerGroup | None, why: Departure) -> None:
         """Forget the group, and remove its limits from the status. Users notice a pause or deletion by themselves."""
-        self._lags.pop(key, None)
+        self._trends.pop(key, None)
         if group is not None and not group.deleting and group.status.backpressure is not None:
             kept = [one.manifest() for one in group.status.conditions if one.type != self.conditions[0].value]
             await write_fields(self._context, group, {"backpressure": None, "conditions": kept})
@@ -86,14 +86,13 @@ class BackpressureStep:
         group = observed.group
         before = in_force(group.status.backpressure, scan.now)
         causes = wanted.causes or list(Cause)
-        verdict = observed.verdict if Cause.LAG in causes else None
-        situation = Situation(
-            behind=False if verdict is None else None if verdict.within is None else not verdict.within,
-            disk_low=Cause.DISK in causes and _disk_low(scan.cluster, before),
-            lag=sum(lag.records or 0 for lag in observed.lags.values()),
-            lag_change=self._lag_change(observed, scan.now),
-            near=verdict is not None and _near(observed),
-        )
+        situation = Situation()
+        if Cause.LAG in causes and observed.verdict is not None:
+            trend = self._trends.setdefault(group.key, LagTrend())
+            situation = trend.judge(group, observed.lags, observed.committed, scan.ends, scan.topics, scan.now)
+            if observed.verdict.within:
+                situation = replace(situation, behind=False)
+        situation = replace(situation, disk_low=Cause.DISK in causes and _disk_low(scan.cluster, before))
         users, problems = {}, {}
         for key in named_users(wanted, group.namespace):
             user = readable(self._context, key)
@@ -103,24 +102,13 @@ class BackpressureStep:
                 users[key] = user
         return _Look(observed, wanted, before, situation, users, problems)
 
-    def _lag_change(self, observed: Observed, now: datetime) -> float | None:
-        """Growth of the lag a second since a step ago, or the first measurement; None if a partition's is unknown."""
-        records = [lag.records for lag in observed.lags.values() if lag.records is not None]
-        if len(records) < len(observed.lags) or not observed.lags:
-            return None
-        known = [(at, lag) for at, lag in self._lags.get(observed.key, ()) if now - at <= LONGEST]
-        while len(known) > 1 and now - known[1][0] >= STEP:
-            del known[0]
-        self._lags[observed.key] = [*known, (now, sum(records))]
-        then, former = known[0] if known else (now, 0)
-        return (sum(records) - former) / (now - then).total_seconds() if now - then >= SHORTEST else None
-
     def _report(self, scan: Scan, look: _Look, errors: Mapping[Key, KafkaError]) -> Report:
         group = look.observed.group
         producers = self._producers(scan, look)
         state = next_step(look.wanted, look.before, look.situation, producers, scan.now)
         whys = dict.fromkeys(errors[user.key].message for user in look.to_measure(scan.now) if user.key in errors)
         notes = [unwatched(look.wanted, group, scan.cluster)]
+        notes.append(loosened(state, look.users, self._rates.client_quotas(scan.cluster.key)))
         notes += [f"Sluice can't measure how fast Users write: {why}" for why in whys]
         reason, message = summary(look.wanted, state, look.situation, producers, scan.now, list(filter(None, notes)))
         slows = bool(slowed_users(state))
@@ -158,12 +146,3 @@ def _disk_low(cluster: Cluster, before: BackpressureStatus) -> bool | None:
     if cluster.paused or not cluster.status.storage:
         return None if before.cause is Cause.DISK else False
     return any(disk.room is Room.LOW for disk in cluster.status.storage)
-
-
-def _near(observed: Observed) -> bool:
-    """Whether the lag is above half of the objective."""
-    objective, lags = observed.group.spec.lag_objective, observed.lags.values()
-    records = sum(lag.records or 0 for lag in lags)
-    seconds = max((lag.seconds or 0.0 for lag in lags), default=0.0)
-    limits = ((records, objective.max_records), (seconds, objective.max_seconds)) if objective else ()
-    return any(limit is not None and lag > limit / 2 for lag, limit in limits)

@@ -49,9 +49,8 @@ class BudgetStep:
             metrics.group_burn_rate.forget(group.key)
             metrics.group_budget_left.forget(group.key)
             return Report()
-        breaches = breaches_after(
-            group.status.breaches, observed.verdict.within, now, unknown_since=unknown_since(group)
-        )
+        within = not observed.verdict.above
+        breaches = breaches_after(group.status.breaches, within, now, unknown_since=unknown_since(group))
         budget, labels = budget_of(breaches, target, now), metric_labels(observed)
         metrics.set_bulk(group.key, metrics.group_burn_rate, labels, _WINDOW_LABELS, tuple(budget.rates.values()))
         metrics.set_bulk(group.key, metrics.group_budget_left, labels, ((),), (budget.left,))

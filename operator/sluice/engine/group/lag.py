@@ -88,7 +88,7 @@ class LagMeter:
             admin: the cluster's client.
             known: its topics, which are read again if a leader has changed.
             groups: the groups.
-            committed: their offsets.
+            committed: the offsets from which their lag counts.
             now: time at which these were read. Ages are as of then, because the groups may have moved on since.
             regular: whether this is the scan that comes every 15 seconds.
             whole: whether these are all groups of the cluster.
@@ -178,7 +178,7 @@ class LagMeter:
             if partition.timeline is None:
                 partition.timeline = Timeline(ends, now_ms)
             else:
-                partition.timeline.see(ends, min(partition.timeline.stable, end), now_ms)
+                partition.timeline.see(ends, end, now_ms)
             partition.current = True
 
     async def _read_more(

@@ -15,8 +15,9 @@ from sluice.engine.group.step import Departure, Observed, Report, Reports, Scan
 from sluice.engine.runtime.bulk import paced
 from sluice.engine.runtime.conditions import condition
 from sluice.engine.runtime.reconciler import Context
+from sluice.plan.group.lag import condition_of
 from sluice.plan.group.members import Membership, membership_status
-from sluice.plan.group.stuck import Waits, stuck_in, stuck_message, waits_after, waits_of
+from sluice.plan.group.stuck import Waits, explain_stuck, stuck_in, waits_after, waits_of
 
 CALM: Final = timedelta(minutes=1)
 """Least time between two changes of ``status.membership``, so that a storm of rebalances is no storm of writes."""
@@ -57,7 +58,9 @@ class MembersStep:
     def _report(self, scan: Scan, observed: Observed) -> Report:
         group, memory = observed.group, self._memories.get(observed.key)
         if memory is None or memory.uid != group.uid:
-            memory = self._memories[group.key] = _Memory(group.uid, scan.now, waits_of(group.status.stuck))
+            said = condition_of(group, ConditionType.STUCK)
+            waits = waits_of(group.status.stuck, blocked=said is not None and said.reason == Reason.OPEN_TRANSACTION)
+            memory = self._memories[group.key] = _Memory(group.uid, scan.now, waits)
         active = observed.membership is not None and not observed.membership.empty
         attended = (scan.now - memory.at).total_seconds() if active else 0.0
         memory.waits = waits_after(memory.waits, observed.lags, observed.committed, scan.ends, scan.now, attended)
@@ -66,10 +69,10 @@ class MembersStep:
         fields = {"membership": _membership(observed, memory, scan.now), "stuck": stuck}
         if not stuck:
             return Report(fields)
-        message = stuck_message(stuck)
+        reason, message = explain_stuck(stuck, memory.waits)
         if stuck[:1] != group.status.stuck[:1]:
-            self._context.events.publish(group, "Warning", Reason.NO_COMMITS, message)
-        return Report(fields, [condition(ConditionType.STUCK, True, Reason.NO_COMMITS, message)])
+            self._context.events.publish(group, "Warning", reason, message)
+        return Report(fields, [condition(ConditionType.STUCK, True, reason, message)])
 
 
 def _membership(observed: Observed, memory: _Memory, now: datetime) -> MembershipStatus | None:

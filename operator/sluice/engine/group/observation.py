@@ -18,9 +18,10 @@ from sluice.engine.runtime.kafka_id import kafka_id
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import Answers
-from sluice.plan.group.lag import verdict_on
+from sluice.plan.group.lag import Ends, Lags, verdict_on
 from sluice.plan.group.members import DEAD
 from sluice.plan.group.start_positions import begun_before, group_id, partitions_of
+from sluice.plan.group.uncommitted import count_uncommitted
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.read_only import is_read_only
 
@@ -62,6 +63,9 @@ class _Memory:
 
     cluster_id: str
     meter: LagMeter
+    since: float
+    assigned_at: dict[Key, Committed] = field(default_factory=dict)
+    """See `count_uncommitted`."""
     surroundings: Surroundings = field(default_factory=Surroundings)
     offsets: GroupOffsets = field(default_factory=GroupOffsets)
     looks: dict[Key, _Look] = field(default_factory=dict)
@@ -78,6 +82,7 @@ class Observer:
     def forget(self, key: Key) -> None:
         """Drop what is known of a group that is no longer scanned."""
         for cluster, memory in list(self._memories.items()):
+            memory.assigned_at.pop(key, None)
             if (look := memory.looks.pop(key, None)) is not None:
                 memory.surroundings.forget((), [group_id(look.group)])
                 memory.offsets.forget(group_id(look.group))
@@ -89,7 +94,9 @@ class Observer:
         cluster_id = await kafka_id(cluster, admin)
         memory = self._memories.get(cluster.key)
         if memory is None or memory.cluster_id != cluster_id:
-            memory = self._memories[cluster.key] = _Memory(cluster_id, LagMeter(self._context))
+            memory = self._memories[cluster.key] = _Memory(
+                cluster_id, LagMeter(self._context), self._context.clock().timestamp()
+            )
         known, offsets = memory.surroundings, memory.offsets
         now = self._context.clock()
         committed = await offsets.read(admin, groups)
@@ -124,15 +131,18 @@ class Observer:
             memory.looks[group.key] = _Look(group, now.timestamp(), len(committed.found[group_id(group)]))
         whole = len(groups) == len(memory.looks)
         positions = {group.key: committed.found[group_id(group)] for group in groups}
-        ends, lags = await memory.meter.measure(admin, known, groups, positions, now, regular=regular, whole=whole)
+        counted = positions | {
+            key: {**at, **positions[key]} for key, at in memory.assigned_at.items() if key in positions
+        }
+        ends, lags = await memory.meter.measure(admin, known, groups, counted, now, regular=regular, whole=whole)
         errors = _errors(groups, known, committed) | errors
         observed = [
             Observed(
                 group,
                 group_id(group),
                 positions[group.key],
-                own := offsets.lags(group, lags[group.key]),
-                verdict_on(group, own, known.topics),
+                own := _own_lags(memory, group, lags[group.key], positions[group.key], ends),
+                verdict_on(group, own, known.topics, now.timestamp() - memory.since),
                 known.memberships.get(group_id(group)),
                 protected.findings.get(group.key),
                 absent=group.key in dead or known.memberships.get(group_id(group)) is DEAD,
@@ -142,6 +152,17 @@ class Observer:
         ]
         scan = Scan(cluster, cluster_id, admin, is_read_only(cluster), now, dict(known.topics), ends, observed)
         return Observation(scan, errors, starts.withheld)
+
+
+def _own_lags(
+    memory: _Memory, group: ConsumerGroup, measured: Lags, committed: Committed, ends: Mapping[TopicPartition, Ends]
+) -> Lags:
+    """The lag of a group, from that of the offsets at which it was measured."""
+    membership, before = memory.surroundings.memberships.get(group_id(group)), memory.assigned_at.pop(group.key, {})
+    lags, assigned_at = count_uncommitted(group.spec, measured, committed, before, ends, membership)
+    if assigned_at:
+        memory.assigned_at[group.key] = assigned_at
+    return memory.offsets.lags(group, lags)
 
 
 async def _read_surroundings(

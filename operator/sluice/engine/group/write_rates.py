@@ -12,7 +12,7 @@ from sluice.api.objects import Key, User
 from sluice.engine.group.step import Scan
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError, KafkaRefusedError
-from sluice.plan.backpressure.quota import PRODUCER_RATE, STEP, own_rate
+from sluice.plan.backpressure.quota import PRODUCER_RATE, STEP, most_by_default, own_rate
 from sluice.plan.backpressure.write_rate import (
     Log,
     Logs,
@@ -49,6 +49,11 @@ class WriteRates:
 
     def __init__(self) -> None:
         self._meters: dict[Key, _Meter] = {}
+        self._client_quotas: dict[Key, dict[str | None, float]] = {}
+
+    def client_quotas(self, cluster: Key) -> Mapping[str | None, float]:
+        """The default user's limits with single client ids, as of the cluster's last measurement."""
+        return self._client_quotas.get(cluster, {})
 
     def rate(self, user: Key, now: datetime) -> int | None:
         """The highest of the user's latest rates; None if there is none."""
@@ -86,9 +91,12 @@ class WriteRates:
             return hidden
         recompressed = await _recompressed(scan.admin, {topic for _, rates in grown.values() for topic in rates})
         default = (await scan.admin.describe_default_quotas()).get(PRODUCER_RATE)
+        by_client = await scan.admin.describe_client_quotas(None)
+        clients = {name: quotas[PRODUCER_RATE] for name, quotas in by_client.items() if PRODUCER_RATE in quotas}
+        self._client_quotas[scan.cluster.key] = clients
         for user, rates in grown.values():
             # A limit above the default quota would replace it, and let the user write more.
-            rate, quota = busiest(rates, recompressed), own_rate(user) or default
+            rate, quota = busiest(rates, recompressed), own_rate(user) or most_by_default(default, clients)
             self._meters[user.key].rates.append((scan.now, rate if quota is None else min(rate, int(quota))))
         return hidden
 

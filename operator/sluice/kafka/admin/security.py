@@ -246,9 +246,10 @@ class SecurityAdmin(Channel):
         """Set quotas of a user, or remove them (None)."""
         await self._quotas([(user, changes)])
 
-    async def describe_client_quotas(self, user: str) -> dict[str | None, dict[str, float]]:
-        """Quotas of a user with single client ids, by client id; None is the default one."""
-        component = DescribeClientQuotasRequest.ComponentData(entity_type="user", match_type=MATCH_EXACT, match=user)
+    async def describe_client_quotas(self, user: str | None) -> dict[str | None, dict[str, float]]:
+        """Quotas of a user with single client ids, by client id; None is the default user, and the default id."""
+        match = MATCH_DEFAULT if user is None else MATCH_EXACT
+        component = DescribeClientQuotasRequest.ComponentData(entity_type="user", match_type=match, match=user)
         response = await self.read(DescribeClientQuotasRequest(components=[component], strict=False), "quotas")
         check(response.error_code, "quotas", response.error_message)
         return {

@@ -7,7 +7,7 @@ a quota is at most halved at a time, whatever the groups ask for, and then stays
 from __future__ import annotations
 
 import shlex
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Final
@@ -65,6 +65,14 @@ def same_cluster(user: User, group: ConsumerGroup) -> bool:
 def own_rate(user: User) -> int | None:
     """The limit on producers in the user's spec."""
     return user.spec.quotas.producer_byte_rate if user.spec.quotas else None
+
+
+def most_by_default(default: float | None, clients: Mapping[str | None, float]) -> float | None:
+    """The most that a user without a quota of its own can write; None: there is no bound.
+
+    ``clients`` has the default user's limits by client id. They go before ``default``, and each id has its own.
+    """
+    return None if default is None or None in clients else default + sum(clients.values())
 
 
 def floor_of(user: User, backpressure: Backpressure) -> int:

@@ -2,17 +2,37 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from datetime import datetime
+from typing import Final
 
 from sluice.api.backpressure import Backpressure, BackpressureStatus, Cause
 from sluice.api.objects import Cluster, ConsumerGroup, Key, User
 from sluice.api.reasons import Reason
-from sluice.plan.backpressure.quota import STEP, consents, same_cluster
-from sluice.plan.backpressure.steps import Producer, Situation, slowed_users, waiting_time
+from sluice.plan.backpressure.quota import STEP, consents, own_rate, same_cluster
+from sluice.plan.backpressure.steps import Producer, Relief, Situation, slowed_users, waiting_time
 from sluice.plan.text import named, some, written
 from sluice.plan.times import stamp
 from sluice.plan.user.changes import user_name
+
+_BEHIND: Final = "the group is behind its objective"
+_WAITING: Final = {
+    Relief.UNMEASURED: (
+        Reason.LAGGING,
+        f"{_BEHIND}. Sluice slows producers once it has measured the lag twice in all partitions",
+    ),
+    Relief.USELESS: (
+        Reason.CANNOT_SLOW,
+        f"{_BEHIND}, but in partitions that get no records or wait for an open transaction. Slower producers wouldn't"
+        " help, so no User is slowed",
+    ),
+    Relief.NEEDLESS: (Reason.LAGGING, f"{_BEHIND}, but within its limits whenever it commits, so no User is slowed"),
+    Relief.USEFUL: (
+        Reason.LAGGING,
+        f"{_BEHIND}. No User is slowed while it is catching up: Sluice begins once it has seen the lag stand or grow"
+        " for the time of spec.backpressure.after",
+    ),
+}
 
 
 def obstacle(key: Key, user: User | None, group: ConsumerGroup, *, read_only: bool) -> str | None:
@@ -46,6 +66,20 @@ def unwatched(backpressure: Backpressure, group: ConsumerGroup, cluster: Cluster
     return None
 
 
+def loosened(state: BackpressureStatus, users: Mapping[Key, User], clients: Mapping[str | None, float]) -> str | None:
+    """A warning if a limit replaces a lower quota that the default user has with a client id."""
+    client = min(clients, key=clients.__getitem__, default=None)
+    for slowed in slowed_users(state) if clients else ():
+        user = users[Key("User", slowed.namespace, slowed.name)]
+        if own_rate(user) is None and (slowed.bytes_per_second or 0) > clients[client]:
+            which = "the default client id" if client is None else f"client id {client}"
+            return (
+                f"The limit on User {user.name} replaces the lower quota of {written(int(clients[client]))}B that Kafka"
+                f" has for the default user with {which}. To bound the limit, set the User's quotas.producerByteRate"
+            )
+    return None
+
+
 def summary(
     backpressure: Backpressure,
     state: BackpressureStatus,
@@ -75,7 +109,7 @@ def _slowing(state: BackpressureStatus, situation: Situation, now: datetime) -> 
     slowing = f"Sluice limits {some(limits)} a second on each broker"
     if situation.disk_low:
         return Reason.DISK_FILLING, f"a broker's disk is nearly full, so {slowing}"
-    if situation.behind:
+    if situation.behind and situation.relief is not Relief.USELESS:
         return Reason.LAGGING, f"the group is behind its objective, so {slowing}"
     if situation.unknown:
         return (
@@ -97,14 +131,12 @@ def _idle(
     if situation.cause is None:
         return Reason.NOT_NEEDED, "no User is slowed"
     reason = Reason.DISK_FILLING if situation.disk_low else Reason.LAGGING
-    cause = "a broker's disk is nearly full" if situation.disk_low else "the group is behind its objective"
+    cause = "a broker's disk is nearly full" if situation.disk_low else _BEHIND
     start = (state.behind_since or now) + waiting_time(backpressure)
     if not situation.disk_low and now < start:
         return reason, f"{cause}. More consumers can help until {stamp(start)}; then Sluice slows producers"
-    if not situation.disk_low and situation.lag_change is None:
-        return reason, f"{cause}. Sluice slows producers once it has measured the lag twice in all partitions"
-    if not situation.disk_low and (situation.lag_change or 0) < 0:
-        return reason, f"{cause}, but it is catching up, so no User is slowed"
+    if not situation.disk_low and not situation.lasting:
+        return _WAITING[situation.relief]
     below = [one.key.name for one in producers if one.problem is None and one.rate is not None]
     if below:
         return Reason.CANNOT_SLOW, f"{cause}, but {named('User', below, 'write')} at most minBytesPerSecond already"

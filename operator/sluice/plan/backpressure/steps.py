@@ -1,7 +1,8 @@
 """Steps of a group's backpressure: the limit that it asks for on each User.
 
-Limits are halved until the group catches up, stay while it does or lag is unknown, and rise once it has. They are
-leased: a group that can't measure the cause, or isn't reconciled, doesn't renew them, and they end by themselves.
+Limits are halved until the lag falls, stay while it does or is unknown, and rise once the group has caught up or would
+without them. They are leased: a group that can't measure the cause, or isn't reconciled, doesn't renew them, and they
+end by themselves.
 """
 
 from __future__ import annotations
@@ -15,14 +16,28 @@ from typing import Final
 from sluice.api.backpressure import DEFAULT_AFTER, Backpressure, BackpressureStatus, Cause, PlannedUser
 from sluice.api.duration import milliseconds
 from sluice.api.objects import Key
+from sluice.plan.backpressure.progress import Pace
 from sluice.plan.backpressure.quota import STEP, half
 
 LEASE: Final = timedelta(minutes=10)
 """Time for which limits last; it is renewed when half of it has passed."""
-CATCH_UP: Final = timedelta(minutes=10)
-"""Time within which a falling lag has to reach zero, or limits are lowered further."""
+LEAST_LEAD: Final = 1.1
+"""Records that a slowed group has to consume for each that arrives, or limits are lowered further."""
+AMPLE_LEAD: Final = 2.5
+"""The same, from which limits rise although the group is behind: its lag would fall at twice the limit too."""
 _CENTURY_MS: Final = milliseconds("36500d")
 """Longest wait: a duration may be longer than the calendar."""
+
+
+class Relief(Enum):
+    """The use of slower producers to a group that is behind."""
+
+    UNMEASURED = "unmeasured"
+    USELESS = "useless"
+    """Its lag is in partitions that get no records, or that wait for a transaction."""
+    NEEDLESS = "needless"
+    """Its lag is within the objective whenever it commits."""
+    USEFUL = "useful"
 
 
 @dataclass(frozen=True)
@@ -32,15 +47,17 @@ class Situation:
     Attributes:
         behind: the group misses its objective.
         disk_low: a broker's disk is nearly full.
-        lag: records that the group hasn't consumed.
-        lag_change: records a second by which the lag has grown lately; None if that isn't known.
+        relief: whether slower producers would help it.
+        pace: its latest pace in the partitions that grow; None if that isn't known.
+        lasting: relief has been useful for the whole waiting time, and the lag hasn't fallen.
         near: the lag is above half of the objective.
     """
 
     behind: bool | None = False
     disk_low: bool | None = False
-    lag: int = 0
-    lag_change: float | None = None
+    relief: Relief = Relief.UNMEASURED
+    pace: Pace | None = None
+    lasting: bool = False
     near: bool = False
 
     @property
@@ -104,10 +121,9 @@ def next_step(
     before = in_force(before, now)
     since = {True: before.behind_since or now, False: None, None: before.behind_since}[situation.behind]
     waited = since is not None and now - since >= waiting_time(backpressure)
-    may_begin = bool(situation.disk_low) or (waited and (situation.lag_change or 0) >= 0)
+    may_begin = bool(situation.disk_low) or (waited and bool(situation.behind) and situation.lasting)
     former = {Key("User", user.namespace, user.name): user for user in slowed_users(before)}
-    move = _move(situation)
-    users = [_step(producer, former.get(producer.key), move, now, may_begin=may_begin) for producer in producers]
+    users = [_step(producer, former.get(producer.key), situation, now, may_begin=may_begin) for producer in producers]
     slows = any(user.bytes_per_second is not None for user in users)
     until = before.until
     if not slows and since is None:
@@ -118,18 +134,25 @@ def next_step(
     return BackpressureStatus(users=users, cause=cause, behind_since=since, until=until)
 
 
-def _move(situation: Situation) -> _Move:
-    change = situation.lag_change
-    lasting = change is not None and situation.lag + change * CATCH_UP.total_seconds() > 0
-    if situation.disk_low or (situation.behind and lasting):
+def _move(situation: Situation, share: float, changed_at: datetime) -> _Move:
+    """The next move of a limit, which is a share of the rate that the User had before."""
+    pace = situation.pace
+    if situation.disk_low:
         return _Move.DOWN
-    if situation.behind or situation.unknown or (situation.near and change is not None and change > 0):
+    if situation.unknown or (situation.behind and situation.relief is Relief.UNMEASURED):
         return _Move.STAY
-    return _Move.UP
+    if situation.behind and situation.relief is Relief.USEFUL:
+        if pace is None or pace.since < changed_at:  # the last step's effect isn't measured yet
+            return _Move.STAY
+        if pace.consumed > pace.arrived * min(1 / share, AMPLE_LEAD):
+            return _Move.UP
+        return _Move.DOWN if pace.consumed <= pace.arrived * LEAST_LEAD else _Move.STAY
+    grows = pace is not None and pace.arrived > pace.consumed * LEAST_LEAD
+    return _Move.STAY if situation.near and grows else _Move.UP
 
 
 def _step(
-    producer: Producer, before: PlannedUser | None, move: _Move, now: datetime, *, may_begin: bool
+    producer: Producer, before: PlannedUser | None, situation: Situation, now: datetime, *, may_begin: bool
 ) -> PlannedUser:
     free = PlannedUser(
         name=producer.key.name,
@@ -146,9 +169,9 @@ def _step(
     if producer.problem is not None:
         return free
     if before is None or not (before.bytes_per_second and before.measured_bytes_per_second and before.changed_at):
-        begins = move is _Move.DOWN and may_begin
-        return limited(half(producer.rate), producer.rate) if begins and producer.rate else free
+        return limited(half(producer.rate), producer.rate) if may_begin and producer.rate else free
     rate, measured = before.bytes_per_second, before.measured_bytes_per_second
+    move = _move(situation, rate / measured, before.changed_at)
     due = now - before.changed_at >= STEP
     applied = producer.limit is not None and producer.limit <= rate
     if due and move is _Move.DOWN and applied and rate > producer.floor:

@@ -7,6 +7,7 @@ import re
 from collections.abc import Container, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
+from enum import Enum
 from typing import Final, NamedTuple
 
 from sluice.api.base import Condition, ConditionType
@@ -18,6 +19,9 @@ from sluice.plan.text import count
 
 RECOVERY: Final = 0.9
 """Share of an objective below which lag counts as recovered, so that a group near it doesn't flap."""
+SETTLING_SECONDS: Final = 120.0
+"""Time after the operator's start in which a group that was within its objective may pass the records that were there
+already. Nobody saw them arrive, and their timestamps may be much older."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,6 +46,19 @@ class Ends(NamedTuple):
     end: int
 
 
+class Missing(Enum):
+    """A lasting reason that a lag isn't known, with its message."""
+
+    COMMIT = (
+        "the lag in {} isn't known: the group has no committed offset there, so its clients' auto.offset.reset decides"
+        " whether they read the records that it has. Many clients commit in a partition only after its next record"
+    )
+    TIMESTAMP = (
+        "the age of the next record in {} isn't known: the record has no timestamp, and Sluice didn't see it arrive."
+        " Have its producer set timestamps, or set message.timestamp.type: LogAppendTime on the topic"
+    )
+
+
 class Lag(NamedTuple):
     """Lag of a partition.
 
@@ -50,12 +67,16 @@ class Lag(NamedTuple):
         seconds: age of that record; None if that isn't known.
         in_range: whether the group stands somewhere in what the partition has.
         doubt: seconds by which the age may be too high, where it comes from the records around.
+        missing: the reason that records or age aren't known, unless it will pass by itself.
+        blocked: whether that record is the first of a transaction that is still open.
     """
 
     records: int | None
     seconds: float | None
     in_range: bool = True
     doubt: float = 0.0
+    missing: Missing | None = None
+    blocked: bool = False
 
 
 UNKNOWN: Final = Lag(None, None)
@@ -64,11 +85,15 @@ Lags = Mapping[TopicPartition, Lag]
 
 @dataclass(frozen=True, slots=True)
 class Verdict:
-    """Whether a group keeps its objective (None: that isn't known), and a sentence that stays as long as that does."""
+    """Whether a group keeps its objective (None: that isn't known), and a sentence that stays as long as that does.
+
+    ``above``: the lag is above a limit now, and not only too near to it to count as recovered.
+    """
 
     within: bool | None
     reason: Reason
     message: str
+    above: bool = False
 
 
 _WITHIN: Final = Verdict(True, Reason.WITHIN_OBJECTIVE, "the group is within its lag objective")
@@ -88,14 +113,19 @@ def unknown_since(group: ConsumerGroup) -> datetime | None:
     return datetime.fromisoformat(said.last_transition_time) if said is not None and said.status == "Unknown" else None
 
 
-def verdict_on(group: ConsumerGroup, lags: Lags, topics: Container[str]) -> Verdict | None:
-    """The verdict that follows the one in a group's status; None without an objective. ``topics``: those that exist."""
+def verdict_on(group: ConsumerGroup, lags: Lags, topics: Container[str], watched: float = math.inf) -> Verdict | None:
+    """The verdict that follows the one in a group's status; None without an objective.
+
+    ``topics``: those that exist. ``watched``: seconds for which this operator has seen their records arrive.
+    """
     objective = group.spec.lag_objective
     if objective is None or (objective.max_records is None and objective.max_seconds is None):
         return None
     if missing := [name for name in group.spec.topics if name not in topics]:
         lags = {**lags, **{TopicPartition(name, 0): UNKNOWN for name in missing}}
     former = condition_of(group, ConditionType.LAG_WITHIN_OBJECTIVE)
+    if watched < SETTLING_SECONDS and former is not None and former.status == "True":
+        lags = {at: lag._replace(doubt=max(lag.doubt, (lag.seconds or 0.0) - watched)) for at, lag in lags.items()}
     return judge(objective, lags, former.message if former is not None and former.status == "False" else "")
 
 
@@ -111,11 +141,17 @@ def judge(objective: LagObjective, lags: Lags, before: str = "") -> Verdict:
         None if seconds is None else _too_old(seconds, lags, before),
     )
     if any(sentences):
-        return Verdict(False, Reason.LAGGING, "; ".join(filter(None, sentences)))
+        message = "; ".join(filter(None, sentences))
+        worst = max(lags, key=lambda place: (lags[place].seconds or 0.0, lags[place].records or 0))
+        if lags[worst].blocked:
+            message += f"; a producer's open transaction holds the group up in topic {worst.topic}"
+        return Verdict(False, Reason.LAGGING, message, above="lag is above" in message)
     doubtful = [place for place, lag in lags.items() if lag.records is None or lag.seconds is None or not lag.in_range]
     if strays := sorted({place.topic for place in doubtful if not lags[place].in_range}):
         return Verdict(None, Reason.POSITION_OUT_OF_RANGE, astray(strays))
-    for place in sorted(doubtful):
+    for place in sorted(doubtful, key=lambda place: (lags[place].missing is not None, place)):
+        if (missing := lags[place].missing) is not None and (lags[place].records is None or seconds is not None):
+            return Verdict(None, Reason.LAG_UNKNOWN, missing.value.format(place))
         if lags[place].records is None and (records is not None or lags[place].seconds is None):
             message = f"the lag in {place} isn't known: the partition doesn't exist, or has no leader that answers"
             return Verdict(None, Reason.LAG_UNKNOWN, message)
@@ -158,14 +194,16 @@ def _sentence(
     pattern = (
         rf"lag is (?:above|still near) lagObjective\.{re.escape(limit)}: [^;]*?about ([\d,]+) [^;]* in ([^; ]+)-(\d+)"
     )
+    opening = f"lag is {'above' if above else 'still near'}"
     former = re.search(pattern, before)
     if former is not None:
         then, named = float(former[1].replace(",", "")), by_place.get(TopicPartition(former[2], int(former[3])), 0.0)
-        if then / 2 <= number <= then * 2 and 2 * named >= max(by_place.values()):
+        alike = then / 2 <= number <= then * 2 and 2 * named >= max(by_place.values())
+        if alike and former[0].startswith(opening):
             return former[0]
     elif not above:
         return None
-    return f"lag is {'above' if above else 'still near'} lagObjective.{limit}: {extent}"
+    return f"{opening} lagObjective.{limit}: {extent}"
 
 
 def astray(topics: Sequence[str]) -> str:

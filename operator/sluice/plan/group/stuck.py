@@ -7,6 +7,7 @@ from datetime import datetime
 from typing import Final, NamedTuple
 
 from sluice.api.group_lag import StuckPartition
+from sluice.api.reasons import Reason
 from sluice.plan.group.lag import Ends, Lag
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.text import count
@@ -25,20 +26,25 @@ class Wait(NamedTuple):
     Attributes:
         end: the partition's end when they began to.
         attended: seconds since then in which the group had members.
+        blocked: whether an open transaction begins there, which consumers of committed records can't pass.
     """
 
     offset: int | None
     since: datetime
     end: int
     attended: float = 0.0
+    blocked: bool = False
 
 
 Waits = dict[TopicPartition, Wait]
 
 
-def waits_of(stuck: Sequence[StuckPartition]) -> Waits:
+def waits_of(stuck: Sequence[StuckPartition], *, blocked: bool) -> Waits:
     """The waits that a status tells of, for an operator that has just started."""
-    return {TopicPartition(one.topic, one.partition): Wait(one.offset, one.since, -1, STUCK_SECONDS) for one in stuck}
+    return {
+        TopicPartition(one.topic, one.partition): Wait(one.offset, one.since, -1, STUCK_SECONDS, blocked)
+        for one in stuck
+    }
 
 
 def waits_after(
@@ -56,33 +62,42 @@ def waits_after(
         if lag.records == 0:
             continue
         wait, offset = before.get(place), committed.get(place)
-        if wait is not None and wait.offset == offset:
-            waits[place] = Wait(offset, wait.since, wait.end, wait.attended + attended) if lag.records else wait
+        freed = wait is not None and wait.blocked and lag.records and not lag.blocked  # the consumer's time begins now
+        if wait is not None and wait.offset == offset and not freed:
+            waits[place] = (
+                wait._replace(attended=wait.attended + attended, blocked=lag.blocked) if lag.records else wait
+            )
         elif lag.records:
-            waits[place] = Wait(offset, now, ends[place].end)
+            waits[place] = Wait(offset, now, ends[place].end, blocked=lag.blocked)
     return waits
 
 
 def stuck_in(waits: Waits, ends: Mapping[TopicPartition, Ends]) -> list[StuckPartition]:
-    """The stuck partitions, those first that are stuck longest."""
+    """The stuck partitions, those first that are stuck longest, and those last that wait for a transaction."""
     stuck = sorted(
-        (wait.since.replace(microsecond=0), place, wait.offset)
+        (wait.blocked, wait.since.replace(microsecond=0), place, wait.offset)
         for place, wait in waits.items()
         if wait.attended >= STUCK_SECONDS and (place not in ends or ends[place].end > wait.end)
     )
     return [
         StuckPartition(topic=place.topic, partition=place.partition, offset=offset, since=since)
-        for since, place, offset in stuck[:MOST_LISTED]
+        for _, since, place, offset in stuck[:MOST_LISTED]
     ]
 
 
-def stuck_message(stuck: Sequence[StuckPartition]) -> str:
-    """The condition of a group with stuck partitions."""
+def explain_stuck(stuck: Sequence[StuckPartition], waits: Waits) -> tuple[Reason, str]:
+    """Reason and message of a group with stuck partitions."""
     first, others = stuck[0], len(stuck) - 1
     where = "has committed nothing" if first.offset is None else f"has been stuck at offset {first.offset}"
     at_least = "at least " if len(stuck) == MOST_LISTED else ""
     more = f" ({at_least}{count(others, 'more partition', 'are')} stuck)" if others else ""
-    return (
+    if waits[TopicPartition(first.topic, first.partition)].blocked:
+        return Reason.OPEN_TRANSACTION, (
+            f"the group {where} in {first.topic}-{first.partition} since {stamp(first.since)}{more}, because a"
+            " producer's transaction is open there: consumers with isolation.level=read_committed wait until it ends."
+            " If it lasts longer than the producer intends, find it with kafka-transactions.sh describe-producers"
+        )
+    return Reason.NO_COMMITS, (
         f"the group {where} in {first.topic}-{first.partition} since {stamp(first.since)}, while records"
         f" arrive{more}: look in the log of the partition's consumer for a record at which it fails"
     )

@@ -2,6 +2,9 @@
 
 One Fetch reads at one offset of each partition, however many groups there are. So what was read is remembered, and a
 position in between gets its time from the records around it, and from when the partition's end passed it.
+
+A record's age counts from its arrival. Its timestamp tells that more exactly than scans do, unless it is far from what
+they saw: replays, mirrors and stream processors write earlier times, and some clients none.
 """
 
 from __future__ import annotations
@@ -11,7 +14,7 @@ from bisect import bisect_left, bisect_right
 from collections.abc import Collection, Iterable, Sequence
 from typing import Final, NamedTuple
 
-from sluice.plan.group.lag import Ends, Lag
+from sluice.plan.group.lag import Ends, Lag, Missing
 
 TOLERANCE_MS: Final = 15_000
 """Largest error of an age. A position whose age is less certain is read with another request."""
@@ -65,6 +68,8 @@ class Timeline:
         """Offset from which the end was seen often enough to tell each arrival within the tolerance."""
         self._punctual = False
         """Whether the last record that was read has about the time of its arrival."""
+        self._compared_from = 0
+        """Offset from which no record is known to differ from that."""
         self._stood: Collection[int] = ()
         self._recheck: set[int] = set()
         self._rechecked_ms = now_ms
@@ -79,6 +84,7 @@ class Timeline:
         if ends.end < self.ends.end or now_ms < self._arrived_ms[-1]:  # records were lost, or the clock was set back
             self._keep([])
             self._arrived, self._arrived_ms = array("q", [ends.end]), array("q", [now_ms])
+            self._compared_from = 0
         elif len(self._arrived) > 1 and self._arrived[-2] == ends.end:
             self._arrived_ms[-1] = now_ms
         else:
@@ -126,17 +132,21 @@ class Timeline:
         at, index, known = self._next(start if position is None or position < start else position)
         if at >= end:
             return Lag(0, 0.0, in_range)
-        bounds = self._bounds(at, index, now_ms) if known is None else (known.earliest_ms, known.latest_ms, 0.0)
-        if bounds is None or bounds[0] < 0:  # -1: a record without a time
-            return Lag(end - at, None, in_range)
+        blocked = (position or 0) <= self.stable <= at
+        ageless = Lag(end - at, None, in_range, blocked=blocked)
+        stamps = self._bounds(at, index, now_ms) if known is None else (known.earliest_ms, known.latest_ms, 0.0)
+        if stamps is None:
+            return ageless
+        if (bounds := self._arrival(at, *stamps)) is None:
+            return ageless._replace(missing=Missing.TIMESTAMP if stamps[1] < 0 else None)
         earliest, latest, share = bounds
         time = earliest + (latest - earliest) * share
         if latest - earliest <= 2 * TOLERANCE_MS:
             time = min(max(time, latest - TOLERANCE_MS), earliest + TOLERANCE_MS)
         elif latest - earliest > ROUGH_SHARE * (now_ms - latest):
-            return Lag(end - at, None, in_range)
-        doubt = 0.0 if known is not None else (latest - time) / 1000
-        return Lag(end - at, max(0.0, round(now_ms - time) / 1000), in_range, doubt)
+            return ageless
+        doubt = 0.0 if known is not None and bounds == stamps else (latest - time) / 1000
+        return Lag(end - at, max(0.0, round(now_ms - time) / 1000), in_range, doubt, blocked=blocked)
 
     def choice(self, positions: Collection[int], now_ms: int) -> int:
         """The offset to read at with the request that also tells the partition's new end."""
@@ -160,7 +170,7 @@ class Timeline:
         ``all_stand``: whether to take all positions as standing still, and not only those that the last scan saw.
         """
         standing, last = None if all_stand else {*self._stood}, self._last_readable()
-        timed = max(self._watched_from, self._arrived[0]) if self._punctual else self.ends.end
+        timed = max(self._watched_from, self._arrived[0], self._compared_from) if self._punctual else self.ends.end
         open_ = (position for position in positions if not timed <= position <= last)
         unread = {at: position for position in open_ if (at := self._unread(position)) is not None}
         behind = sorted(at for at in unread if at < self.ends.end)
@@ -200,7 +210,7 @@ class Timeline:
         for run in runs[index : index + 2]:
             if high is None and run.first < run.end:
                 high = run.first, run.latest_ms
-        if self._punctual and 0 < (mark := bisect_right(arrived, at)) < len(arrived):
+        if self._punctual and at >= self._compared_from and 0 < (mark := bisect_right(arrived, at)) < len(arrived):
             not_before, not_after = self._arrived_ms[mark - 1] - LATENCY_MS, self._arrived_ms[mark]
             if low is None or low[1] < not_before:
                 low = arrived[mark - 1], not_before
@@ -214,17 +224,28 @@ class Timeline:
             return high[1], low[1], 0.5
         return low[1], high[1], (at - low[0]) / (high[0] - low[0])
 
+    def _arrival(self, at: int, earliest: int, latest: int, share: float) -> tuple[int, int, float] | None:
+        """Bounds of a record's arrival, from those of its timestamp (-1: it has none); None if nothing tells."""
+        arrived, mark = self._arrived, bisect_right(self._arrived, at)
+        not_after = self._arrived_ms[mark]
+        if mark == 0:
+            return None if earliest < 0 else (min(earliest, not_after), min(latest, not_after), share)
+        not_before = self._arrived_ms[mark - 1]
+        if latest < not_before - LATENCY_MS or earliest > not_after:
+            return not_before, not_after, (at - arrived[mark - 1]) / (arrived[mark] - arrived[mark - 1])
+        return max(earliest, not_before - LATENCY_MS), min(latest, not_after), share
+
     def _last_readable(self) -> int:
         return next((run.end - 1 for run in reversed(self._runs) if run.readable), -1)
 
     def _compare_with_arrival(self, run: Run) -> None:
         """Arrivals stand in for records' times only from a punctual record on, and until one isn't."""
         mark = bisect_right(self._arrived, run.first)
-        if not 0 < mark < len(self._arrived):
+        if not 0 < mark < len(self._arrived) or run.first < self._compared_from:
             return
         punctual = self._arrived_ms[mark - 1] - LATENCY_MS <= run.earliest_ms <= self._arrived_ms[mark] + LATENCY_MS
         if not punctual or not self._punctual:
-            self._forget_arrivals(mark - 1 if punctual else mark)
+            self._compared_from = self._arrived[mark - 1 if punctual else mark]
         self._punctual = punctual
 
     def _forget_arrivals(self, count: int) -> None:

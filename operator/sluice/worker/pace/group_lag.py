@@ -7,7 +7,7 @@ import contextlib
 import logging
 import time
 from collections import defaultdict
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Final
 
 from kafka.protocol.consumer import ListOffsetsRequest
@@ -25,6 +25,7 @@ _EVERY_SECONDS: Final = 2.0
 _SOONEST_SECONDS: Final = 0.2
 _LOOK_SECONDS: Final = 10.0
 _NO_GROUP: Final = 69
+_Offsets = Mapping[TopicPartition, int]
 
 
 class LagWatch:
@@ -35,6 +36,7 @@ class LagWatch:
         self._gate = gate
         self._settings = settings
         self._cluster: ReplayCluster | None = None
+        self._first_ends: dict[TopicPartition, int] = {}
 
     async def run(self) -> None:
         """Until it is cancelled."""
@@ -78,10 +80,7 @@ class LagWatch:
             self._cluster = None
 
     async def _lag(self, rule: LagRule) -> tuple[int, int, bool]:
-        """Records behind, in how many partitions, and whether the group has committed a position in one of them.
-
-        A partition in which it hasn't counts whole.
-        """
+        """Records behind, in how many partitions, and whether the group has committed a position in one of them."""
         if self._cluster is None:
             self._cluster = ReplayCluster(self._settings, "target")
             await self._cluster.start()
@@ -92,8 +91,18 @@ class LagWatch:
         positions = await _committed(cluster, rule.group, places)
         starts = await _offsets(cluster, [place for place in places if place not in positions], EARLIEST)
         ends = await _offsets(cluster, places, LATEST)
-        behind = (max(0, end - positions.get(place, starts.get(place, end))) for place, end in ends.items())
-        return sum(behind), len(places), bool(positions)
+        self._first_ends = ends | self._first_ends
+        return count_lag(positions, starts, self._first_ends, ends), len(places), bool(positions)
+
+
+def count_lag(positions: _Offsets, starts: _Offsets, first_ends: _Offsets, ends: _Offsets) -> int:
+    """Records behind in all partitions. ``starts`` has those without a position, ``first_ends`` the first ends seen.
+
+    Clients commit only where they have read, so a group with other positions may have begun at the end of such a
+    partition. Only what has arrived since counts there. For a group without any position, everything counts.
+    """
+    assumed = {place: max(start, first_ends[place]) if positions else start for place, start in starts.items()}
+    return sum(max(0, ends[place] - offset) for place, offset in {**assumed, **positions}.items())
 
 
 async def _committed(cluster: ReplayCluster, group: str, places: Iterable[TopicPartition]) -> dict[TopicPartition, int]:

@@ -33,6 +33,7 @@ class QuotaKafka(UsersKafka):
     def __init__(self) -> None:
         super().__init__()
         self.default_quotas: dict[str, float] = {}
+        self.default_client_quotas: dict[str | None, dict[str, float]] = {}
 
     async def each_topic(self, names: Sequence[str] | None) -> Any:
         return await super().each_topic(list(self.topics) if names is None else names)
@@ -48,6 +49,9 @@ class QuotaKafka(UsersKafka):
     async def describe_default_quotas(self) -> dict[str, float]:
         return self.default_quotas
 
+    async def describe_client_quotas(self, user: str | None) -> dict[str | None, dict[str, float]]:
+        return self.default_client_quotas if user is None else await super().describe_client_quotas(user)
+
 
 class Plant(UsersWorld):
     """Users write bytes a second as far as their quotas allow, and groups consume records a second."""
@@ -61,6 +65,8 @@ class Plant(UsersWorld):
         self.context.clock = lambda: self.now
         self.offered: dict[str, tuple[TopicPartition, int]] = {}
         self.capacity: dict[str, int] = {}
+        self.commit_seconds = TICK
+        self._uncommitted: dict[str, int] = {}
         self.steps: list[tuple[datetime, str, float, float]] = []
         """Each time that a quota made a user slower: when, who, its rate before, and the quota."""
         self._due: dict[Key, datetime] = {}
@@ -145,7 +151,12 @@ class Plant(UsersWorld):
             ends[place] = ends.get(place, 0) + int(self.rate(user) * seconds / RECORD)
         for group, capacity in self.capacity.items():
             if ORDERS in (offsets := self.kafka.offsets.get(group, {})):
-                offsets[ORDERS] = min(ends.get(ORDERS, 0), offsets[ORDERS] + capacity * seconds)
+                position = offsets[ORDERS] + self._uncommitted.pop(group, 0)
+                position = min(ends.get(ORDERS, 0), position + capacity * seconds)
+                if self.commit_seconds > TICK and (self.now - NOW).total_seconds() % self.commit_seconds:
+                    self._uncommitted[group] = position - offsets[ORDERS]
+                else:
+                    offsets[ORDERS] = position
 
     async def _work(self) -> None:
         self.woken += [key for key, at in self._due.items() if at <= self.now]

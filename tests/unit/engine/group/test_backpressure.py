@@ -9,6 +9,8 @@ import pytest
 
 from sluice.api.objects import Key
 from sluice.plan.backpressure.quota import STEP
+from sluice.plan.group.members import Member, Membership
+from sluice.plan.kafka_types import TopicPartition
 from tests.unit.engine.group.backpressure_fakes import FLOOR, ORDERS, PAUSED, RATE, Plant
 from tests.unit.engine.kafka_fakes import CLUSTER, refusal
 
@@ -40,11 +42,11 @@ def series(plant: Plant) -> dict[tuple[str, str], float]:
     return {(sample.labels["user"], sample.labels["group"]): sample.value for sample in samples}
 
 
-async def test_the_rate_is_halved_every_two_windows_until_the_group_catches_up(plant: Plant) -> None:
+async def test_the_rate_is_halved_every_two_windows_until_the_lag_falls(plant: Plant) -> None:
     plant.user()
     plant.group(capacity=100)
     await plant.run(300)
-    assert quotas(plant) == [32_000, 16_000, 8000, 4000]
+    assert quotas(plant) == [32_000, 16_000, 8000]
     assert all(later[0] - earlier[0] >= STEP for earlier, later in pairwise(plant.steps))
     assert plant.condition(BILLING, "Backpressure") == ("True", "Lagging")
 
@@ -78,6 +80,70 @@ async def test_a_group_that_is_catching_up_slows_nobody(plant: Plant) -> None:
     await plant.run(120)
     assert plant.quota() is None
     assert "catching up" in plant.message(BILLING, "Backpressure")
+
+
+@pytest.mark.parametrize("commit_seconds", [15, 60, 180])
+async def test_a_backlog_that_shrinks_slows_nobody_despite_rare_commits_pauses_and_restarts(
+    plant: Plant, commit_seconds: int
+) -> None:
+    plant.commit_seconds, plant.kafka.ends[ORDERS] = commit_seconds, 5_000_000
+    plant.user()
+    plant.group(capacity=1280, after="5m")
+    for turn in range(4):
+        await plant.run(420)
+        plant.capacity["billing"] = 0
+        await plant.run(45)
+        plant.capacity["billing"] = 1280
+        if turn == 2:
+            plant.restart()
+    assert plant.condition(BILLING, "Backpressure") == ("False", "Lagging")
+    assert plant.steps == []
+
+
+async def test_a_group_that_has_caught_up_at_each_of_its_rare_commits_slows_nobody(plant: Plant) -> None:
+    plant.commit_seconds = 240
+    plant.user()
+    plant.group(capacity=10_000, after="1h")
+    await plant.run(480)
+    plant.group(capacity=10_000, after="1m")
+    await plant.run(1185)
+    assert "whenever it commits" in plant.message(BILLING, "Backpressure")
+    assert plant.steps == []
+
+
+async def test_a_limit_is_halved_again_only_when_commits_have_shown_its_effect(plant: Plant) -> None:
+    plant.commit_seconds = 120
+    plant.user()
+    plant.group(capacity=500, after="5m")
+    await plant.run(900)
+    assert quotas(plant) == [32_000]
+
+
+async def test_limits_end_during_a_backlog_once_the_group_is_faster_than_its_producers_were(slowed: Plant) -> None:
+    slowed.kafka.ends[ORDERS] += 5_000_000
+    slowed.capacity["billing"] = 800
+    await slowed.run(600)
+    assert slowed.condition(BILLING, "LagWithinObjective")[0] == "False"
+    assert not slowed.slowed(SHOP)
+
+
+@pytest.mark.parametrize(("committed", "reason"), [(True, "CannotSlow"), (False, "NotNeeded")])
+async def test_old_records_of_a_quiet_partition_slow_nobody(plant: Plant, committed: bool, reason: str) -> None:
+    quiet = TopicPartition("orders", 1)
+    plant.kafka.add_topic("orders", 2, **{"compression.type": "producer"})
+    plant.kafka.ends[quiet] = 50_000
+    plant.kafka.offsets["billing"] = {ORDERS: 0} | ({quiet: 0} if committed else {})
+    plant.kafka.memberships["billing"] = Membership("Stable", "classic", (Member("m", "app", "/10.0.0.1"),))
+    plant.user()
+    plant.group(capacity=1000)
+    await plant.run(300)
+    assert (plant.steps, plant.condition(BILLING, "Backpressure")) == ([], ("False", reason))
+    plant.capacity["billing"] = 0
+    await plant.run(120)
+    assert plant.slowed(SHOP)
+    plant.capacity["billing"] = 100_000
+    await plant.run(420)
+    assert not plant.slowed(SHOP)
 
 
 async def test_a_group_within_its_objective_measures_nothing_and_has_a_plan(plant: Plant) -> None:
@@ -266,6 +332,20 @@ async def test_a_limit_is_never_above_the_default_quota(plant: Plant) -> None:
     plant.group(capacity=0)
     await plant.run(30)
     assert plant.quota() == 5000
+
+
+@pytest.mark.parametrize(("client", "first"), [("batch", 7000), (None, 32_000)])
+async def test_a_limit_that_replaces_a_lower_quota_for_a_client_id_is_told(
+    plant: Plant, client: str | None, first: int
+) -> None:
+    plant.user()
+    plant.group(capacity=0)
+    plant.kafka.default_client_quotas = {client: {RATE: 4000}}
+    plant.kafka.default_quotas = {RATE: 10_000}
+    plant.rate = lambda _: 64_000  # type: ignore[method-assign,assignment]
+    await plant.run(30)
+    assert plant.quota() == first
+    assert "replaces the lower quota of 3.9KiB" in plant.message(BILLING, "Backpressure")
 
 
 # Disks, and what Kafka doesn't allow

@@ -161,12 +161,50 @@ async def test_a_topic_that_does_not_exist_is_not_taken_for_kept(world: World) -
     assert world.condition(key) == ("False", "TopicNotFound")
 
 
-async def test_what_was_never_committed_is_behind_from_the_start_on(world: World) -> None:
-    world.kafka.groups["g"] = GroupDescription("g", "Stable", "consumer", 3)
-    key = group(world, lagObjective=OBJECTIVE)
-    stands(world, None, 500, start=200, age=10)
-    assert await objective(world, key) == ("False", "Lagging")
-    assert metric(world, "sluice_consumer_group_lag_records") == {"a-0": 300}
+@pytest.mark.parametrize("start", ["Latest", "Client", "Earliest"])
+async def test_without_a_commit_only_records_that_arrive_for_a_member_are_lag(world: World, start: str) -> None:
+    members(world, "app")
+    key = group(world, lagObjective=OBJECTIVE, startPosition={"from": start})
+    stands(world, None, 500, start=200, age=86_400)
+    for _ in range(2):
+        await later(world, key)
+        if start == "Latest":
+            assert world.condition(key, "LagWithinObjective") == ("True", "WithinObjective")
+            assert metric(world, "sluice_consumer_group_lag_records") == {"a-0": 0}
+        else:
+            assert world.condition(key, "LagWithinObjective") == ("Unknown", "LagUnknown")
+            assert "no committed offset" in world.message(key, "LagWithinObjective")
+            assert metric(world, "sluice_consumer_group_lag_records") == {}
+    for scan in range(22):
+        world.kafka.ends[A] = 620 + scan
+        await later(world, key)
+    assert world.condition(key, "LagWithinObjective") == ("False", "Lagging")
+    assert metric(world, "sluice_consumer_group_lag_records") == {"a-0": 141}
+    assert "has committed nothing" in world.message(key, "Stuck")
+
+
+async def test_consumers_that_neither_join_nor_commit_have_no_known_lag(world: World) -> None:
+    key = group(world, lagObjective=OBJECTIVE, startPosition={"from": "Client"})
+    for scan in range(1, 9):
+        stands(world, None, 500 * scan, age=1)
+        await later(world, key)
+        assert world.condition(key, "LagWithinObjective") == ("Unknown", "LagUnknown")
+
+
+async def test_old_records_that_are_sent_again_use_no_budget_also_across_a_restart(world: World) -> None:
+    key = group(world, lagObjective={"maxSeconds": 60, "targetPercent": 99.9})
+    await later(world, key)
+    for scan in range(20):
+        if scan == 10:
+            world.restart()
+        stands(world, 10 * scan, 10 * scan + 10, age=86_400)
+        await later(world, key)
+    assert not world.status(key).get("breaches")
+    assert world.events == []
+    world.restart()
+    for _ in range(6):
+        await later(world, key)
+    assert world.condition(key, "LagWithinObjective") == ("False", "Lagging")
 
 
 @pytest.mark.parametrize(("position", "shown"), [(50, {}), (2, {"a-0": 10})])
@@ -200,7 +238,7 @@ async def test_numbers_that_change_within_a_verdict_write_nothing(world: World) 
     stands(world, 0, 101, age=10)
     assert await objective(world, key) == ("False", "Lagging")
     writes = len(world.kube.writes)
-    for end, age in ((95, 50.0), (110, 59.0), (92, 1.0)):
+    for end, age in ((150, 50.0), (110, 59.0), (102, 1.0)):
         stands(world, 0, end, age=age)
         world.restart()
         assert await objective(world, key) == ("False", "Lagging")
@@ -336,6 +374,15 @@ async def test_a_breach_burns_the_budget_and_outlasts_the_operator(world: World)
     await later(world, key)
     assert burn_rate(world, "1h") is None
     assert not world.status(key)["breaches"]
+
+
+async def test_lag_that_stays_just_below_the_limit_uses_no_budget(world: World) -> None:
+    key = group(world, lagObjective=BUDGETED)
+    for end, seconds in ((101, 15), (92, 36), (92, 1800)):
+        stands(world, 0, end, age=1)
+        await later(world, key, seconds=seconds)
+    assert world.message(key, "LagWithinObjective").startswith("lag is still near")
+    assert burn_rate(world, "1h") == 10
 
 
 async def test_a_pause_ends_a_breach(world: World) -> None:

@@ -9,7 +9,7 @@ import pytest
 from sluice.api.group import ConsumerGroupSpec, LagObjective
 from sluice.api.objects import parse
 from sluice.api.reasons import Reason
-from sluice.plan.group.lag import Lag, judge
+from sluice.plan.group.lag import Lag, Missing, judge
 from sluice.plan.group.start_positions import Begun, begun_before, begun_now, inexact_starts, plan_start
 from sluice.plan.kafka_types import PartitionDescription, TopicDescription, TopicPartition
 from sluice.plan.start_by_time import TimeStart
@@ -149,14 +149,16 @@ def test_a_limit_is_missed_at_once_and_kept_again_with_a_margin() -> None:
     both = told("", Lag(1000, 61.0))
     assert both.count("lag is above") == 2
     assert told(both, Lag(95, 1.0)).startswith("lag is still near lagObjective.maxRecords (100): about 95 records")
-    assert told(both, Lag(90, 55.0)) == both.partition("; ")[2]
+    assert told(both, Lag(90, 55.0)) == (
+        "lag is still near lagObjective.maxSeconds (60): the next record is about 55 seconds old in a-0"
+    )
     assert judge(OBJECTIVE, {A0: Lag(90, 54.0)}, both).within
     assert judge(LagObjective(max_records=1001), {A0: Lag(1000, 1.0)}, both).within
 
 
 def test_the_sentence_stays_until_its_number_has_doubled_or_another_partition_is_far_worse() -> None:
     first = told("", Lag(101, 50.0))
-    for near in (Lag(95, 59.0), Lag(91, 1.0), Lag(200, 1.0)):
+    for near in (Lag(105, 59.0), Lag(200, 1.0)):
         assert told(first, near) == first
     assert "about 240 records" in told(first, Lag(150, 50.0), Lag(90, 3.0))
     assert told(first, Lag(10, 1.0), Lag(95, 1.0)).endswith("95 of them in a-1")
@@ -173,6 +175,19 @@ def test_what_is_not_known_is_not_taken_for_kept(unknown: Lag) -> None:
     assert (verdict.within, verdict.reason) == (None, Reason.LAG_UNKNOWN)
     assert "a-1" in verdict.message
     assert judge(OBJECTIVE, {A0: Lag(101, 1.0), A1: unknown}).within is False
+
+
+def test_an_age_that_is_missing_for_lack_of_a_timestamp_is_told_so() -> None:
+    lags = {A0: Lag(5, None, missing=Missing.TIMESTAMP)}
+    assert "the record has no timestamp" in judge(OBJECTIVE, lags).message
+    assert judge(LagObjective(max_records=100), lags).within
+
+
+def test_lag_behind_an_open_transaction_is_told_so_once() -> None:
+    first = told("", Lag(500, 1.0, blocked=True))
+    assert first.endswith("; a producer's open transaction holds the group up in topic a")
+    assert told(first, Lag(600, 1.0, blocked=True)) == first
+    assert "transaction" not in told(first, Lag(600, 1.0))
 
 
 def test_only_what_the_objective_speaks_of_needs_to_be_known() -> None:

@@ -6,7 +6,7 @@ import random
 
 import pytest
 
-from sluice.plan.group.lag import Ends, Lag
+from sluice.plan.group.lag import Ends, Lag, Missing
 from sluice.plan.group.timeline import MOST_RUNS, RECHECK_MS, Run, Timeline
 
 NOW = 1_000_000_000
@@ -30,7 +30,7 @@ def record(offset: int, time_ms: int) -> Run:
         (4, [], Lag(6, None)),
         (4, [record(4, NOW - 1000)], Lag(6, 1.0)),
         (4, [record(4, NOW + 9000)], Lag(6, 0.0)),
-        (4, [record(4, -1)], Lag(6, None)),
+        (4, [record(4, -1)], Lag(6, None, missing=Missing.TIMESTAMP)),
         (4, [Run(4, 10, 10)], Lag(0, 0.0)),
         (4, [Run(4, 6, 6), Run(6, 10, 10)], Lag(0, 0.0)),
         (4, [Run(4, 6, 6)], Lag(4, None)),
@@ -42,6 +42,19 @@ def record(offset: int, time_ms: int) -> Run:
 )
 def test_lag(position: int | None, runs: list[Run], lag: Lag) -> None:
     assert timeline(*runs, start=2).lag(position, NOW) == lag
+
+
+@pytest.mark.parametrize("time_ms", [NOW - 86_400_000, NOW + 86_400_000, -1], ids=["earlier", "ahead", "undated"])
+def test_a_record_whose_timestamp_is_far_from_its_arrival_is_as_old_as_it_has_waited(time_ms: int) -> None:
+    known = timeline()
+    known.see(Ends(0, 12), 12, NOW + 15_000)
+    known.learn([record(10, time_ms)])
+    assert known.lag(10, NOW + 20_000) == Lag(2, 20.0, doubt=15.0)
+    assert known.lag(10, NOW + 600_000).seconds == 600
+
+
+def test_a_record_that_was_there_first_and_is_dated_ahead_still_gets_older() -> None:
+    assert timeline(record(4, NOW + 86_400_000)).lag(4, NOW + 600_000).seconds == 600
 
 
 def test_an_age_between_records_that_are_far_apart_is_unknown_until_it_is_read() -> None:
@@ -64,7 +77,8 @@ def test_records_of_an_open_transaction_are_read_again_when_it_has_ended() -> No
     known = timeline()
     known.see(Ends(0, 10), 4, NOW)
     known.learn([Run(4, 4, 10, NOW - 5000, NOW - 5000)])
-    assert known.lag(4, NOW) == Lag(6, 5.0)
+    assert known.lag(4, NOW) == Lag(6, 5.0, blocked=True)
+    assert not known.lag(5, NOW).blocked
     known.see(Ends(0, 11), 11, NOW)
     assert known.need([4], NOW, all_stand=True) == 4
 
@@ -114,7 +128,7 @@ def test_ages_of_many_groups_behind_a_bursting_producer_are_within_15_seconds(se
             more += offset is not None and second > 400
         for position in positions - {len(times)}:
             lag = known.lag(position, now)
-            truth = (now - times[position]) / 1000
+            truth = (now - times[position] - (shift_ms if position else 0)) / 1000
             assert lag.seconds == pytest.approx(truth, abs=15)
             assert lag.seconds is not None
             assert lag.seconds - lag.doubt <= truth + 0.001

@@ -10,10 +10,11 @@ from hypothesis import strategies as st
 
 from sluice.api.replay_pace import Pace
 from sluice.kafka.settings import ConnectionSettings
+from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.counts import Counts, hold_of
 from sluice.plan.replay.position.hold import Hold, Why, holding
 from sluice.plan.replay.position.invalid_samples import Invalid
-from sluice.worker.pace.group_lag import LagWatch
+from sluice.worker.pace.group_lag import LagWatch, count_lag
 from sluice.worker.pace.lag_limit import STALE_SECONDS, Gate, LagRule
 
 RULE = LagRule("billing", ("orders",), above=1000, resume=400)
@@ -205,3 +206,10 @@ async def test_whatever_keeps_the_lag_from_being_read_is_told() -> None:
     await asyncio.wait({watching})
     assert made.hold(0) == Hold(Why.UNREAD, "nobody thought of that")
     assert made.wait(0) > 0
+
+
+def test_old_records_of_a_partition_without_a_commit_hold_no_replay_up_if_the_group_commits_elsewhere() -> None:
+    busy, quiet = TopicPartition("a", 0), TopicPartition("a", 1)
+    first, ends = {busy: 100, quiet: 5000}, {busy: 130, quiet: 5007}
+    assert count_lag({busy: 120}, {quiet: 1000}, first, ends) == 10 + 7
+    assert count_lag({}, {busy: 0, quiet: 1000}, first, ends) == 130 + 4007

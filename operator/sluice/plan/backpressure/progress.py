@@ -1,0 +1,115 @@
+"""How fast a group consumes, and how fast its records arrive.
+
+A committed offset is the consumer's position only at the moment of the commit: in between, the lag of the fastest
+consumer grows. So each partition is measured from commit to commit, and by the clock only once a commit is overdue.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from datetime import datetime, timedelta
+from itertools import pairwise
+from typing import Final, NamedTuple
+
+from sluice.plan.group.lag import Ends, Lag, Lags
+from sluice.plan.kafka_types import TopicPartition
+
+LONGEST_WINDOW: Final = timedelta(minutes=30)
+"""Longest time over which a pace is measured."""
+QUIET: Final = timedelta(minutes=10)
+"""Time without a new record after which slowing producers can't lower a partition's lag."""
+_SHORTEST: Final = timedelta(seconds=5)
+"""Least time between two samples that are compared."""
+_LONGEST_GAP: Final = timedelta(minutes=2)
+"""Time between two scans after which the earlier samples are dropped: commits in between weren't seen."""
+_LONGEST_PATIENCE: Final = timedelta(minutes=15)
+"""A commit is overdue after twice the group's recent interval, and after this time at the latest."""
+
+
+class Pace(NamedTuple):
+    """Records a second, measured from ``since`` on."""
+
+    arrived: float
+    consumed: float
+    since: datetime
+
+    @property
+    def falling(self) -> bool:
+        """Whether the lag falls."""
+        return self.consumed > self.arrived
+
+
+class _Sample(NamedTuple):
+    """A partition in one scan; ``fresh``: the group has just committed, or has no lag."""
+
+    at: datetime
+    end: int
+    offset: int | None
+    lag: Lag
+    fresh: bool
+
+
+class Progress:
+    """Recent samples of one group's partitions."""
+
+    def __init__(self) -> None:
+        self._samples: dict[TopicPartition, list[_Sample]] = {}
+
+    def see(
+        self, lags: Lags, committed: Mapping[TopicPartition, int], ends: Mapping[TopicPartition, Ends], now: datetime
+    ) -> None:
+        """Take in a scan. A partition begins again after a Rewind, and when its lag isn't known."""
+        before, self._samples = self._samples, {}
+        for place, lag in lags.items():
+            samples, offset = before.get(place, []), committed.get(place)
+            end = ends[place].end if place in ends else 0
+            if samples and not _continues(samples[-1], end, offset, lag, now):
+                samples = []
+            fresh = not samples or samples[-1].offset != offset or lag.records == 0
+            self._samples[place] = [one for one in samples if now - one.at <= LONGEST_WINDOW]
+            self._samples[place].append(_Sample(now, end, offset, lag, fresh))
+
+    def growing(self) -> list[TopicPartition] | None:
+        """The partitions whose lag slower producers would lower; None until all were measured twice."""
+        if not self._samples or any(one[-1].at - one[0].at < _SHORTEST for one in self._samples.values()):
+            return None
+        return [
+            place
+            for place, samples in self._samples.items()
+            if not samples[-1].lag.blocked and _look_back(samples, samples[-1].at - QUIET).end < samples[-1].end
+        ]
+
+    def lags_at_commits(self, places: Sequence[TopicPartition]) -> dict[TopicPartition, Lag]:
+        """The lag at the latest commits, or the present one where a commit is overdue."""
+        return {place: _telling(self._samples[place])[-1].lag for place in places}
+
+    def pace(self, places: Sequence[TopicPartition], window: timedelta) -> Pace | None:
+        """The pace of partitions over about a window, which ends at their latest commits; None without a partition."""
+        arrived, consumed, starts = 0.0, 0.0, []
+        for place in places:
+            samples = _telling(self._samples[place])
+            last = samples[-1]
+            first = _look_back(samples, last.at - window)
+            seconds = max(last.at - first.at, _SHORTEST).total_seconds()
+            arrived += (last.end - first.end) / seconds
+            consumed += (last.end - first.end + (first.lag.records or 0) - (last.lag.records or 0)) / seconds
+            starts.append(first.at)
+        return Pace(arrived, consumed, min(starts)) if starts else None
+
+
+def _continues(last: _Sample, end: int, offset: int | None, lag: Lag, now: datetime) -> bool:
+    known = lag.records is not None and last.lag.records is not None
+    return known and end >= last.end and (offset or 0) >= (last.offset or 0) and abs(now - last.at) <= _LONGEST_GAP
+
+
+def _telling(samples: Sequence[_Sample]) -> Sequence[_Sample]:
+    """The samples that tell the consumer's position: those at commits, or all if the next commit is overdue."""
+    fresh = [one for one in samples if one.fresh]
+    interval = max((later.at - earlier.at for earlier, later in pairwise(fresh[-4:])), default=None)
+    overdue = interval is None or samples[-1].at - fresh[-1].at > min(2 * interval, _LONGEST_PATIENCE)
+    return samples if overdue else fresh
+
+
+def _look_back(samples: Sequence[_Sample], time: datetime) -> _Sample:
+    """The last sample up to a time, or else the first."""
+    return next((one for one in reversed(samples) if one.at <= time), samples[0])
