@@ -1,0 +1,100 @@
+"""Kafka 4.4 in memory, for the product's own clients: ``KafkaAdmin``, the journal's and the replay worker's.
+
+It has no sockets, threads or clock of its own. A test in ``tests/integration/doubles`` holds it to a real broker::
+
+    kafka = Kafka(now, random, brokers=3, config={"log.retention.hours": 24})  # config: static settings
+    network = Network()
+    network.add("kafka.example:9092", kafka)        # or the end of a host's name; any other address is unreachable
+    with network.installed():                       # patches the product's connections
+        await KafkaAdmin(ConnectionSettings(("kafka.example:9092",))).describe_topics()
+
+Times are seconds since the epoch, but records' timestamps are milliseconds. Settings are text.
+
+**State**
+
+- ``topics[name]``: ``id``, ``created``, ``config`` (its own), ``setting(key)`` and ``number(key)`` (in effect), and
+  ``partitions[i]`` with ``start``, ``end``, ``stable_end``, ``size``, ``leader``, ``replicas``, ``batches`` and
+  ``records(committed=True)``. A `Record` has offset, key, value, headers, timestamp and appended.
+- ``groups[id]``: ``type``, ``state``, ``members[id].assigned``, ``offsets[topic, partition]`` (a number) and
+  ``commits[topic, partition]`` (with metadata and time). Set ``rebalancing`` to keep it so. ``group_configs[id]``.
+- ``transactions[id]``; ``acls`` (a list of `Acl`); ``credentials[name][mechanism]``, ``accepts(name, password)``;
+  ``quotas[user]``, or ``quotas[("client-id", id), ("user", name)]`` where None is the default.
+- ``brokers[id]`` (host, port, rack, fenced, disk_bytes, config), ``static_config``, ``default_config`` (dynamic, of all
+  brokers), ``setting(key)``, ``features``, ``supported_features``, ``voters`` and ``observers`` (directory ids).
+
+**Rights.** A connection's principal is ``User:`` with ``map_login(SASL name)``, the certificate's common name, or
+ANONYMOUS. A SASL login needs its password (``set_password``), and a certificate ``trusts(pem)``. With ``authorizer``
+true, ACLs bind all but ``super_users``: ``allows(principal, "Read", "Topic", name)``.
+
+**Direct acts** need no rights, run no hooks, and raise `RefusalError` where Kafka refuses:
+
+- ``create_topic(name, partitions, config, replicas=)``, ``delete_topic(name)``, ``add_partitions(name, total)``,
+  ``set_config(name, {key: value or None})``, ``delete_records(topic, partition, before)``, ``reassign``
+- ``produce(topic, partition, *records, transaction=, compression=)`` writes one batch and returns its records. Each is
+  ``NewRecord(key, value, headers, timestamp)``, such a tuple, or a value. Timestamp None is now; see `NO_TIMESTAMP`.
+- ``transaction = begin(id, timeout_ms=)``, ``commit(transaction)``, ``abort(transaction)``, ``transaction.open``
+- ``member = join(group, topics, type="classic" | "consumer" | "share")``, ``leave(group, member or all)``,
+  ``rebalance(group)``, ``commit(group, {(topic, partition): offset}, member=, transaction=)``, ``delete_group``,
+  ``set_group_config``. A commit without ``member`` is refused while the group has members.
+- ``set_password(name, password or None)``, ``add_acl(principal, operation, resource, name, pattern=, permission=)``,
+  ``remove_acl(acl)``, ``set_quotas(user, changes)``, ``set_broker_config(changes)``, ``start_broker``, ``stop_broker``
+
+**Time.** ``clean()`` does what Kafka does by itself: retention, compaction, the expiry of offsets and groups, and
+timeouts of transactions. With ``rolls_every_batch`` (the default) records go as early as Kafka may let them. Without
+it they go as late: segments roll by their settings, and compaction spares the active one and waits for its ratio.
+
+**Journal.** ``journal`` has a `Change` (time, principal, kind, subject, before, after, cause, records) for each change.
+The principal is None for direct acts and ``clean()``.
+
+==========================  ===========================  ==========================================================
+kind                        subject                      before and after
+==========================  ===========================  ==========================================================
+create topic, delete topic  name                         the Topic, or None
+partitions, topic config    name                         their number; the topic's own settings
+append                      (topic, partition)           the end; ``records`` may be of an open transaction
+remove                      (topic, partition)           the start; ``records`` without aborted ones; ``cause`` is
+                                                         retention, compaction, DeleteRecords or DeleteTopics
+offset                      (group, topic, partition)    a number or None; ``cause`` is commit, expiry,
+                                                         OffsetDelete, DeleteGroups or DeleteTopics
+members, delete group       group                        the members' ids; the Group, or None
+transaction                 transactional id             its state; ``cause`` is timeout, fenced or None
+acl, password, quota        principal; (name, mechanism) the Acl, the Credential or None; the quotas
+==========================  ===========================  ==========================================================
+
+Other kinds are group config, broker config, replicas, feature, voter, broker and controller.
+
+**Hooks and faults**
+
+- ``before_request(call)`` and ``after_write(call)`` get a `Call`: api, principal, writes, request, changes. An OSError
+  that they raise is a lost connection; any other exception reaches the client's caller. ``latency()`` gives seconds.
+- ``unreachable``; ``offline``: a set of (topic, partition) without a leader; ``refuses``: error names by API, such as
+  ``{"DeleteRecords": "POLICY_VIOLATION"}``; ``throttles``: True, or how many more Fetches get no partitions and
+  ``throttle_ms``; ``unsupported`` (names of APIs) and ``max_versions`` (by name), which count for new connections.
+
+Not modelled: replicas that lag or diverge (reassignments end at once), metadata that lags, the effect of quotas, tiered
+storage, topics that are created on first use, a batch that is sent twice, the records of Kafka's internal topics,
+synonyms in DescribeConfigs, acknowledgements in share groups, and the connections of ``sluice.kafka.controller`` and
+``sluice.kafka.handshake``.
+"""
+
+from tests.simulation.kafka.answers import Call
+from tests.simulation.kafka.batches import NO_TIMESTAMP, NewRecord, Record
+from tests.simulation.kafka.cluster import Broker, Change, Kafka
+from tests.simulation.kafka.errors import RefusalError
+from tests.simulation.kafka.groups import Commit
+from tests.simulation.kafka.network import Network
+from tests.simulation.kafka.security import Acl
+
+__all__ = [
+    "NO_TIMESTAMP",
+    "Acl",
+    "Broker",
+    "Call",
+    "Change",
+    "Commit",
+    "Kafka",
+    "Network",
+    "NewRecord",
+    "Record",
+    "RefusalError",
+]

@@ -1,0 +1,198 @@
+"""A Kafka cluster: its brokers, their settings, its journal, and the way of a request through it."""
+
+import uuid
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+from tests.simulation.kafka import settings
+from tests.simulation.kafka.answers import answer_request
+from tests.simulation.kafka.cleaning import clean_partition
+from tests.simulation.kafka.errors import RefusalError
+from tests.simulation.kafka.groups import GroupActs
+from tests.simulation.kafka.security import SecurityActs
+from tests.simulation.kafka.topics import TopicActs, change_config, print_id
+from tests.simulation.kafka.transactions import Transaction, TransactionActs
+
+FEATURES = {
+    "eligible.leader.replicas.version": 1,
+    "group.version": 1,
+    "kraft.version": 1,
+    "metadata.version": 33,
+    "share.version": 2,
+    "streams.version": 1,
+    "transaction.version": 2,
+}
+_SMALL_INTERNAL_TOPICS = {"offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "3"}
+
+
+class Change(NamedTuple):
+    """An entry of the journal. The package's docstring lists the kinds."""
+
+    time: float
+    principal: str | None
+    kind: str
+    subject: Any
+    before: Any
+    after: Any
+    cause: str | None = None
+    records: Any = ()
+
+
+@dataclass
+class Broker:
+    """``config`` has its own dynamic settings."""
+
+    id: int
+    host: str
+    port: int = 9092
+    rack: str | None = None
+    fenced: bool = False
+    disk_bytes: int = 100 * 2**30
+    config: dict[str, str] = field(default_factory=dict)
+
+
+class Kafka(TopicActs, GroupActs, TransactionActs, SecurityActs):
+    """See the package's docstring."""
+
+    def __init__(self, now, random, *, brokers=3, cluster_id=None, config=None):
+        """``brokers``: how many, or their ids. ``config``: their static settings."""
+        self.now = now
+        self.random = random
+        self.cluster_id = cluster_id or print_id(uuid.UUID(int=random.getrandbits(127)))
+        self.domain = f"kafka-{random.getrandbits(32):08x}.test"
+        self.static_config = change_config(_SMALL_INTERNAL_TOPICS, config or {})
+        self.default_config = {}
+        self.features = dict(FEATURES)
+        self.supported_features = dict(FEATURES)
+        self.topics = {}
+        self.groups = {}
+        self.group_configs = {}
+        self.transactions = {}
+        self.next_producer_id = 1000
+        self.journal = []
+        self.rolls_every_batch = True
+
+        self.authorizer = False
+        self.super_users = set()
+        self.acls = []
+        self.credentials = {}
+        self.quotas = {}
+        self.client_host = "127.0.0.1"
+        self.map_login = lambda name: name
+        self.trusts = lambda certificate_pem: True
+
+        self.before_request = None
+        self.after_write = None
+        self.latency = None
+        self.unreachable = False
+        self.throttles = False
+        self.throttle_ms = 1000
+        self.refuses = {}
+        self.offline = set()
+        self.unsupported = set()
+        self.max_versions = {}
+        self.acting = None
+        """The principal whose request is being answered."""
+
+        self.brokers = {}
+        for node in range(brokers) if isinstance(brokers, int) else brokers:
+            self.start_broker(node)
+        self.voters = {node: self.make_directory_id(node) for node in list(self.brokers)[:3]}
+        self.observers = {}
+
+    def now_ms(self):
+        return int(self.now() * 1000)
+
+    def note(self, kind, subject, before, after, *, cause=None, records=()):
+        self.journal.append(Change(self.now(), self.acting, kind, subject, before, after, cause, records))
+
+    def answer(self, request, version, principal, node):
+        """The response of broker ``node`` to one of kafka-python's requests."""
+        return answer_request(self, request, version, principal, node)
+
+    def commit(self, subject, offsets=None, *, member=None, transaction=None):
+        """Commit a transaction, or a group's offsets as `commit_offsets` does."""
+        if isinstance(subject, Transaction):
+            self.require_open(subject)
+            self.end_transaction(subject, committed=True, bump=self.bumps_epochs)
+            return
+        if transaction is not None:
+            self.require_open(transaction)
+        self.commit_offsets(subject, offsets, member=member, transaction=transaction)
+
+    def clean(self):
+        """Do what Kafka does by itself, up to now."""
+        self.expire_transactions()
+        self.expire_offsets()
+        now = self.now_ms()
+        forgotten = now - self.number("producer.id.expiration.ms")
+        for topic in self.topics.values():
+            for partition in topic.partitions:
+                clean_partition(partition, now)
+                for producer_id, producer in list(partition.producers.items()):
+                    if producer.open_from is None and producer.last_timestamp <= forgotten:
+                        del partition.producers[producer_id]
+
+    def list_serving(self):
+        return [broker for broker in self.brokers.values() if not broker.fenced]
+
+    def start_broker(self, node, **fields):
+        """Register a broker or let it serve again; ``fields`` are those of `Broker`."""
+        broker = self.brokers.setdefault(node, Broker(node, f"broker-{node}.{self.domain}"))
+        vars(broker).update(fields, fenced=False)
+        self._elect_all()
+        return broker
+
+    def stop_broker(self, node):
+        self.brokers[node].fenced = True
+        self._elect_all()
+
+    def make_directory_id(self, node):
+        return uuid.uuid5(uuid.NAMESPACE_DNS, f"{node}.{self.domain}")
+
+    def find_coordinator(self, key, *, transactional=False):
+        """The broker that coordinates a group or a transactional id. Their topic is created when first needed."""
+        name = "__transaction_state" if transactional else "__consumer_offsets"
+        if name not in self.topics:
+            count = self.number(f"{'transaction.state.log' if transactional else 'offsets.topic'}.num.partitions")
+            acting, self.acting = self.acting, None
+            self.create_topic(name, count, {"cleanup.policy": "compact", "segment.bytes": 104857600})
+            self.acting = acting
+        partitions, code = self.topics[name].partitions, 0
+        for letter in key:
+            code = (31 * code + ord(letter)) & 0xFFFFFFFF
+        leader = partitions[min(code, 2**32 - code) % len(partitions)].leader
+        if leader is None:
+            raise RefusalError("COORDINATOR_NOT_AVAILABLE")
+        return leader
+
+    def setting(self, key):
+        """The value in effect of one of the brokers' settings, as text."""
+        return self.default_config.get(key) or self.static_config.get(key) or settings.BROKER_SETTINGS[key].default
+
+    def number(self, key):
+        return int(self.setting(key))
+
+    def find_topic_default(self, key):
+        """The value of a topic's setting where the topic has none, and its source."""
+        setting = settings.TOPIC_SETTINGS[key]
+        for name in setting.synonyms:
+            if name in self.default_config:
+                return self.default_config[name], settings.OF_ALL_BROKERS
+            if name in self.static_config:
+                return settings.convert_to_ms(name, self.static_config[name]), settings.STATIC
+        return setting.default, settings.DEFAULT
+
+    def set_broker_config(self, changes, node=None, *, validate_only=False):
+        """Set dynamic settings of one broker, or the default of all; None removes one."""
+        config = self.default_config if node is None else self.brokers[node].config
+        before, after = dict(config), settings.validate_broker_config(change_config(config, changes))
+        if after != before and not validate_only:
+            config.clear()
+            config.update(after)
+            self.note("broker config", node, before, after)
+
+    def _elect_all(self):
+        for topic in self.topics.values():
+            for partition in topic.partitions:
+                self.elect(partition)

@@ -1,0 +1,216 @@
+"""A partition: its replicas, its log in segments, and what it knows of producers."""
+
+import struct
+from bisect import bisect_left
+from dataclasses import dataclass
+from itertools import pairwise
+from operator import attrgetter
+from typing import NamedTuple
+
+from tests.simulation.kafka.batches import CODECS, NO_TIMESTAMP, Batch, Record
+from tests.simulation.kafka.errors import RefusalError
+
+_LAST = attrgetter("last")
+
+
+@dataclass(slots=True)
+class Producer:
+    """A producer as one partition knows it. ``open_from``: the first offset of its open transaction."""
+
+    epoch: int
+    last_sequence: int = -1
+    last_timestamp: int = NO_TIMESTAMP
+    open_from: int | None = None
+
+
+class AbortedRange(NamedTuple):
+    producer_id: int
+    first: int
+    marker: int
+
+
+class Partition:
+    """``start`` is the first offset that is kept, and ``end`` the one that the next record gets."""
+
+    def __init__(self, topic, index, replicas):
+        self.topic = topic
+        self.index = index
+        self.replicas = list(replicas)
+        self.isr = list(replicas)
+        self.elected = replicas[0]
+        self.leader_epoch = 0
+        self.start = 0
+        self.end = 0
+        self.batches = []
+        self.producers = {}
+        self.aborted = []
+        self.segment_starts = [0]
+        self.compacted_to = 0
+
+    @property
+    def place(self):
+        return self.topic.name, self.index
+
+    @property
+    def leader(self):
+        """The broker that leads it; None if none does."""
+        return None if self.place in self.topic.kafka.offline else self.elected
+
+    @property
+    def stable_end(self):
+        """The offset before which every transaction is decided."""
+        opened = [producer.open_from for producer in self.producers.values() if producer.open_from is not None]
+        return max(self.start, min(opened, default=self.end))
+
+    @property
+    def size(self):
+        return sum(batch.size for batch in self.batches)
+
+    def records(self, committed=True):
+        """The records that a consumer gets, with read_committed or without."""
+        end = self.stable_end if committed else self.end
+        return [
+            record
+            for batch in self.batches
+            if not batch.control and not (committed and batch.aborted)
+            for record in batch.records
+            if self.start <= record.offset < end
+        ]
+
+    def index_of(self, offset):
+        """The place in ``batches`` of the first one that ends at or after an offset."""
+        return bisect_left(self.batches, offset, key=_LAST)
+
+    def list_segments(self):
+        """The batches of each segment that has any, the oldest first."""
+        if self.topic.kafka.rolls_every_batch:
+            return [[batch] for batch in self.batches]
+        cuts = [0, *map(self.index_of, self.segment_starts[1:]), len(self.batches)]
+        return [self.batches[a:b] for a, b in pairwise(cuts) if a < b]
+
+    def roll(self):
+        if self.segment_starts[-1] < self.end:
+            self.segment_starts.append(self.end)
+
+    def append(self, batch):
+        """Validate a producer's batch, whose offsets begin at 0, and write it."""
+        topic, now = self.topic, self.topic.kafka.now_ms()
+        if batch.size > topic.number("max.message.bytes"):
+            raise RefusalError("MESSAGE_TOO_LARGE")
+        if batch.size > topic.number("segment.bytes"):
+            raise RefusalError("RECORD_LIST_TOO_LARGE")
+        batch.append_time = topic.setting("message.timestamp.type") == "LogAppendTime"
+        self._validate_records(batch, now)
+        self._validate_sequence(batch)
+        if (codec := CODECS.get(topic.setting("compression.type"), batch.codec)) != batch.codec:
+            batch.codec, batch.body = codec, None
+        self._write(batch)
+        if batch.producer_id >= 0:
+            producer = self.producers.setdefault(batch.producer_id, Producer(batch.producer_epoch))
+            producer.epoch, producer.last_timestamp = batch.producer_epoch, batch.max_timestamp
+            producer.last_sequence = batch.sequence + batch.last - batch.base
+            if batch.transactional and producer.open_from is None:
+                producer.open_from = batch.base
+        topic.kafka.note("append", self.place, batch.base, self.end, records=batch.records)
+
+    def end_transaction(self, producer_id, epoch, *, committed):
+        """Write the marker that decides a producer's open transaction."""
+        marker = Record(0, struct.pack(">hh", 0, committed), bytes(6), (), self.topic.kafka.now_ms(), 0.0)
+        batch = Batch([marker], producer_id=producer_id, producer_epoch=epoch, transactional=True, control=True)
+        self._write(batch)
+        producer = self.producers.setdefault(producer_id, Producer(epoch))
+        if producer.open_from is not None and not committed:
+            self.aborted.append(AbortedRange(producer_id, producer.open_from, batch.base))
+            for earlier in self.batches[self.index_of(producer.open_from) : -1]:
+                earlier.aborted = earlier.aborted or earlier.producer_id == producer_id
+        if epoch != producer.epoch:
+            producer.epoch, producer.last_sequence = epoch, -1
+        producer.open_from, producer.last_timestamp = None, batch.max_timestamp
+
+    def move_start(self, offset, cause):
+        """Remove the records before an offset."""
+        if offset <= self.start:
+            return
+        removed = self.list_visible(self.batches[: self.index_of(offset) + 1], offset)
+        before, self.start = self.start, offset
+        while len(self.segment_starts) > 1 and self.segment_starts[1] <= offset:
+            del self.segment_starts[0]
+        if offset == self.end:
+            self.segment_starts = [offset]
+        whole = offset if self.topic.kafka.rolls_every_batch else self.segment_starts[0]
+        del self.batches[: self.index_of(whole)]
+        self.aborted = [one for one in self.aborted if one.marker >= offset]
+        self.topic.kafka.note("remove", self.place, before, offset, cause=cause, records=removed)
+
+    def list_visible(self, batches, end):
+        """The records of ``batches`` before ``end`` that are kept and weren't aborted."""
+        return [
+            record
+            for batch in batches
+            if not batch.control and not batch.aborted
+            for record in batch.records
+            if self.start <= record.offset < end
+        ]
+
+    def find_time(self, timestamp):
+        """The first record or marker at or after a time, with its batch. Kafka searches only one segment."""
+        for segment in self.list_segments():
+            if any(batch.max_timestamp >= timestamp for batch in segment):
+                pairs = ((record, batch) for batch in segment for record in batch.records)
+                return next(((r, b) for r, b in pairs if r.timestamp >= timestamp and r.offset >= self.start), None)
+        return None
+
+    def find_newest(self):
+        """The first record or marker with the latest timestamp, with its batch."""
+        batch = max(self.batches, key=attrgetter("max_timestamp"), default=None)
+        if batch is None or batch.max_timestamp < 0:
+            return None
+        return next(((record, batch) for record in batch.records if record.timestamp == batch.max_timestamp), None)
+
+    def _validate_records(self, batch, now):
+        compacts = "compact" in self.topic.setting("cleanup.policy")
+        earliest = now - self.topic.number("message.timestamp.before.max.ms")
+        latest = now + self.topic.number("message.timestamp.after.max.ms")
+        keyless = False
+        for record in batch.records:
+            if compacts and record.key is None:
+                keyless = True
+            elif not (batch.append_time or record.timestamp == NO_TIMESTAMP or earliest <= record.timestamp <= latest):
+                message = f"Timestamp {record.timestamp} of message with offset {record.offset} is out of range."
+                raise RefusalError("INVALID_TIMESTAMP", message)
+        if keyless:
+            raise RefusalError("INVALID_RECORD", "Compacted topic cannot accept message without key")
+
+    def _validate_sequence(self, batch):
+        if (producer := self.producers.get(batch.producer_id)) is None:
+            return
+        if batch.producer_epoch < producer.epoch:
+            raise RefusalError("INVALID_PRODUCER_EPOCH")
+        if batch.sequence != (producer.last_sequence + 1 if batch.producer_epoch == producer.epoch else 0):
+            raise RefusalError("OUT_OF_ORDER_SEQUENCE_NUMBER")
+
+    def _write(self, batch):
+        kafka, base = self.topic.kafka, self.end
+        now, now_ms = kafka.now(), kafka.now_ms()
+        batch.records = [
+            Record(base + r.offset, r.key, r.value, r.headers, now_ms if batch.append_time else r.timestamp, now)
+            for r in batch.records
+        ]
+        batch.base, batch.last = base, base + len(batch.records) - 1
+        batch.max_timestamp = max(record.timestamp for record in batch.records)
+        batch.appended, batch.leader_epoch = now, self.leader_epoch
+        if not kafka.rolls_every_batch and self._is_due_to_roll(batch, now_ms):
+            self.roll()
+        self.batches.append(batch)
+        self.end = batch.last + 1
+
+    def _is_due_to_roll(self, batch, now):
+        active = self.batches[self.index_of(self.segment_starts[-1]) :]
+        if not active:
+            return False
+        first = active[0]
+        age = batch.max_timestamp - first.max_timestamp if first.max_timestamp >= 0 else now - first.appended * 1000
+        longest = self.topic.number("segment.ms")
+        if "compact" in self.topic.setting("cleanup.policy"):
+            longest = min(longest, self.topic.number("max.compaction.lag.ms"))
+        return age > longest or sum(one.size for one in active) + batch.size > self.topic.number("segment.bytes")

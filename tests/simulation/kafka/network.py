@@ -1,0 +1,243 @@
+"""The way from the product's clients to the Kafka of an address, in place of sockets and threads."""
+
+import asyncio
+from contextlib import ExitStack, contextmanager
+from functools import lru_cache
+from types import SimpleNamespace
+from unittest.mock import patch
+
+from cryptography import x509
+from kafka import errors as client_errors
+from kafka.protocol.broker_version_data import BrokerVersionData
+from kafka.protocol.consumer import FetchRequest
+from kafka.protocol.producer import ProduceRequest
+
+from sluice.kafka import settings as connection_settings
+from sluice.kafka.admin import requests
+from sluice.kafka.admin.undecoded import Payload, Undecoded
+from sluice.kafka.errors import KafkaUnreachableError, from_code
+from sluice.kafka.read_only import permit
+from sluice.worker.protocol.connection import Connection
+from sluice.worker.protocol.incoming import ConnectionLostError
+from tests.simulation.kafka.answers import list_versions
+from tests.simulation.kafka.answers.records import is_worth_waiting
+from tests.simulation.kafka.errors import CODES
+from tests.simulation.kafka.wire import encode_response
+
+_RAW_REQUESTS = {request.API_KEY: request for request in (FetchRequest, ProduceRequest)}
+
+
+class Network:
+    """Kafkas by their addresses."""
+
+    def __init__(self):
+        self._kafkas = {}
+
+    def add(self, address, kafka):
+        """Let ``host:port``, or every host that ends with ``address``, lead to a Kafka."""
+        self._kafkas[address] = kafka
+
+    def remove(self, address):
+        del self._kafkas[address]
+
+    def find(self, address):
+        """The Kafka at ``host:port``, or None; and the broker, if the address is one broker's own."""
+        host = address.rpartition(":")[0]
+        for kafka in self._kafkas.values():
+            for broker in kafka.brokers.values():
+                if broker.host == host:
+                    return kafka, broker.id
+        known = address if address in self._kafkas else max(filter(host.endswith, self._kafkas), key=len, default=None)
+        return self._kafkas.get(known), None
+
+    @contextmanager
+    def installed(self):
+        """Have the product's connections go through this network."""
+
+        async def connect_channel(channel):
+            await asyncio.sleep(0)
+            channel._manager = _Manager(self._log_in(channel.settings, channel.settings.bootstrap_servers))
+            return channel._manager
+
+        async def open_connection(host, port, settings):
+            await asyncio.sleep(0)
+            now, address = settings(), f"{host}:{port}"
+            return _Connection(self._log_in(now, [address]), address, now)
+
+        async def shut(manager):
+            manager.closed = True
+
+        with ExitStack() as stack:
+            stack.enter_context(patch.object(requests.Channel, "_connect", connect_channel))
+            stack.enter_context(patch.object(requests, "bridge", lambda awaitable: awaitable))
+            stack.enter_context(patch.object(requests, "_shut", shut))
+            stack.enter_context(patch.object(Connection, "open", staticmethod(open_connection)))
+            yield self
+
+    def _log_in(self, settings, servers):
+        where = f"Kafka at {', '.join(servers)}"
+        for server in servers:
+            address = connection_settings.with_port(connection_settings._address(server))
+            kafka, node = self.find(address)
+            if kafka is None or kafka.unreachable:
+                continue
+            serving = [broker.id for broker in kafka.list_serving() if node in (None, broker.id)]
+            if serving:
+                return _Session(self, address, kafka, serving[0], _authenticate(kafka, settings, where))
+        raise KafkaUnreachableError(f"{where} can't be reached: no answer")
+
+
+def _authenticate(kafka, settings, where):
+    if mechanism := settings.sasl_mechanism:
+        if not kafka.accepts(settings.username, settings.password, None if mechanism == "PLAIN" else mechanism):
+            raise from_code(CODES["SASL_AUTHENTICATION_FAILED"], where)
+        return f"User:{kafka.map_login(settings.username)}"
+    if settings.tls and settings.cert_pem:
+        if not kafka.trusts(settings.cert_pem):
+            raise KafkaUnreachableError(f"{where} can't be reached: it refuses the client certificate")
+        return f"User:{_read_common_name(settings.cert_pem)}"
+    return "User:ANONYMOUS"
+
+
+@lru_cache(maxsize=256)
+def _read_common_name(certificate_pem):
+    subject = x509.load_pem_x509_certificate(certificate_pem.encode()).subject
+    names = subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME)
+    return names[0].value if names else subject.rfc4514_string()
+
+
+class _Session:
+    """A client that has logged in."""
+
+    def __init__(self, network, address, kafka, node, principal):
+        self._network, self._address = network, address
+        self.kafka, self.node, self.principal = kafka, node, principal
+        self.versions = list_versions(kafka)
+
+    def reaches(self, node):
+        broker = self.kafka.brokers.get(node)
+        if self.kafka.unreachable or broker is None or broker.fenced:
+            return False
+        kafkas = self._network._kafkas
+        return kafkas.get(self._address) is self.kafka or self.kafka in kafkas.values()
+
+    async def ask(self, request, version, node):
+        """A broker's reply. Raises OSError if the connection is lost."""
+        kafka = self.kafka
+        await asyncio.sleep(kafka.latency() if kafka.latency else 0)
+        if request.API_KEY == FetchRequest.API_KEY and is_worth_waiting(kafka, request):
+            await asyncio.sleep(request.max_wait_ms / 1000)
+        if not self.reaches(node):
+            raise ConnectionResetError("the connection was lost")
+        return kafka.answer(request, version, self.principal, node)
+
+
+class _Manager:
+    """Stands for kafka-python's connection manager, as far as `Channel` uses it."""
+
+    _net = SimpleNamespace(_exception=None)
+    _connection = SimpleNamespace(paused=False)
+    controller = None
+
+    def __init__(self, session):
+        self._session = session
+        self.closed = False
+        self.cluster = self
+        self.broker_version_data = self
+        self.api_versions = session.versions
+
+    api_version = BrokerVersionData.api_version
+
+    def call_soon(self, call):
+        if self.closed:
+            raise RuntimeError("the connections are closed")
+        return call()
+
+    def brokers(self):
+        return [SimpleNamespace(node_id=broker.id) for broker in self._session.kafka.list_serving()]
+
+    async def refresh_metadata(self):
+        await self.get_connection(self.least_loaded_node())
+
+    def least_loaded_node(self):
+        return next((broker.id for broker in self._session.kafka.list_serving()), None)
+
+    async def get_connection(self, node):
+        if not self._session.reaches(node):
+            raise client_errors.NodeNotReadyError(node)
+        return self._connection
+
+    async def send(self, request, node_id):
+        raw = isinstance(request, Undecoded)
+        message = request._request if raw else request
+        version = message.API_VERSION = self.api_version(message)
+        try:
+            reply = await self._session.ask(message, version, node_id)
+        except OSError as error:
+            raise client_errors.KafkaConnectionError(str(error)) from error
+        return Payload(encode_response(message.API_KEY, reply, version)) if raw else reply
+
+
+class _Connection(Connection):
+    """The connection of workers and of the journal, without its socket."""
+
+    def __init__(self, session, address, settings):
+        self.address = address
+        self.api_versions = session.versions
+        self.features = dict(session.kafka.features)
+        self._session = session
+        self._guarded = settings
+        self._loop = asyncio.get_running_loop()
+        self._throttled_until = 0.0
+        self._lost = None
+        self._waiting = ()
+        self._turn = asyncio.Lock()
+        self._unanswered = {}
+
+    @property
+    def in_flight(self):
+        return len(self._unanswered)
+
+    async def _exchange(self, request, version, *_, **__):
+        return await self._start(request, version, raw=False)
+
+    def send(self, api_key, version, parts, timeout, layout=None):
+        permit(self._guarded, api_key, self.address)
+        return self._start(_RAW_REQUESTS[api_key].decode(b"".join(parts), version=version), version, raw=True)
+
+    def _start(self, request, version, *, raw):
+        future = self._loop.create_future()
+        if self._lost is None:
+            self._unanswered[future] = self._loop.create_task(self._ask(future, request, version, raw))
+        else:
+            future.set_exception(self._lost)
+        return future
+
+    async def _ask(self, future, request, version, raw):
+        try:
+            async with self._turn:
+                reply = await self._session.ask(request, version, self._session.node)
+            if raw:
+                reply = memoryview(bytearray(encode_response(request.API_KEY, reply, version)))
+            if not future.done():
+                future.set_result(reply)
+        except OSError as error:
+            self._fail(ConnectionLostError(f"{self.address}: {error}"))
+        except BaseException as error:
+            if isinstance(error, asyncio.CancelledError | GeneratorExit):
+                future.cancel()
+                raise
+            if not future.done():
+                future.set_exception(error)
+        finally:
+            self._unanswered.pop(future, None)
+
+    def _fail(self, error):
+        """Requests that the broker hasn't begun are lost with the connection."""
+        self._lost = self._lost or error
+        unanswered, self._unanswered = self._unanswered, {}
+        for future, task in unanswered.items():
+            if not future.done():
+                future.set_exception(error)
+                future.exception()
+            task.cancel()
