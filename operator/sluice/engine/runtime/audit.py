@@ -44,7 +44,7 @@ class AuditService:
         self._prune_at = _FEW_OBJECTS
         self._protected: set[str] = set()
         self._checked: dict[str, tuple[datetime, int]] = {}
-        """When the log of a cluster (by UID) was last checked, and its first offset then."""
+        """The time of the last check of a cluster's log (by UID), and its first offset then."""
 
     def lacks(self, about: AnyResource, entry: AuditEntry) -> bool:
         """Whether this process has yet to write an entry."""

@@ -133,6 +133,7 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
     Reason.HOLD_BROKEN: Advice(Gravity.CRITICAL, "nothing else, but records that were to be kept are lost"),
     Reason.UNCONSUMED_AT_RISK: Advice(Gravity.WARNING, "nothing yet, but unconsumed records may be deleted soon"),
     Reason.UNCONSUMED_DELETED: Advice(Gravity.ERROR, "the group: it has missed records"),
+    Reason.TIERED_STORAGE: Advice(Gravity.WARNING, "the class's atMost: tiered storage may keep records for longer"),
     Reason.FUTURE_RECORDS: Advice(
         Gravity.WARNING, "records dated far ahead: Kafka keeps the records after them too long"
     ),

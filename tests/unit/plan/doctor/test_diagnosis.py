@@ -157,6 +157,8 @@ class TestObjects:
             "TopicRecreated",
             "Approved",
             "GlassBroken",
+            "FactsLost",
+            "NotRecorded",
         }
         assert {reason.value for reason in Reason} - {reason.value for reason in ADVICE} == silent | events_only
 
