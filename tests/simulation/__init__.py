@@ -1,0 +1,23 @@
+"""The whole operator in memory: its reconcilers, queue and admission, on doubles of Kubernetes and Kafka.
+
+    python -m tests.simulation --theme retention --seed 1 --histories 20     # --help has more
+
+A seed draws a *history*: acts of users, clients and faults. Checks run after each act. A history that fails is shrunk,
+and printed as a story that runs as a test::
+
+    with story("retention", 7) as simulation:
+        simulation.topics.apply(name="orders", config="for ever", policy="Delete", window="3d")
+        simulation.faults.skip(time="8d")
+
+=================  =====================================================================================
+``simulation.py``  `Simulation`: what subjects use to act, to let time pass, and to see what users saw
+``subject.py``     `Subject` and `action`: how acts and checks are declared
+``subjects/``      acts and checks, by subject; checks come from the manual, and import nothing of ``plan``
+``themes.py``      the subjects that run together
+``history.py``     drawing, repeating and shrinking
+``clock.py``       virtual time and seeded chance
+``processes.py``   groups of tasks that can be killed; the operator is one
+``kubernetes/``    the double of Kubernetes
+``kafka/``         the double of Kafka
+=================  =====================================================================================
+"""

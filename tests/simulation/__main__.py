@@ -1,0 +1,61 @@
+"""Run drawn histories, and print the first that breaks each promise as a story. The exit code is 1 if any does."""
+
+import argparse
+import json
+import os
+import sys
+import time
+from collections import defaultdict
+
+from tests.simulation.clock import BEGINNING
+from tests.simulation.history import ACTS, draw, shrink
+from tests.simulation.themes import THEMES
+
+
+def parse_arguments():
+    parser = argparse.ArgumentParser(prog="python -m tests.simulation", description=__doc__)
+    parser.add_argument("--theme", choices=THEMES, help="default: all in turn")
+    parser.add_argument("--seed", type=int, default=1, help="of the first history")
+    parser.add_argument("--histories", type=int, default=1)
+    parser.add_argument("--seconds", type=float, default=float("inf"), help="begin no history after this time")
+    parser.add_argument("--acts", type=int, default=ACTS, help="in each history")
+    parser.add_argument("--check", default="", help="print only stories whose broken promise has this text")
+    parser.add_argument("--stories", type=int, default=1, help="how many to print for each promise")
+    parser.add_argument("--log", action="store_true", help="print what users could read, too")
+    parser.add_argument("--json", action="store_true", help="print only the counts and seeds")
+    return parser.parse_args()
+
+
+def print_notices(history):
+    for time_, source, key, type_, reason, text in history.notices:
+        print(f"{time_ - BEGINNING:12.2f} {source} {key or ''} {type_} {reason}: {text}")
+
+
+def main():
+    options, begun = parse_arguments(), time.monotonic()
+    themes = [options.theme] if options.theme else list(THEMES)
+    failures, count = defaultdict(list), 0
+    while count < options.histories and time.monotonic() - begun < options.seconds:
+        seed = options.seed + count
+        history = draw(themes[seed % len(themes)], seed, options.acts)
+        count += 1
+        if history.violation is None:
+            if options.log and options.histories == 1:
+                print(*history.write_story(), sep="\n")
+                print_notices(history)
+            continue
+        check = history.violation.check
+        failures[check].append(f"{history.theme}:{seed}")
+        if not options.json and options.check in check and len(failures[check]) <= options.stories:
+            history = shrink(history)
+            print(*history.write_story(), f"# {history.violation}\n", sep="\n", flush=True)
+            if options.log:
+                print_notices(history)
+    print(json.dumps({"histories": count, "cpu_seconds": round(time.process_time(), 1), "violations": failures}))
+    return 1 if failures else 0
+
+
+if __name__ == "__main__":
+    if os.environ.get("PYTHONHASHSEED") != "0":  # the order of sets is part of a history
+        os.execve(sys.executable, sys.orig_argv, os.environ | {"PYTHONHASHSEED": "0"})  # noqa: S606
+    sys.exit(main())

@@ -1,0 +1,114 @@
+"""Histories: drawn from a seed, repeated from their acts, shrunk, and written as a story."""
+
+import random
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from tests.simulation.simulation import Simulation, ViolationError
+from tests.simulation.subject import USUAL_PAUSE
+from tests.simulation.themes import THEMES
+
+ACTS = 50
+_PAUSES = (0, 0.01, 0.03, *[USUAL_PAUSE] * 12, 35)
+_KEPT_KINDS = 0.7
+"""Part of the kinds of acts that a history draws from."""
+
+
+class Act(NamedTuple):
+    subject: str
+    name: str
+    arguments: dict
+    then: float = USUAL_PAUSE
+
+    def perform(self, simulation):
+        getattr(getattr(simulation, self.subject), self.name)(then=self.then, **self.arguments)
+
+    def __str__(self):
+        arguments = self.arguments | ({} if self.then == USUAL_PAUSE else {"then": self.then})
+        return f"simulation.{self.subject}.{self.name}({', '.join(f'{k}={v!r}' for k, v in arguments.items())})"
+
+
+@dataclass
+class History:
+    theme: str
+    seed: int
+    acts: list = field(default_factory=list)
+    violation: ViolationError | None = None
+    notices: list = field(default_factory=list)
+
+    def write_story(self):
+        """The lines of a test that does the same."""
+        return [f"with story({self.theme!r}, {self.seed}) as simulation:", *(f"    {act}" for act in self.acts)]
+
+
+@contextmanager
+def story(theme, seed):
+    """A simulation in which a test acts; at its end, the faults heal and the last checks run."""
+    with Simulation(THEMES[theme], seed) as simulation:
+        yield simulation
+        simulation.finish()
+
+
+def draw(theme, seed, length=ACTS):
+    """Run the history of a seed, up to its first violation."""
+    return _run(theme, seed, lambda simulation: _draw_acts(simulation, length))
+
+
+def repeat(theme, seed, acts):
+    return _run(theme, seed, lambda _: acts)
+
+
+def shrink(history):
+    """A history with as few acts as can be found, which breaks the same promise."""
+
+    def attempt(acts):
+        nonlocal history
+        other = repeat(history.theme, history.seed, acts)
+        if fails := other.violation is not None and other.violation.check == history.violation.check:
+            history = other
+        return fails
+
+    size = len(history.acts)
+    while size > 1:
+        size = (size + 1) // 2
+        end = len(history.acts)
+        while end > 0:
+            start = max(0, end - size)
+            attempt(history.acts[:start] + history.acts[end:])
+            end = min(start, len(history.acts))
+    attempt([act._replace(then=USUAL_PAUSE) for act in history.acts])
+    return history
+
+
+def _run(theme, seed, list_acts):
+    history = History(theme, seed)
+    try:
+        with story(theme, seed) as simulation:
+            history.notices = simulation.notices
+            for act in list_acts(simulation):
+                history.acts.append(act)
+                act.perform(simulation)
+    except ViolationError as violation:
+        history.violation = violation.with_traceback(None)
+    return history
+
+
+def _draw_acts(simulation, length):
+    chance = random.Random(f"acts {simulation.seed}")  # noqa: S311 - it has to be repeatable
+    kinds = [
+        (subject, name, method.action)
+        for subject in simulation.subjects
+        for name in dir(type(subject))
+        if hasattr(method := getattr(type(subject), name), "action")
+    ]
+    kinds = [kind for kind in kinds if kind[2].always or chance.random() < _KEPT_KINDS]
+    weights = [action.weight for _, _, action in kinds]
+    while length:
+        [(subject, name, action)] = chance.choices(kinds, weights)
+        values = {key: list(given(subject) if callable(given) else given) for key, given in action.choices.items()}
+        if all(values.values()):
+            arguments = {key: chance.choice(choices) for key, choices in values.items()}
+            if action.when(subject, **arguments):
+                length -= 1
+                yield Act(subject.name, name, arguments, chance.choice(_PAUSES))

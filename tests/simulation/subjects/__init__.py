@@ -1,0 +1,1 @@
+"""Acts and checks, by subject."""

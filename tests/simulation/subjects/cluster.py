@@ -1,0 +1,41 @@
+"""The cluster that the other subjects use: an external Kafka with an authorizer, in which Sluice is a super user."""
+
+import base64
+
+from sluice.api.objects import Key
+from tests.simulation.simulation import OPERATOR_PRINCIPAL
+from tests.simulation.subject import Subject
+
+CLUSTER = Key("MessagingCluster", "kafka", "demo")
+CLUSTER_REF = {"name": CLUSTER.name, "namespace": CLUSTER.namespace}
+NAMESPACES = ("shop", "billing")
+
+
+class ExternalCluster(Subject):
+    """Other subjects add to ``spec`` in ``prepare``; later they use ``simulation.edit(CLUSTER, …)``."""
+
+    name = "cluster"
+
+    def __init__(self, simulation):
+        super().__init__(simulation)
+        authentication = {"type": "SCRAM-SHA-512", "secretName": "sluice-login"}
+        external = {"bootstrapServers": ["kafka.example:9092"], "authentication": authentication}
+        self.spec = {"external": external, "allowedNamespaces": list(NAMESPACES)}
+
+    def prepare(self):
+        kafka, kubernetes = self.simulation.kafka, self.simulation.kubernetes
+        kafka.authorizer = True
+        kafka.super_users = {OPERATOR_PRINCIPAL}
+        kafka.set_password("sluice", "secret")
+        for namespace in NAMESPACES:
+            kubernetes.put({"kind": "Namespace", "metadata": {"name": namespace}})
+        login = {"username": b"sluice", "password": b"secret"}
+        data = {key: base64.b64encode(value).decode() for key, value in login.items()}
+        metadata = {"namespace": CLUSTER.namespace, "name": "sluice-login"}
+        kubernetes.put({"kind": "Secret", "metadata": metadata, "data": data})
+
+    def begin(self):
+        simulation = self.simulation
+        simulation.apply(*CLUSTER, self.spec)
+        simulation.wait(2)
+        assert simulation.is_ready(CLUSTER), simulation.notices

@@ -1,0 +1,62 @@
+"""Time and faults: the operator dies or stays away, Kafka is away, refuses or throttles."""
+
+from tests.simulation.subject import Subject, action, to_seconds
+
+_REFUSALS = {
+    "DescribeConfigs": "TOPIC_AUTHORIZATION_FAILED",
+    "IncrementalAlterConfigs": "POLICY_VIOLATION",
+    "CreateAcls": "CLUSTER_AUTHORIZATION_FAILED",
+    "DeleteAcls": "CLUSTER_AUTHORIZATION_FAILED",
+    "DeleteTopics": "TOPIC_AUTHORIZATION_FAILED",
+    "OffsetFetch": "GROUP_AUTHORIZATION_FAILED",
+}
+
+
+class Faults(Subject):
+    """A fault lasts until `mend`. `is_calm` tells checks whether the operator can do its work."""
+
+    name = "faults"
+
+    def is_calm(self):
+        simulation, kafka = self.simulation, self.simulation.kafka
+        is_faulty = kafka.unreachable or kafka.refuses or kafka.throttles or simulation.operator_stays_away
+        return simulation.operator.alive and not is_faulty
+
+    @action(2, always=True, time=("20s", "70s"))
+    def wait(self, time):
+        self.simulation.wait(to_seconds(time))
+
+    @action(4, always=True, time=("15m", "2h", "25h", "2d", "4d", "8d", "40d"))
+    def skip(self, time):
+        self.simulation.skip(to_seconds(time))
+
+    @action(2, writes=range(1, 12))
+    def kill_operator_after(self, writes):
+        self.simulation.operator.writes_left = writes
+
+    @action(0.5)
+    def stop_operator(self):
+        self.simulation.operator_stays_away = True
+        self.simulation.operator.kill()
+
+    @action(0.5)
+    def cut_off_kafka(self):
+        self.simulation.kafka.unreachable = True
+
+    @action(0.7, request=_REFUSALS)
+    def refuse(self, request):
+        self.simulation.kafka.refuses[request] = _REFUSALS[request]
+
+    @action(0.7, fetches=(1, 3, 20))
+    def throttle(self, fetches):
+        self.simulation.kafka.throttles = fetches
+
+    @action(12, always=True, when=lambda faults: not faults.is_calm())
+    def mend(self):
+        self.heal()
+
+    def heal(self):
+        simulation, kafka = self.simulation, self.simulation.kafka
+        kafka.unreachable = kafka.throttles = simulation.operator_stays_away = False
+        kafka.refuses.clear()
+        simulation.operator.writes_left = None
