@@ -369,7 +369,14 @@ spec:
                   goneBy:
                     format: date-time
                     type: string
-                    description: 'In phase `Expiring`: time by which the records will be gone.'
+                    description: 'In phase `Expiring`: time by which the records will be gone. Sluice corrects it when the
+                      topic keeps records for longer. It is missing while the topic''s settings promise no date, as under
+                      a hold.'
+                  retentionFrom:
+                    format: date-time
+                    type: string
+                    description: 'In phase `Expiring`: the latest timestamp that the records'' segments can get. Kafka counts
+                      `retention.ms` from it.'
                   rewrite:
                     type: string
                     description: 'For a topic that isn''t compacted: an expression for `select.value.cel` of a ReplayJob that

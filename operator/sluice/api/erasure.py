@@ -142,7 +142,12 @@ class ErasureResult(Model):
         default_factory=list, description="Brokers whose replicas Sluice read to prove that the records are gone."
     )
     gone_by: Timestamp | None = Field(
-        default=None, description="In phase `Expiring`: time by which the records will be gone."
+        default=None,
+        description="In phase `Expiring`: time by which the records will be gone. Sluice corrects it when the topic keeps records for longer. It is missing while the topic's settings promise no date, as under a hold.",
+    )
+    retention_from: Timestamp | None = Field(
+        default=None,
+        description="In phase `Expiring`: the latest timestamp that the records' segments can get. Kafka counts `retention.ms` from it.",
     )
     rewrite: str | None = Field(
         default=None,

@@ -19,6 +19,7 @@ class Encoding(StrEnum):
     """Encoding of a key."""
 
     TEXT = "text"
+    RAW = "raw"
     HEX = "hex"
     BASE64 = "base64"
 
@@ -40,9 +41,12 @@ def erase(
     topic: Annotated[str, typer.Argument(metavar="TOPIC", help="Name of the Topic, or its name in Kafka.")],
     key: Annotated[str | None, typer.Option(help="The key. It stays in your shell's history.")] = None,
     key_file: Annotated[
-        Path | None, typer.Option(help="File with the key, or - for stdin. A line break at its end is ignored.")
+        Path | None,
+        typer.Option(help="File with the key, or - for stdin. A line break at the end of a text is ignored."),
     ] = None,
-    encoding: Annotated[Encoding, typer.Option(help="How the key is written; text is UTF-8.")] = Encoding.TEXT,
+    encoding: Annotated[
+        Encoding, typer.Option(help="How the key is written. text is UTF-8, and raw takes every byte of a file.")
+    ] = Encoding.TEXT,
     name: Annotated[
         str | None, typer.Option(help="Name of the Erasure, such as a ticket number. Don't use the key as the name.")
     ] = None,

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import base64
 import os
+import re
 import secrets
 import sys
 import time
@@ -32,6 +33,8 @@ KIND: Final = "Erasure"
 NOT_YET: Final = 3
 """Exit code of an erasure that goes on, waits for approval, or whose records expire later."""
 _USAGE: Final = 2
+_LINE: Final = re.compile(r"([^\x00-\x08\x0b\x0c\x0e-\x1f\x7f\ufffd]*?)\r?\n")
+"""UTF-8 without control characters, and a line break."""
 _EVERY: Final = 1.0
 _SETTLED: Final = 4.0
 """Seconds in which the operator hears of a Secret or an approval that has just come."""
@@ -56,7 +59,7 @@ def given_key(key: str | None, file: Path | None, encoding: Encoding) -> bytes:
     if key is not None and file is not None:
         _fail("set either --key or --key-file", _USAGE)
     if file is not None:
-        written = _read(file)
+        written = _without_line_break(_read(file)) if encoding is Encoding.TEXT else _read(file)
     elif key is not None:
         written = os.fsencode(key)
     elif interactive():
@@ -77,10 +80,18 @@ def given_key(key: str | None, file: Path | None, encoding: Encoding) -> bytes:
 
 def _read(file: Path) -> bytes:
     try:
-        data = sys.stdin.buffer.read() if str(file) == "-" else file.read_bytes()
+        return sys.stdin.buffer.read() if str(file) == "-" else file.read_bytes()
     except OSError as error:
         _fail(f"--key-file can't be read: {error.strerror}", _USAGE)
-    return data.removesuffix(b"\r\n" if data.endswith(b"\r\n") else b"\n")
+
+
+def _without_line_break(data: bytes) -> bytes:
+    """Drop the line break that ends a line of text. One binary key in 256 ends in the same byte, and keeps it."""
+    line = _LINE.fullmatch(data.decode(errors="replace"))
+    if line is None:
+        return data
+    typer.echo("The line break at the end of the file is ignored. If the key has it, add --encoding raw", err=True)
+    return line[1].encode()
 
 
 def _fail(message: str, code: int = 1) -> NoReturn:

@@ -31,6 +31,9 @@ def keys(monkeypatch: pytest.MonkeyPatch) -> list[bytes]:
     [
         (["--key", "zoë "], None, "zoë ".encode()),
         (["--key-file", "-"], "ann\n", b"ann"),
+        (["--key-file", "-"], (266).to_bytes(8), (266).to_bytes(8)),
+        (["--key-file", "-"], b"\xe9\r\n", b"\xe9\r\n"),
+        (["--key-file", "-", "--encoding", "raw"], "ann\n", b"ann\n"),
         (["--key-file", "-"], "ann\r\n", b"ann"),
         (["--key-file", "-", "--encoding", "hex"], "0x00 0a\n", b"\0\n"),
         (["--key", "AAo=", "--encoding", "base64"], None, b"\0\n"),

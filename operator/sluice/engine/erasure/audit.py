@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from sluice.api.erasure import ErasurePlan, ErasureResult
+from sluice.api.erasure import ErasurePhase, ErasurePlan, ErasureResult
 from sluice.api.objects import Cluster, Erasure
 from sluice.engine.runtime.reconciler import Context
 from sluice.journal.audit_entries import AuditEntry, Fact
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.erasure.results import found
 from sluice.plan.replay.approval import REQUESTED_BY
+from sluice.plan.times import stamp
 
 
 async def started(context: Context, cluster: Cluster, admin: KafkaAdmin, erasure: Erasure, plan: ErasurePlan) -> None:
@@ -43,7 +44,13 @@ async def certify(
         "copies": [one.manifest() for one in status.copies],
         "message": f"{result.phase.value}: {result.message}",
     }
-    facts = [(Fact.ERASURE_CERTIFICATE, result.phase.value, detail)]
+    # A date or a list of copies may be corrected any number of times.
+    version = (
+        [stamp(result.at), result.message, *(one.where for one in status.copies)]
+        if result.phase is ErasurePhase.EXPIRING
+        else []
+    )
+    facts = [(Fact.ERASURE_CERTIFICATE, " ".join([result.phase.value, *version]), detail)]
     await _write(context, cluster, admin, erasure, facts, "the erasure's result waits for its certificate")
 
 

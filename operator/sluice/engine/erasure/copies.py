@@ -1,4 +1,4 @@
-"""Finds the replays that may have copied a key: in ReplayJobs, and in the audit log and ledger of each cluster."""
+"""Finds what may have copied a key: in ReplayJobs and ConsumerGroups, and in each cluster's audit log and ledger."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import asyncio
 import logging
 from collections.abc import Iterator, Mapping
 from contextlib import aclosing
+from dataclasses import dataclass
 from typing import Any, Final
 
 from sluice.api.erasure import Copy
@@ -16,7 +17,7 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.journal.audit import Audit
 from sluice.journal.audit_entries import Fact
 from sluice.journal.ledger import Known, Ledger, UnreadableEntry
-from sluice.plan.erasure.copies import Replay, Where, bounded, copies
+from sluice.plan.erasure.copies import MOST_COPIES, Replay, Way, Where, bounded, copies, dead_letter_ways
 
 logger = logging.getLogger(__name__)
 
@@ -25,19 +26,49 @@ _PATIENCE: Final = 30.0
 _AT_ONCE: Final = 4
 
 
-async def find_copies(context: Context, erasure: Erasure, topic_id: str, key: bytes | None) -> list[Copy]:
-    """Other places that may have the key. A cluster that can't be read is among them: its replays aren't known."""
+@dataclass(frozen=True)
+class _Declared:
+    """The ways that objects declare. ``names`` has for each MessagingCluster the one that stands for its Kafka."""
+
+    start: Where
+    clusters: list[Key]
+    names: Mapping[str, str]
+    replays: list[Replay]
+    of_groups: list[Way]
+
+
+def _declared(context: Context, erasure: Erasure) -> _Declared:
     own = cluster_key(erasure.spec.cluster_ref, erasure.namespace)
     same = _one_for_each_kafka(context, own)
     names = {_name(cluster): _name(first) for cluster, first in same.items()}
-    start = Where(_name(own), erasure.spec.topic)
     replays = [replay for body in context.index.list("ReplayJob") for replay in _of_object(body, names)]
+    of_groups = [
+        way
+        for cluster, first in same.items()
+        for body in context.index.of_cluster(cluster, "ConsumerGroup")
+        for way in dead_letter_ways(body, _name(first))
+    ]
+    return _Declared(
+        Where(_name(own), erasure.spec.topic), sorted(set(same.values())), names, replays, sorted(of_groups)
+    )
+
+
+def has_new_copies(context: Context, erasure: Erasure) -> bool:
+    """Whether objects name a place that the status lacks, and has room for. It takes no request."""
+    declared, known = _declared(context, erasure), {one.where for one in erasure.status.copies}
+    places = copies(declared.start, declared.replays, None, declared.of_groups)
+    return len(erasure.status.copies) <= MOST_COPIES and any(one.where not in known for one in places)
+
+
+async def find_copies(context: Context, erasure: Erasure, topic_id: str, key: bytes | None) -> list[Copy]:
+    """Other places that may have the key. A cluster that can't be read is among them: its replays aren't known."""
+    declared = _declared(context, erasure)
 
     async def read(cluster: Key) -> list[Replay]:
         async with asyncio.timeout(_PATIENCE):
-            return await _recorded(context, cluster, names, start, topic_id)
+            return await _recorded(context, cluster, declared.names, declared.start, topic_id)
 
-    clusters, unknown = sorted(set(same.values())), []
+    clusters, replays, unknown = declared.clusters, [*declared.replays], []
     for cluster, answer in zip(clusters, await each(clusters, read, _AT_ONCE), strict=True):
         if isinstance(answer, Exception):
             logger.warning("%s: the replays of %s aren't known: %r", erasure.key, cluster, answer)
@@ -45,7 +76,7 @@ async def find_copies(context: Context, erasure: Erasure, topic_id: str, key: by
             unknown.append(Copy(where=str(cluster), why=why))
         else:
             replays += answer
-    return bounded([*unknown, *copies(start, replays, key)])
+    return bounded([*unknown, *copies(declared.start, replays, key, declared.of_groups)])
 
 
 def _one_for_each_kafka(context: Context, own: Key) -> dict[Key, Key]:

@@ -19,7 +19,8 @@ from sluice.plan.erasure.refusal import Seen
 from sluice.plan.erasure.settings import LOWERED, TOMBSTONES_KEPT, lowered_topics
 from sluice.plan.ownership import owners
 from sluice.plan.topic.lifetime import LIFETIME_KEYS
-from sluice.plan.window.floors import floors_of
+from sluice.plan.window.floors import end_of, floors_of
+from sluice.plan.window.windows import Windows, inherited
 
 _KEYS: Final = (*LIFETIME_KEYS, *LOWERED, TOMBSTONES_KEPT)
 
@@ -43,6 +44,8 @@ async def observe(context: Context, erasure: Erasure, cluster: Cluster, admin: K
     clusters = [cluster, *others]
     holds = all_held(context.index)
     lowered = lowered_topics(context.index.list(erasure.key.kind)).get(topic.id)
+    retained = inherited(Windows(context.index.list("DeletedTopic")).of(cluster.key, name, topic.id), topic.id)
+    now = context.clock()
     return Seen(
         cluster,
         topic,
@@ -50,8 +53,12 @@ async def observe(context: Context, erasure: Erasure, cluster: Cluster, admin: K
         former=lowered.former if lowered else {},
         owner=_owner(context, cluster, name, topic.id),
         hold=next((held.by for one in clusters if (held := holds.find(one.key, name, topic.id))), None),
-        floors=[floor for one in clusters for floor in _floors(context, one, name)],
+        floors=[
+            *(floor for one in clusters for floor in _floors(context, one, name)),
+            *(floor for floor in retained if end_of(floor, now) > now),
+        ],
         window=next(_windows(context, topic.id), None),
+        coming_window=((_topic(context, cluster, name) or {}).get("status") or {}).get("deletionWindow"),
         kafka=kafka,
         trimmed=any(_is_trimmed(_topic(context, one, name) or {}) for one in clusters),
     )
@@ -86,9 +93,10 @@ def _floors(context: Context, cluster: Cluster, name: str) -> list[Floor]:
 
 
 def _windows(context: Context, topic_id: str) -> Iterator[Key]:
-    """DeletedTopics that keep a topic: neither copies nor those of a restored topic do."""
+    """DeletedTopics that keep a topic: not copies, those of a restored topic, or those that only remember floors."""
     for body in context.index.list("DeletedTopic"):
         key, restored = key_of(body), (body.get("status") or {}).get("restored") or {}
         is_original = referred(body).namespace == key.namespace
-        if body["spec"].get("topicId") == topic_id and is_original and not restored.get("complete"):
+        is_open = "window" in body["spec"] and not restored.get("complete")
+        if body["spec"].get("topicId") == topic_id and is_original and is_open:
             yield key

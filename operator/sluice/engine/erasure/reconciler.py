@@ -9,12 +9,13 @@ from __future__ import annotations
 import logging
 import time
 from collections.abc import Mapping, Sequence
+from datetime import datetime
 from typing import Final
 
-from sluice.api.erasure import ErasurePlan, ErasureResult
-from sluice.api.objects import Cluster, Erasure, Key, cluster_key, key_of
+from sluice.api.erasure import ErasurePhase, ErasurePlan, ErasureResult
+from sluice.api.objects import Cluster, Erasure, Key, cluster_key, clusters_of, key_of, ready_condition
 from sluice.engine.erasure import audit, settings
-from sluice.engine.erasure.copies import find_copies
+from sluice.engine.erasure.copies import find_copies, has_new_copies
 from sluice.engine.erasure.key import delete_key, read_key
 from sluice.engine.erasure.observation import observe
 from sluice.engine.erasure.reader import Progress, Reader, UnfinishedError
@@ -23,14 +24,17 @@ from sluice.engine.erasure.work import GO_ON, Work
 from sluice.engine.runtime.bulk import each, readable, referred
 from sluice.engine.runtime.deletion import Errors, leave
 from sluice.engine.runtime.finalizers import finalizer_of, fresh, hold, remove_finalizer
+from sluice.engine.runtime.index import Body, Change
 from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
-from sluice.plan.erasure import results
+from sluice.kafka.retention import read_brokers
+from sluice.plan.erasure import expiry, results
 from sluice.plan.erasure.copies import updated
 from sluice.plan.erasure.readings import at_places
+from sluice.plan.erasure.refusal import Seen
 from sluice.plan.erasure.steps import pause
-from sluice.plan.ownership import allows_namespace
+from sluice.plan.ownership import allows_namespace, name_in_kafka
 from sluice.plan.read_only import is_read_only
 
 logger = logging.getLogger(__name__)
@@ -39,6 +43,7 @@ READ_SECONDS: Final = 10.0
 """For which the erasures of one topic read in one look, together."""
 _FOLLOW_SECONDS: Final = 3600.0
 """Longest time between two looks at the records that a result has left."""
+_BEARING: Final = ("MessagingCluster", "Topic", "DeletedTopic", "RetentionHold", "ConsumerGroup", "ReplayJob")
 
 
 class ErasureReconciler:
@@ -50,6 +55,7 @@ class ErasureReconciler:
         self._context = context
         self._progress: dict[Key, tuple[str, Progress]] = {}
         """Unfinished readings, with the UID of the object that they are for."""
+        context.index.subscribe(self._wake)
 
     def lane(self, key: Key) -> str:
         """One lane for a topic, by whichever MessagingCluster its Kafka is named."""
@@ -163,12 +169,55 @@ class ErasureReconciler:
         reader.forget()
         now = self._context.clock().replace(microsecond=0)
         there = any(one.records for one in read)
-        why = seen.other_kafka(plan) or (results.delayed if there else results.in_files)(result, seen, now)
+        expiring = result.phase is ErasurePhase.EXPIRING and topic is not None and seen.other_kafka(plan) is None
+        hidden = expiry.in_files(result, seen, now) if expiring and not there else None
+        if expiring and (there or hidden) and await self._correct(erasure, plan, result, seen, admin, now):
+            return GO_ON
+        why = seen.other_kafka(plan) or (expiry.delay_of(result, seen, now) if there else hidden)
         if there or why is not None:
             await ended(self._context, erasure, result, why)
-            return Outcome(pause(result.at, now, _FOLLOW_SECONDS, least=_FOLLOW_SECONDS / 60))
+            again = pause(result.at, now, _FOLLOW_SECONDS, least=_FOLLOW_SECONDS / 60)
+            left = (result.gone_by - now).total_seconds() if result.gone_by else -1
+            return Outcome(min(again, left + 1) if left >= 0 else again)
         since = await find_copies(self._context, erasure, plan.topic_id, None)  # replays may have run meanwhile
         erasure = await save(self._context, erasure, copies=updated(erasure.status.copies, since))
         last = results.all_gone(erasure.spec.topic, plan, result, now, topic_deleted=topic is None)
         await ended(self._context, await self._conclude(erasure, last), last)
         return Outcome()
+
+    async def _correct(
+        self, erasure: Erasure, plan: ErasurePlan, result: ErasureResult, seen: Seen, admin: KafkaAdmin, now: datetime
+    ) -> bool:
+        """Replace a result whose date or copies are no longer true; returns whether it did.
+
+        The phase is left out until the correction has its certificate, as for any result.
+        """
+        name, copies = erasure.spec.topic, erasure.status.copies
+        if (later := expiry.corrected_expiry(plan, result, seen, await read_brokers(admin), now)) is not None:
+            result = results.with_expiry(name, plan, result, seen, later, now)
+        elif expiry.is_overdue(result, now) and not expiry.is_overdue(result, result.at):
+            result = results.overdue(name, plan, result, now)
+        if has_new_copies(self._context, erasure):
+            copies = updated(copies, await find_copies(self._context, erasure, plan.topic_id, None))
+        if (result, copies) == (erasure.status.result, erasure.status.copies):
+            return False
+        await save(self._context, erasure, result=result, copies=copies, phase=None)
+        return True
+
+    def _wake(self, key: Key, _: Change, before: Body | None, after: Body | None) -> None:
+        """Have certificates checked when another object may have changed their date or their copies."""
+        if (body := after or before) is None or key.kind not in _BEARING or _applied(before) == _applied(after):
+            return
+        topic = name_in_kafka(body) if key.kind in ("Topic", "DeletedTopic") else None
+        for cluster in [key] if key.kind == "MessagingCluster" else clusters_of(body):
+            for one in self._context.index.of_cluster(cluster, self.kind):
+                is_expiring = ((one.get("status") or {}).get("result") or {}).get("phase") == ErasurePhase.EXPIRING
+                if is_expiring and topic in (None, one["spec"].get("topic")):
+                    self._context.enqueue(key_of(one))
+
+
+def _applied(body: Body | None) -> object:
+    """The parts of a status that change when Sluice has applied something."""
+    status = (body or {}).get("status") or {}
+    ready = ready_condition(body or {}).get("reason")
+    return body is None, status.get("observedGeneration"), status.get("retention"), status.get("topics"), ready

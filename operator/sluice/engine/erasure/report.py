@@ -37,12 +37,12 @@ async def under_way(context: Context, erasure: Erasure, phase: ErasurePhase, mes
 async def ended(context: Context, erasure: Erasure, result: ErasureResult, delay: str | None = None) -> Erasure:
     """Say a result that has its certificate; ``delay`` is why it holds no longer as it was given."""
     now, reason = context.clock(), Reason(result.phase.value)
-    message = result.message if delay is None else f"{delay}. Before that: {result.message}"
+    message = result.message if delay is None else f"{delay}. The certificate says: {result.message}"
     if erasure.status.copies:
         message += f". The key may also be in {count(len(erasure.status.copies), 'other place')}: see status.copies"
     if result.phase in WITHOUT_VALUES:
         new_conditions = conditions.ready(erasure, now, message, reason=reason)
-    elif result.phase is ErasurePhase.EXPIRING and delay is None:
+    elif result.gone_by is not None and delay is None:
         new_conditions = conditions.reconciling(erasure, now, reason, message)
     else:
         new_conditions = conditions.stalled(erasure, now, reason, message)

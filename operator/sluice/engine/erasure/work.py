@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from datetime import datetime
+from datetime import UTC, datetime
 from typing import Any, Final
 
 from sluice.api.erasure import Compaction, ErasureMethod, ErasurePhase, ErasurePlan, ErasureResult, RecordPlace
@@ -23,11 +23,13 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError
 from sluice.kafka.retention import read_brokers
 from sluice.plan.erasure import readings, results
+from sluice.plan.erasure.copies import updated
+from sluice.plan.erasure.expiry import LAST_MS
 from sluice.plan.erasure.refusal import Seen, refusal
-from sluice.plan.erasure.steps import ROLL_AFTER, Step, next_step, pause
-from sluice.plan.kafka_types import TopicDescription
+from sluice.plan.erasure.settings import ROLL_MS
+from sluice.plan.erasure.steps import ROLL_AFTER, RecordAhead, Step, next_step, pause
+from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.replay.approval import ERASURE, rule
-from sluice.plan.text import named
 
 _APPROVAL_SECONDS: Final = 60.0
 """Between two looks at an erasure that waits: approvals wake it at once, a Topic's policy only so."""
@@ -167,19 +169,30 @@ class Work:
         if not still:
             return None
         await self._note(state, awaited=readings.last_places(still)[0])
-        match next_step(self.erasure.status, self._now, unproved=True):
+        ahead = await self._record_ahead(topic, state, still)
+        match next_step(self.erasure.status, self._now, unproved=True, ahead=ahead):
             case Step.GIVE_UP:
-                return await self._end(topic, results.given_up(self.erasure.status, self._now))
+                return await self._end(topic, results.given_up(self.erasure.status, self._now, ahead))
             case Step.START_ROLL:
                 await self._note(state, rolling_since=self._now)
                 return None
-        brokers = [str(one) for one in sorted({reading.span.broker or 0 for reading in still})]
-        message = (
-            f"{named('broker', brokers, 'have')} records with the key that aren't compacted yet. Sluice waits for"
-            " Kafka's log cleaner"
-        )
-        await self._say(ErasurePhase.COMPACTING, message)
+        await self._say(ErasurePhase.COMPACTING, results.uncompacted(still, ahead))
         return Outcome(pause(state.rolled_at or state.started_at, self._now))
+
+    async def _record_ahead(
+        self, topic: TopicDescription, state: Compaction, still: Sequence[readings.Reading]
+    ) -> RecordAhead | None:
+        """A record before the first tombstones by which an uncompacted partition may have kept its segment open."""
+        places = {TopicPartition(self._name, one.span.partition) for one in still}
+        too_late = int((state.rolled_at or self._now).timestamp() * 1000) - ROLL_MS
+        first = (await self._admin.each_offset(dict.fromkeys(places, too_late), topics={self._name: topic})).found
+        marked = {one.partition: one.offset for one in state.tombstones}
+        records = (
+            RecordAhead(datetime.fromtimestamp(min(one.timestamp_ms, LAST_MS) // 1000, UTC), at.partition, one.offset)
+            for at, one in first.items()
+            if one.timestamp_ms is not None and one.offset is not None and one.offset < marked.get(at.partition, 0)
+        )
+        return max(records, default=None)
 
     async def _prove(
         self, seen: Seen, topic: TopicDescription, plan: ErasurePlan, state: Compaction
@@ -217,10 +230,10 @@ class Work:
         return await self._reader.records(topic).write_tombstones(partitions, self._key.value, time_ms)
 
     async def _end(self, topic: TopicDescription, result: ErasureResult) -> Outcome | None:
-        """Save the result, with the copies as they are by now."""
-        await self._save(
-            result=result, copies=await find_copies(self._context, self.erasure, topic.id, self._key.value)
-        )
+        """Save the result, with the copies as they are by now. A topic keeps the key when its ConsumerGroup goes."""
+        topics = [one for one in self.erasure.status.copies if one.where.startswith("topic ")]
+        since = await find_copies(self._context, self.erasure, topic.id, self._key.value)
+        await self._save(result=result, copies=updated(topics, since))
         return None
 
     async def _note(self, state: Compaction, **fields: Any) -> None:

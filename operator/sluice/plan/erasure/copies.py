@@ -1,4 +1,4 @@
-"""Places outside a topic to which replays, or Sluice itself, may have brought a key.
+"""Places outside a topic to which replays, consumer groups or Sluice itself may have brought a key.
 
 Ranges and selections don't count: a replay may have copied records of the key that the topic no longer has.
 """
@@ -23,6 +23,10 @@ class Where(NamedTuple):
     topic: str
 
 
+Way = tuple[Where, Where, str]
+"""From which topic records, or the same keys, have come to which, and how."""
+
+
 @dataclass(frozen=True)
 class Replay:
     """A Copy or a Redrive, by its object or by the audit log.
@@ -44,16 +48,28 @@ class Replay:
     exists: bool = False
 
 
-def copies(start: Where, replays: Sequence[Replay], key: bytes | None) -> list[Copy]:
+def dead_letter_ways(group: Said, cluster: str) -> Iterator[Way]:
+    """The ways from the topics of a ConsumerGroup, by its body, to its dead-letter topic."""
+    meta, spec, status = group["metadata"], group.get("spec") or {}, group.get("status") or {}
+    if (dead := (spec.get("deadLetters") or {}).get("topic")) is not None:
+        for name in sorted({*(spec.get("topics") or ()), *(status.get("topicIds") or ())}):
+            why = f"ConsumerGroup {meta['namespace']}/{meta['name']} uses it for dead letters of {name}"
+            yield Where(cluster, name), Where(cluster, dead), why
+
+
+def copies(start: Where, replays: Sequence[Replay], key: bytes | None, of_groups: Sequence[Way] = ()) -> list[Copy]:
     """Places that may have the ``key`` (None if it is no longer known) of a topic, copies of copies included."""
     ways = [(replay, *way) for replay in replays for way in _ways(replay)]
     places: dict[tuple[str, str], None] = {}
-    reached = [start]
+    reached, taken = [start], [*of_groups, *((a, b, why) for replay, a, b, why in ways if replay.copying)]
     for here in reached:  # it grows meanwhile
-        for replay, source, target, why in ways:
-            if source == here and target != start and replay.copying:
+        for source, target, why in taken:
+            if source == here and target != start:
                 places[_named(target, start), why] = None
                 reached += [target] if target not in reached else []
+    for source, target, _ in of_groups:
+        if target == start and source not in reached:
+            places[_named(source, start), f"{start.topic} has its dead letters"] = None
     feeding = {(id(replay), source) for replay, source, target, _ in ways if target == start}
     for replay, source, target, why in ways:
         feeds = (id(replay), source) in feeding
@@ -81,8 +97,7 @@ def bounded(found: Sequence[Copy]) -> list[Copy]:
     return [*found[:MOST_COPIES], more]
 
 
-def _ways(replay: Replay) -> Iterator[tuple[Where, Where, str]]:
-    """From which topic records, or the same keys, have come to which, and how."""
+def _ways(replay: Replay) -> Iterator[Way]:
     source, target = replay.said.get("source") or {}, replay.said.get("target") or {}
     dead = (replay.said.get("validation") or {}).get("deadLetterTopic")
     redriven = (replay.said.get("redrive") or {}).get("topics") or ()

@@ -32,6 +32,7 @@ class Seen:
         hold: a RetentionHold that keeps it, or is about to.
         floors: of its class and of former ones, by the Topics of all MessagingClusters for this Kafka.
         window: the DeletedTopic that keeps it, if its Topic was deleted.
+        coming_window: the deletion window that it gets when its Topic is deleted.
         kafka: id of the Kafka cluster that was asked.
         trimmed: whether Sluice deletes its consumed records, which leaves them in their segments.
     """
@@ -44,6 +45,7 @@ class Seen:
     hold: Key | None = None
     floors: Sequence[Floor] = ()
     window: Key | None = None
+    coming_window: str | None = None
     kafka: str | None = None
     trimmed: bool = False
 

@@ -4,27 +4,26 @@ from __future__ import annotations
 
 import hashlib
 import json
-import math
 from collections.abc import Mapping, Sequence
-from datetime import UTC, datetime, timedelta
+from datetime import datetime, timedelta
 from typing import Final
 
 from sluice.api.erasure import ErasurePhase, ErasurePlan, ErasureResult, ErasureStatus, RecordPlace
 from sluice.api.objects import Erasure
+from sluice.plan.erasure.expiry import Expiry, expiry_of
 from sluice.plan.erasure.readings import Reading, as_of, last_places, offsets_of, with_key
 from sluice.plan.erasure.refusal import Seen, promise
 from sluice.plan.erasure.settings import TOMBSTONES_KEPT
-from sluice.plan.erasure.steps import PATIENCE
+from sluice.plan.erasure.steps import PATIENCE, RecordAhead
 from sluice.plan.text import count, named
 from sluice.plan.times import in_words, stamp
-from sluice.plan.topic.lifetime import Brokers, lifetime
+from sluice.plan.topic.lifetime import Brokers
 
 FOLLOWED: Final = (ErasurePhase.VALUES_ERASED, ErasurePhase.EXPIRING)
 """Phases in which records are left that Kafka removes by itself. Sluice looks at their offsets, without the key."""
 WITHOUT_VALUES: Final = (ErasurePhase.VALUES_ERASED, ErasurePhase.ERASED)
 _HASH_DIGITS: Final = 10
 _MOST_CEL: Final = 4096
-_LAST_MS: Final = datetime(9999, 1, 1, tzinfo=UTC).timestamp() * 1000
 
 
 def planned(erasure: Erasure, seen: Seen, topic_id: str, key_hmac: str, readings: Sequence[Reading]) -> ErasurePlan:
@@ -59,8 +58,8 @@ def not_found(name: str, key: bytes, now: datetime) -> ErasureResult:
     space = " The key begins or ends with a space or a line break." if key != key.strip() else ""
     message = (
         f"no record of topic {name} has this key, so nothing was erased.{space} Keys are compared byte for byte: check"
-        " its spelling, and how producers encode it (quotes of JSON, Avro, a schema's id). It is also possible that"
-        " the key's records are gone already"
+        " its spelling, and how producers encode it (quotes of JSON, a binary number, Avro, a schema's id). It is"
+        " also possible that the key's records are gone already"
     )
     return ErasureResult(phase=ErasurePhase.KEY_NOT_FOUND, at=now, message=message)
 
@@ -71,29 +70,61 @@ def by_retention(
     """The topic isn't compacted: when its retention has removed the records, if ever."""
     # A segment stays until its latest record is due, whose timestamp may be in the future.
     latest = max(now.timestamp() * 1000, *(one.latest_ms for one in readings if one.records))
-    due = latest + lifetime(seen.values, brokers).longest
-    gone_by = datetime.fromtimestamp(math.ceil(due / 1000), UTC) if due < _LAST_MS else None
+    expiry = expiry_of(seen, brokers, latest)
     rewrite = None if seen.floors else _all_but(offsets_of(readings))
+    return ErasureResult(
+        phase=ErasurePhase.EXPIRING if expiry.gone_by else ErasurePhase.NOT_ERASED,
+        at=now,
+        message=_expiring(name, plan, seen, expiry.gone_by, rewrite),
+        left=last_places(readings),
+        gone_by=expiry.gone_by,
+        retention_from=expiry.retention_from if expiry.gone_by else None,
+        rewrite=rewrite,
+    )
+
+
+def with_expiry(
+    name: str, plan: ErasurePlan, result: ErasureResult, seen: Seen, expiry: Expiry, now: datetime
+) -> ErasureResult:
+    """The result with a corrected date."""
+    former = f"the date {stamp(result.gone_by)}" if result.gone_by else f"the result of {stamp(result.at)}"
+    keeper = seen.hold or seen.window
+    why = (
+        f"{keeper} keeps the topic's records" if keeper and not expiry.gone_by else "the topic's retention has changed"
+    )
+    rewrite = None if seen.floors else result.rewrite
+    message = f"{_expiring(name, plan, seen, expiry.gone_by, rewrite)}. This corrects {former}, because {why}"
+    return result.model_copy(update={"at": now, "message": message, "rewrite": rewrite, **expiry._asdict()})
+
+
+def overdue(name: str, plan: ErasurePlan, result: ErasureResult, now: datetime) -> ErasureResult:
+    """The result after its date has passed with the records still there."""
+    message = (
+        f"the key is still in topic {name} ({found(plan)}), although its retention should have removed these records by"
+        f" {stamp(result.gone_by or now)}"
+    )
+    return result.model_copy(update={"at": now, "message": message})
+
+
+def _expiring(name: str, plan: ErasurePlan, seen: Seen, gone_by: datetime | None, rewrite: str | None) -> str:
     there = f"the key is still in topic {name} ({found(plan)}): Kafka removes single keys only from compacted topics"
     when = (
         f"Its retention removes these records by {stamp(gone_by)}"
         if gone_by
         else "Its settings promise no date by which they are gone"
     )
+    if seen.floors:
+        return f"{there}. {when}. They can't be removed earlier, because {promise(name, seen.floors[0])}"
+    if seen.hold or seen.window:
+        return f"{there}. {when}"
     expression = " (status.result.rewrite is its select.value.cel)" if rewrite else ""
-    way = (
-        f"They can't be removed earlier, because {promise(name, seen.floors[0])}"
-        if seen.floors
-        else f"To be rid of them{' earlier' if gone_by else ''}, copy the other records to a new topic with a"
-        f" ReplayJob{expression}, and delete this topic"
+    window = (
+        f". Its deletion window would keep the key for {seen.coming_window} more: set spec.window of its DeletedTopic"
+        " to 0s"
     )
-    return ErasureResult(
-        phase=ErasurePhase.EXPIRING if gone_by else ErasurePhase.NOT_ERASED,
-        at=now,
-        message=f"{there}. {when}. {way}",
-        left=last_places(readings),
-        gone_by=gone_by,
-        rewrite=rewrite,
+    return (
+        f"{there}. {when}. To be rid of them{' earlier' if gone_by else ''}, copy the other records to a new topic with"
+        f" a ReplayJob{expression}, and delete this topic{window if seen.coming_window else ''}"
     )
 
 
@@ -141,25 +172,6 @@ def all_gone(
     return ErasureResult(phase=ErasurePhase.ERASED, at=now, message=message, brokers=before.brokers)
 
 
-def in_files(result: ErasureResult, seen: Seen, now: datetime) -> str | None:
-    """The reason that records that clients can no longer read are still in brokers' files; None if they are gone."""
-    if not seen.trimmed or result.gone_by is None or now >= result.gone_by:
-        return None
-    return (
-        "no client can read the key's records any more. But untilConsumedBy leaves consumed records in their segments,"
-        f" so brokers' files may have them until {stamp(result.gone_by)}"
-    )
-
-
-def delayed(result: ErasureResult, seen: Seen, now: datetime) -> str | None:
-    """The reason that the records that a result has left stay for longer than it states; None without such a reason."""
-    if seen.hold is not None:
-        return f"{seen.hold} now keeps all records of the topic, so those with the key stay until its end"
-    if result.gone_by is not None and now > result.gone_by:
-        return "the key's records should be gone by now: check whether the topic's retention was raised"
-    return None
-
-
 def written_again(name: str, place: RecordPlace, now: datetime) -> ErasureResult:
     """A producer has written the key after the erasure began."""
     message = (
@@ -181,11 +193,25 @@ def stopped(status: ErasureStatus, why: str, now: datetime) -> ErasureResult:
     return ErasureResult(phase=ErasurePhase.NOT_ERASED, at=now, message=message)
 
 
-def given_up(status: ErasureStatus, now: datetime) -> ErasureResult:
+def uncompacted(still: Sequence[Reading], ahead: RecordAhead | None) -> str:
+    """The message of an erasure that waits for compaction."""
+    brokers = [str(one) for one in sorted({reading.span.broker or 0 for reading in still})]
+    why = f"{_dated(ahead)}. Sluice tries again after that time" if ahead else "Sluice waits for Kafka's log cleaner"
+    return f"{named('broker', brokers, 'have')} records with the key that aren't compacted yet. {why}"
+
+
+def _dated(ahead: RecordAhead) -> str:
+    return (
+        f"The record at offset {ahead.offset} of partition {ahead.partition} is dated {stamp(ahead.at)}, ahead of the"
+        " clock, and Kafka doesn't close a segment before the time of its first record"
+    )
+
+
+def given_up(status: ErasureStatus, now: datetime, ahead: RecordAhead | None = None) -> ErasureResult:
     """Kafka hasn't removed the records in time."""
+    check = "Check that all brokers of the topic and their log cleaners run, and that no transaction stays open"
     why = (
-        f"Sluice couldn't show within {in_words(PATIENCE)} that all replicas have lost the key's records. Check that"
-        " all brokers of the topic and their log cleaners run, and that no transaction stays open. Then erase the key"
-        " again"
+        f"Sluice couldn't show within {in_words(PATIENCE)} that all replicas have lost the key's records."
+        f" {f'{_dated(ahead)}. Wait for that time' if ahead else check}. Then erase the key again"
     )
     return stopped(status, why, now)

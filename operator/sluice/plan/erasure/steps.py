@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from datetime import datetime, timedelta
 from enum import Enum
-from typing import Final
+from typing import Final, NamedTuple
 
 from sluice.api.erasure import Compaction, ErasureStatus
 from sluice.plan.erasure.settings import ROLL_MS
@@ -20,6 +20,14 @@ ROLL_WITHIN: Final = timedelta(minutes=2)
 ROLL_AGAIN: Final = timedelta(minutes=5)
 """Least time to the next try: a segment whose first timestamp is in the future stays open until then."""
 PATIENCE: Final = timedelta(hours=24)
+
+
+class RecordAhead(NamedTuple):
+    """A record that was dated too late for the last tombstone to close its segment."""
+
+    at: datetime
+    partition: int
+    offset: int
 
 
 class Step(Enum):
@@ -40,7 +48,9 @@ class Step(Enum):
     GIVE_UP = "give up"
 
 
-def next_step(status: ErasureStatus, now: datetime, *, unproved: bool = False) -> Step:
+def next_step(
+    status: ErasureStatus, now: datetime, *, unproved: bool = False, ahead: RecordAhead | None = None
+) -> Step:
     """Of an erasure without a result. ``unproved``: a proof has just found records that are still there."""
     if status.plan is None:
         return Step.SEARCH
@@ -48,10 +58,10 @@ def next_step(status: ErasureStatus, now: datetime, *, unproved: bool = False) -
         return Step.BEGIN
     if not status.compaction.tombstones:
         return Step.GIVE_UP if now - status.compaction.started_at > PATIENCE else Step.MARK
-    return _compacting(status.compaction, now, unproved=unproved)
+    return _compacting(status.compaction, now, ahead, unproved=unproved)
 
 
-def _compacting(state: Compaction, now: datetime, *, unproved: bool) -> Step:
+def _compacting(state: Compaction, now: datetime, ahead: RecordAhead | None, *, unproved: bool) -> Step:
     if state.rolling_since is not None:
         passed = now - state.rolling_since
         return Step.AWAIT_ROLL if passed < ROLL_AFTER else Step.ROLL if passed < ROLL_WITHIN else Step.END_ROLL
@@ -60,8 +70,9 @@ def _compacting(state: Compaction, now: datetime, *, unproved: bool) -> Step:
     if unproved and now - state.started_at > PATIENCE:
         return Step.GIVE_UP
     # Each pause is as long as all before it, so that a day has few tombstones.
-    again = unproved and now - state.rolled_at > max(ROLL_AGAIN, state.rolled_at - state.started_at)
-    return Step.START_ROLL if again else Step.PROVE
+    due = state.rolled_at + (state.rolled_at - state.started_at)
+    due = max(state.rolled_at + ROLL_AGAIN, min(due, ahead.at) if ahead else due)
+    return Step.START_ROLL if unproved and now > due else Step.PROVE
 
 
 def pause(since: datetime, now: datetime, most: float = 60.0, *, least: float = 1.0) -> float:

@@ -83,7 +83,6 @@ def lifetime(config: Mapping[str, str | None], brokers: Brokers) -> Lifetime:
     kept = _limit(config.get(RETENTION_MS)) if "delete" in policies else math.inf
     on_arrival = config.get(TIMESTAMP_TYPE) == "LogAppendTime"
     late = 0 if on_arrival else _limit(config.get(BEFORE_MAX_MS))
-    ahead = 0 if on_arrival else _limit(config.get(AFTER_MAX_MS))
     untouched = min(kept, _limit(config.get(MIN_LAG) or "0")) if "compact" in policies else kept
     if "delete" in policies and _limit(config.get(RETENTION_BYTES)) < math.inf:
         shortest: float = 0
@@ -91,11 +90,23 @@ def lifetime(config: Mapping[str, str | None], brokers: Brokers) -> Lifetime:
         shortest = untouched if untouched == math.inf else max(0, untouched - late)
     if policies != {"delete"}:  # compaction merges old segments with newer ones, which are due later
         return Lifetime(shortest, math.inf)
-    # Kafka deletes a segment when its newest timestamp is due. That is later than its first one by up to segment.ms,
-    # and the first one may be ahead of the clock. (Jitter only makes segments shorter.)
-    delay = int(config.get(DELETE_DELAY_MS) or brokers.delete_ms)
-    longest = kept + _limit(config.get(SEGMENT_MS)) + ahead + brokers.check_ms + delay
-    return Lifetime(shortest, math.inf if config.get(REMOTE_STORAGE) == "true" else longest)
+    longest = segment_ms(config) + kept + removal_ms(config, brokers)
+    return Lifetime(shortest, math.inf if (config.get(REMOTE_STORAGE) or "").lower() == "true" else longest)
+
+
+def segment_ms(config: Mapping[str, str | None]) -> float:
+    """Time from now to the newest timestamp that an open segment can get. Kafka deletes the segment when that is due.
+
+    It is later than the first one by up to ``segment.ms``, and the first one may be ahead of the clock. (Jitter only
+    makes segments shorter.)
+    """
+    ahead = 0 if config.get(TIMESTAMP_TYPE) == "LogAppendTime" else _limit(config.get(AFTER_MAX_MS))
+    return _limit(config.get(SEGMENT_MS)) + ahead
+
+
+def removal_ms(config: Mapping[str, str | None], brokers: Brokers) -> int:
+    """Time from when a segment is due until its files are gone."""
+    return brokers.check_ms + int(config.get(DELETE_DELAY_MS) or brokers.delete_ms)
 
 
 def policies_in(value: str | None) -> set[str]:

@@ -26,7 +26,7 @@ from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.journal.audit_entries import AuditRecord, Fact
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.plan.erasure.settings import DIRTY_RATIO, MAX_LAG, MIN_LAG, TOMBSTONES_KEPT
-from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.kafka_types import OffsetAndTime, TopicPartition
 from sluice.worker.protocol.fetch_produce import FetchedPartition
 from sluice.worker.records.batch import FRAME, FRAME_BYTES, split
 from sluice.worker.records.records import Record, content_of, key_and_value, read_records, write_batch
@@ -106,6 +106,7 @@ class Scene(kafka_fakes.World):
 
         for name, value in _DEFAULTS.items():
             monkeypatch.setitem(kafka_fakes.DEFAULTS, name, value)
+        monkeypatch.setattr(self.kafka, "each_offset", self._by_time, raising=False)
         monkeypatch.setattr(records, "opened", opened)
         monkeypatch.setattr(records, "fetch", self._fetch)
         monkeypatch.setattr(records, "produce", self._watched(self._produce))
@@ -123,6 +124,14 @@ class Scene(kafka_fakes.World):
             return answer
 
         return watched
+
+    async def _by_time(self, times: Mapping[TopicPartition, int], **_: Any) -> Any:
+        def first(place: TopicPartition) -> OffsetAndTime:
+            there = self.logs[place.partition, 0].records.items()
+            late = (OffsetAndTime(at, time) for at, (time, _, _) in there if time >= times[place])
+            return next(late, OffsetAndTime(None, None))
+
+        return SimpleNamespace(found={place: first(place) for place in times})
 
     async def _record(self, new: Sequence[AuditRecord]) -> None:
         self.audited += [one for one in new if one.id not in {known.id for known in self.audited}]

@@ -169,7 +169,9 @@ async def test_a_class_with_a_floor_gets_the_date_and_no_way_round_it(monkeypatc
 
 
 async def test_a_topic_in_its_deletion_window_is_left_alone(scene: Scene) -> None:
-    scene.put("DeletedTopic", "gone", {"topicId": scene.kafka.topics[TOPIC].id}, namespace=CLUSTER.namespace)
+    scene.put(
+        "DeletedTopic", "gone", {"topicId": scene.kafka.topics[TOPIC].id, "window": "1d"}, namespace=CLUSTER.namespace
+    )
     key = scene.erase(namespace=CLUSTER.namespace)
     await scene.reconcile(key)
     assert "DeletedTopic kafka/gone keeps topic customers" in scene.message(key)
@@ -177,7 +179,7 @@ async def test_a_topic_in_its_deletion_window_is_left_alone(scene: Scene) -> Non
 
 
 async def test_neither_a_restored_window_nor_a_copy_of_one_holds_up_an_erasure(scene: Scene) -> None:
-    spec = {"topicId": scene.kafka.topics[TOPIC].id}
+    spec = {"topicId": scene.kafka.topics[TOPIC].id, "window": "1d"}
     restored = scene.put("DeletedTopic", "back", spec, namespace=CLUSTER.namespace)
     scene.context.index.put(
         scene.kube.put({**scene.kube.objects[restored], "status": {"restored": {"complete": True}}})
@@ -255,6 +257,7 @@ async def test_a_segment_that_begins_in_the_future_is_closed_by_a_later_try(monk
     key = scene.erase()
     await scene.run(key)
     assert "brokers 0, 1 have records with the key that aren't compacted yet" in scene.message(key)
+    assert "offset 0 of partition 0 is dated 2026-11-24T00:03:00Z, ahead of the clock" in scene.message(key)
     scene.now += timedelta(minutes=6)
     await scene.run(key)
     assert (scene.phase(key), scene.values()) == ("ValuesErased", 0)
@@ -376,7 +379,9 @@ async def test_without_compaction_it_gives_the_date_and_is_erased_only_when_the_
     assert scene.status(key)["result"]["goneBy"] == "2026-11-25T02:06:00Z"
     assert (scene.tombstones(), scene.has_secret(key)) == ([], False)
     scene.now += timedelta(days=2)
-    await scene.look(key)
+    for _ in range(3):
+        await scene.look(key)
+    assert ["should have removed" in one["message"] for one in scene.certificates()] == [False, True]
     assert (scene.phase(key), scene.condition(key, "Stalled")[0]) == ("Expiring", "True")
     assert "should be gone by now" in scene.message(key)
     scene.kafka.starts = {TopicPartition(TOPIC, number): 3 for number in (0, 2)}

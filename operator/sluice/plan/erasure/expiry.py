@@ -1,0 +1,80 @@
+"""The date by which retention removes a key's records, and its corrections.
+
+A date stays as long as it is true, so a shorter retention doesn't move it.
+"""
+
+from __future__ import annotations
+
+import math
+from datetime import UTC, datetime, timedelta
+from typing import Final, NamedTuple
+
+from sluice.api.erasure import ErasurePlan, ErasureResult
+from sluice.plan.erasure.refusal import Seen
+from sluice.plan.times import stamp
+from sluice.plan.topic.lifetime import Brokers, lifetime, removal_ms, segment_ms
+
+LAST_MS: Final = datetime(9999, 1, 1, tzinfo=UTC).timestamp() * 1000
+
+
+class Expiry(NamedTuple):
+    """The fields of the same names in an `ErasureResult`."""
+
+    retention_from: datetime | None
+    gone_by: datetime | None
+
+
+def expiry_of(seen: Seen, brokers: Brokers, latest_ms: float, known: datetime | None = None) -> Expiry:
+    """The expiry of records up to ``latest_ms``. Former settings let their segments grow up to ``known``."""
+    span, longest = segment_ms(seen.values), lifetime(seen.values, brokers).longest
+    start = max(latest_ms + span, _in_ms(known) if known else 0)
+    return Expiry(_as_time(start) or known, _as_time(start + longest - span if longest < math.inf else longest))
+
+
+def corrected_expiry(
+    plan: ErasurePlan, result: ErasureResult, seen: Seen, brokers: Brokers, now: datetime
+) -> Expiry | None:
+    """The expiry by the topic's present settings; None if the date of the result still holds."""
+    start, due = expiry_of(seen, brokers, _in_ms(plan.searched_at), result.retention_from)
+    if due == result.gone_by or (due and result.gone_by and due < result.gone_by):
+        return None
+    # Records that became too old under a hold are due from its end on.
+    return Expiry(start, due and max(due, now + timedelta(milliseconds=removal_ms(seen.values, brokers))))
+
+
+def delay_of(result: ErasureResult, seen: Seen, now: datetime) -> str | None:
+    """The reason that the records that a result has left stay for longer than it states; None without such a reason."""
+    if seen.hold is not None:
+        return f"{seen.hold} now keeps all records of the topic, so those with the key stay until its end"
+    if seen.window is not None and result.gone_by is None:
+        return (
+            f"{seen.window} keeps the topic for its deletion window, so the records with the key stay until the window"
+            " ends. To end it now, set its spec.window to 0s"
+        )
+    if is_overdue(result, now):
+        return "the key's records should be gone by now: check whether the topic's retention was raised"
+    return None
+
+
+def is_overdue(result: ErasureResult, now: datetime) -> bool:
+    """Whether the date of a result has passed."""
+    return result.gone_by is not None and now > result.gone_by
+
+
+def in_files(result: ErasureResult, seen: Seen, now: datetime) -> str | None:
+    """The reason that records that clients can no longer read are still in brokers' files; None if they are gone."""
+    if not seen.trimmed or is_overdue(result, now):
+        return None
+    until = f" until {stamp(result.gone_by)}" if result.gone_by else ""
+    return (
+        "no client can read the key's records any more. But untilConsumedBy leaves consumed records in their segments,"
+        f" so brokers' files may have them{until}"
+    )
+
+
+def _in_ms(time: datetime) -> float:
+    return time.timestamp() * 1000
+
+
+def _as_time(ms: float) -> datetime | None:
+    return datetime.fromtimestamp(math.ceil(ms / 1000), UTC) if ms < LAST_MS else None
