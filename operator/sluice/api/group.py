@@ -11,6 +11,7 @@ from sluice.api.base import ClusterReference, Model, Status, Timestamp, cel, rul
 from sluice.api.choices import DeadLetterFormat
 from sluice.api.group_dead_letters import DeadLetters, DeadLettersStatus
 from sluice.api.group_lag import Breach, LagReport, MembershipStatus, StuckPartition
+from sluice.api.group_notices import Notice
 from sluice.api.group_share import SHARE_RULES, GroupType, Share
 from sluice.api.group_snapshots import SnapshotSchedule, SnapshotsStatus
 from sluice.api.topic import DeletionPolicy, TopicName
@@ -109,7 +110,7 @@ class ConsumerGroupSpec(Model):
     )
     start_position: StartPosition = Field(
         default=StartPosition(),
-        description="Position that Sluice commits in each partition without a committed offset, while the group has no members. The clients' `auto.offset.reset` then has no effect. The position applies again where committed offsets have expired, unless `snapshots` is set. Partitions that are added to a topic later always start at their first record.",
+        description="Position that Sluice commits in each partition without a committed offset, while the group has no members. The position applies again where committed offsets have expired, unless `snapshots` is set. Partitions that are added later start at their first record. While the group has members, their `auto.offset.reset` decides instead: set it to `earliest`.",
     )
     snapshots: SnapshotSchedule | None = Field(
         default=None,
@@ -160,6 +161,10 @@ class ConsumerGroupStatus(Status):
         description="`Created`: the group didn't exist before this object. `Adopted`: the group existed already. Missing if an earlier release of Sluice saw the object first.",
     )
     snapshots: SnapshotsStatus | None = Field(default=None, description="Scheduled and manual snapshots.")
+    notices: list[Notice] = Field(
+        default_factory=list,
+        description="What happened to the group's positions within the last day: the latest notice of each reason.",
+    )
     membership: MembershipStatus | None = Field(
         default=None, description="State and members of the group. It changes at most once a minute."
     )
@@ -185,5 +190,5 @@ class ConsumerGroupStatus(Status):
     )
     partitions: dict[str, int] = Field(
         default_factory=dict,
-        description="Number of partitions in which the group has started, by topic. The group consumes partitions that are added later from their first record on.",
+        description="Number of partitions that the group knows, by topic. The group consumes partitions that are added later from their first record on, and the number grows when it has offsets there.",
     )

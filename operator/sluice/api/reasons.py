@@ -95,6 +95,8 @@ class Reason(StrEnum):
     GROUP_DELETED = "GroupDeleted"
     TOPIC_RECREATED = "TopicRecreated"
     POSITION_OUT_OF_RANGE = "PositionOutOfRange"
+    START_NOT_SET = "StartNotSet"
+    TOPICS_NOT_LISTED = "TopicsNotListed"
     TOPIC_NOT_FOUND = "TopicNotFound"
     WITHIN_LIMIT = "WithinLimit"
     TOO_MANY_DEAD_LETTERS = "TooManyDeadLetters"

@@ -135,7 +135,7 @@ async def test_expired_offsets_are_restored_and_a_deleted_group_is_not(here: Wor
     await eventually(dead)
     await scanned(here, key, seconds=15)
     assert await committed(here, name) == at(here, 2)
-    assert "has restored them" in (await here.status(key))["snapshots"]["lastLoss"]
+    assert "restores them" in (await here.status(key))["snapshots"]["lastLoss"]
     await delete_group(here.admin, name)
     await scanned(here, key, seconds=15)
     assert await committed(here, name) == at(here, 5)

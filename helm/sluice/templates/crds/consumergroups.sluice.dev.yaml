@@ -136,10 +136,10 @@ spec:
                 - minBytesPerSecond
                 type: object
               startPosition:
-                description: Position that Sluice commits in each partition without a committed offset, while the group has
-                  no members. The clients' `auto.offset.reset` then has no effect. The position applies again where committed
-                  offsets have expired, unless `snapshots` is set. Partitions that are added to a topic later always start
-                  at their first record.
+                description: 'Position that Sluice commits in each partition without a committed offset, while the group has
+                  no members. The position applies again where committed offsets have expired, unless `snapshots` is set.
+                  Partitions that are added later start at their first record. While the group has members, their `auto.offset.reset`
+                  decides instead: set it to `earliest`.'
                 properties:
                   from:
                     description: 'Where the group starts: `Earliest`, `Latest`, `Time` or `Client`. With `Client`, no offset
@@ -487,6 +487,36 @@ spec:
                 required:
                 - clusterId
                 type: object
+              notices:
+                description: 'What happened to the group''s positions within the last day: the latest notice of each reason.'
+                items:
+                  description: Something that happened to the group's positions.
+                  properties:
+                    reason:
+                      description: Reason of the Event that reported it.
+                      type: string
+                    at:
+                      description: When Sluice last found it.
+                      format: date-time
+                      type: string
+                    message:
+                      description: What happened, and what to do.
+                      type: string
+                    loss:
+                      description: Whether the group may skip or repeat records because of it. The condition `OffsetsKept`
+                        is `False` then.
+                      type: boolean
+                    records:
+                      type: integer
+                      description: 'With `PositionOutOfRange`: highest number of records that were deleted unconsumed.'
+                      format: int64
+                  required:
+                  - reason
+                  - at
+                  - message
+                  - loss
+                  type: object
+                type: array
               membership:
                 description: State and members of the group. It changes at most once a minute.
                 properties:
@@ -704,8 +734,8 @@ spec:
                 additionalProperties:
                   type: integer
                   format: int64
-                description: Number of partitions in which the group has started, by topic. The group consumes partitions
-                  that are added later from their first record on.
+                description: Number of partitions that the group knows, by topic. The group consumes partitions that are added
+                  later from their first record on, and the number grows when it has offsets there.
                 type: object
             type: object
     subresources:

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Final, NamedTuple
 
 from sluice.api.objects import Cluster, ConsumerGroup, Key
 from sluice.engine.group.group_offsets import GroupOffsets
 from sluice.engine.group.lag import LagMeter
+from sluice.engine.group.position_checks import check_positions
 from sluice.engine.group.protection import Protection, Unstarted
 from sluice.engine.group.start_positions import GroupStarts
 from sluice.engine.group.step import Observed, Scan
@@ -102,7 +103,7 @@ class Observer:
         committed = await offsets.read(admin, groups)
         regular = await _read_surroundings(admin, memory, groups, committed.found, now.timestamp())
         errors = _errors(groups, known, committed)
-        starts = GroupStarts(self._context, admin, known.topics, read_only=is_read_only(cluster))
+        starts = GroupStarts(self._context, admin, cluster_id, known.topics, read_only=is_read_only(cluster))
         unstarted = _unstarted([group for group in groups if group.key not in errors], known, committed.found)
         begun = {group.key: begun_before(group, cluster, cluster_id, known.topics) for group in unstarted}
         dead = {group.key for group in unstarted if known.memberships.get(group_id(group)) == DEAD}
@@ -151,6 +152,9 @@ class Observer:
             if group.key not in errors
         ]
         scan = Scan(cluster, cluster_id, admin, is_read_only(cluster), now, dict(known.topics), ends, observed)
+        checked = await check_positions(self._context, scan)
+        errors |= {one.key: error for one, error in zip(observed, checked, strict=True) if isinstance(error, Exception)}
+        scan = replace(scan, groups=[one for one in checked if isinstance(one, Observed)])
         return Observation(scan, errors, starts.withheld)
 
 

@@ -8,8 +8,10 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from typing import Final
 
+from sluice.api.group_notices import Notice
 from sluice.api.objects import ConsumerGroup, Key
 from sluice.api.reasons import Reason
+from sluice.engine.group.notices import publish, record
 from sluice.engine.group.snapshot_listings import Listings
 from sluice.engine.group.start_positions import ACTIVE
 from sluice.engine.group.surroundings import Surroundings
@@ -22,7 +24,16 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError, KafkaRefusedError, about
 from sluice.plan.group import protection
 from sluice.plan.group.members import DEAD
-from sluice.plan.group.protection import Finding, Loss, is_deleted, loss_since, vanished_topics, with_recreated
+from sluice.plan.group.notices import new_notice
+from sluice.plan.group.protection import (
+    Finding,
+    Loss,
+    is_deleted,
+    loss_since,
+    protected_topics,
+    vanished_topics,
+    with_recreated,
+)
 from sluice.plan.group.snapshot import Positions, Rewound, Snapshot
 from sluice.plan.group.snapshot_schedule import partitions_hash, recorded
 from sluice.plan.group.start_positions import Begun, group_id
@@ -104,11 +115,10 @@ class Protection:
                 self._told.pop(key, None)
                 self._newest.pop(key, None)
         scheduled = [group for group in scan.groups if group.spec.snapshots is not None]
-        for group in scan.groups:
-            if group.spec.snapshots is None:
-                self._tell_unprotected(scan, group)
+        unprotected = [group for group in scan.groups if group.spec.snapshots is None]
         result = Protected()
         newest = await self._snapshots(scan, scheduled, result)
+        await _read_other_topics(scan, newest)
         losses: dict[Key, Loss] = {}
         for group in scheduled:
             name = group_id(group)
@@ -118,7 +128,10 @@ class Protection:
             if (snapshot := newest.get(group.key)) is not None:
                 losses[group.key] = loss_since(snapshot, group.spec.topics, committed, scan.known.topics)
             elif group.key not in result.errors and not _matches_newest(scan, group):
-                self._tell_unprotected(scan, group)
+                unprotected.append(group)
+        bereft = [(group, names) for group in unprotected if (names := _vanished(scan, group))]
+        told = zip(bereft, await each(bereft, lambda pair: self._tell_unprotected(*pair)), strict=True)
+        result.errors |= {group.key: error for (group, _), error in told if error is not None}
         struck = [g for g in scheduled if (loss := losses.get(g.key)) and (loss.positions or loss.recreated)]
         emptied = any(losses[group.key].positions and not scan.committed[group_id(group)] for group in struck)
         retention = await _retention(scan.admin) if emptied else None
@@ -182,27 +195,29 @@ class Protection:
     ) -> Finding:
         name, now = group_id(group), self._context.clock()
         if loss.recreated:
-            message = protection.recreated(snapshot, sorted(loss.recreated))
-            self._tell(group, Reason.TOPIC_RECREATED, message)
-            finding = replace(finding, message=message, recreated=loss.recreated, outdated=True)
+            finding = replace(finding, recreated=loss.recreated, outdated=True)
         if not loss.positions:
             return finding
         active_at = _active_at(group, scan.cluster_id, snapshot)
         if active_at and retention and is_deleted(scan.committed[name], active_at, retention, now):
             message = protection.deleted(snapshot, active_at, retention)
-            self._tell(group, Reason.GROUP_DELETED, message)
+            await self._tell(group, Reason.GROUP_DELETED, message)
             return replace(finding, message=message, outdated=True)
-        if (why := await self._restore(scan, group, snapshot, loss.positions)) is not None:
+        hidden = sorted(scan.known.topic_errors.keys() & protected_topics(snapshot, (), scan.committed[name]))
+        overdue = group.spec.snapshots is not None and protection.is_overdue(snapshot, group.spec.snapshots, now)
+        message = protection.restored(snapshot, loss.positions, hidden, now)
+        notice = new_notice(Reason.OFFSETS_RESTORED, message, now, loss=overdue or bool(hidden))
+        if (why := await self._restore(scan, group, snapshot, loss.positions, notice)) is not None:
             message = protection.not_restored(snapshot, loss.positions, why)
-            self._tell(group, Reason.OFFSETS_LOST, message)
+            await self._tell(group, Reason.OFFSETS_LOST, message)
             # The message recommends a snapshot, so one is due that has the Rewinds' offsets.
             return replace(finding, message=message, lost=loss.positions, outdated=finding.outdated or snapshot.rewound)
-        message = protection.restored(snapshot, loss.positions)
-        self._tell(group, Reason.OFFSETS_RESTORED, message)
-        self._told.pop(group.key, None)
+        publish(self._context, group, notice)
         return replace(finding, message=message, restored=loss.positions)
 
-    async def _restore(self, scan: Unstarted, group: ConsumerGroup, snapshot: Snapshot, lost: Positions) -> str | None:
+    async def _restore(
+        self, scan: Unstarted, group: ConsumerGroup, snapshot: Snapshot, lost: Positions, notice: Notice
+    ) -> str | None:
         """Commit the lost offsets; returns why that isn't possible now.
 
         Raises:
@@ -216,11 +231,13 @@ class Protection:
             return members
         if changed := (await confirm(self._context, [group])).get(group.key):
             raise changed
+        await record(self._context, group, notice)
+        self._told.pop(group.key, None)
         # Since the scan, a short job may have committed, or a topic may have been created again.
         committed = (await admin.each_group_offsets({name: None})).all()[name]
         names = sorted({place.topic for place in lost})
         await scan.known.read_topics(admin, names)
-        if loss_since(snapshot, names, committed, scan.known.topics).positions != lost:
+        if loss_since(snapshot, group.spec.topics, committed, scan.known.topics).positions != lost:
             raise ChangedError(str(group.key))
         try:
             await admin.alter_group_offsets(name, lost)
@@ -230,18 +247,29 @@ class Protection:
             raise
         return None
 
-    def _tell_unprotected(self, scan: Unstarted, group: ConsumerGroup) -> None:
-        committed = scan.committed[group_id(group)]
-        if names := vanished_topics(group.spec.topics, scan.begun[group.key], committed, scan.known.topics):
-            self._tell(
-                group, Reason.OFFSETS_LOST, protection.unprotected(names, scheduled=group.spec.snapshots is not None)
-            )
+    async def _tell_unprotected(self, group: ConsumerGroup, names: Sequence[str]) -> None:
+        message = protection.unprotected(names, scheduled=group.spec.snapshots is not None)
+        await self._tell(group, Reason.OFFSETS_LOST, message)
 
-    def _tell(self, group: ConsumerGroup, reason: Reason, message: str) -> None:
+    async def _tell(self, group: ConsumerGroup, reason: Reason, message: str) -> None:
         if self._told.get(group.key) != message:
+            notice = new_notice(reason, message, self._context.clock(), loss=True)
+            await record(self._context, group, notice)
             self._told[group.key] = message
-            logger.warning("%s: %s", group.key, message)
-            self._context.events.publish(group, "Warning", reason, message)
+            publish(self._context, group, notice)
+
+
+async def _read_other_topics(scan: Unstarted, newest: Mapping[Key, Snapshot]) -> None:
+    """Read the topics outside of ``spec.topics`` in which offsets may have to be restored."""
+    names: set[str] = set()
+    for group in scan.groups:
+        if (snapshot := newest.get(group.key)) is not None:
+            names |= {*protected_topics(snapshot, (), scan.committed[group_id(group)])} - {*group.spec.topics}
+    await scan.known.read_topics(scan.admin, names)
+
+
+def _vanished(scan: Unstarted, group: ConsumerGroup) -> list[str]:
+    return vanished_topics(group.spec.topics, scan.begun[group.key], scan.committed[group_id(group)], scan.known.topics)
 
 
 def _matches_newest(scan: Unstarted, group: ConsumerGroup) -> bool:

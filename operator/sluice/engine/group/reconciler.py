@@ -13,6 +13,7 @@ from sluice.engine.group.dead_letters import DeadLettersStep
 from sluice.engine.group.deletion import DeletionStep
 from sluice.engine.group.lag_report import LagReportStep
 from sluice.engine.group.members import MembersStep
+from sluice.engine.group.notices import NoticesStep
 from sluice.engine.group.objective import ObjectiveStep
 from sluice.engine.group.observation import Observer
 from sluice.engine.group.protection import Protection
@@ -44,6 +45,7 @@ def steps(context: Context, protection: Protection) -> list[Step]:
         LagReportStep(),
         BackpressureStep(context),
         SnapshotStep(context, protection),
+        NoticesStep(context),
         DeletionStep(context),
     ]
 

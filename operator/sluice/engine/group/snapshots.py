@@ -19,6 +19,7 @@ from sluice.journal.internal_topic import keep_others_out
 from sluice.journal.rewind_positions import MARK
 from sluice.kafka.errors import Answers, KafkaError, KafkaRefusedError
 from sluice.plan.group import snapshot_schedule as schedule
+from sluice.plan.group.lag import condition_of
 from sluice.plan.group.protection import NO_FINDING, damaged, with_finding
 from sluice.plan.group.snapshot import Positions, Snapshot
 from sluice.plan.group.snapshot_names import Cause
@@ -94,7 +95,14 @@ class SnapshotStep:
             await self._take(scan, due)
         for work in works:
             self._note_idle(work)
+            self._tell_trouble(work)
         return {work.observed.key: _report(work) for work in works}
+
+    def _tell_trouble(self, work: _Work) -> None:
+        group, trouble = work.observed.group, work.trouble
+        former = condition_of(group, ConditionType.SNAPSHOTS_TAKEN)
+        if trouble is not None and (former is None or (former.status, former.reason) != ("False", trouble.reason)):
+            self._context.events.publish(group, "Warning", trouble.reason, trouble.message)
 
     def _note_idle(self, work: _Work) -> None:
         observed = work.observed

@@ -12,12 +12,13 @@ from sluice.engine.group.group_offsets import GroupOffsets
 from sluice.engine.group.start_by_time import starts_by_time
 from sluice.engine.group.surroundings import Surroundings
 from sluice.engine.runtime.bulk import confirm, each
+from sluice.engine.runtime.conditions import write_fields
 from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.group.share_groups import wrong_type
-from sluice.plan.group.start_positions import Begun, StartPlan, group_id, inexact_starts, plan_start
+from sluice.plan.group.start_positions import Begun, StartPlan, begun_now, group_id, inexact_starts, plan_start
 from sluice.plan.kafka_types import GroupDescription, TopicDescription, TopicPartition
 from sluice.plan.replay.planning.observed import milliseconds
 
@@ -35,9 +36,12 @@ Topics = Mapping[str, TopicDescription]
 class GroupStarts:
     """Start positions of the groups of one cluster."""
 
-    def __init__(self, context: Context, admin: KafkaAdmin, topics: Topics, *, read_only: bool = False) -> None:
+    def __init__(
+        self, context: Context, admin: KafkaAdmin, cluster_id: str, topics: Topics, *, read_only: bool
+    ) -> None:
         self._context = context
         self._admin = admin
+        self._cluster_id = cluster_id
         self._topics = topics
         self._read_only = read_only
         self.withheld: dict[Key, int] = {}
@@ -75,18 +79,20 @@ class GroupStarts:
     ) -> Committed:
         """Commit start positions where there are none, if the group is empty; the committed offsets afterwards."""
         plan = plan_start(group.spec, self._topics, committed, begun)
-        if not plan.order or described is None or not described.empty:
+        if not plan.places or described is None or not described.empty:
             return committed
         if self._read_only:
-            self.withheld[group.key] = len(plan.order)
+            self.withheld[group.key] = len(plan.places)
             return committed
         if changed := (await confirm(self._context, [group])).get(group.key):
             raise changed
+        if plan.latest or plan.at_time:
+            await self._record_partitions(group, committed, begun)
         offsets = await self._offsets(group, plan)
         # A short job may have started, committed and ended since its offsets were read: what it committed stays.
         name = group_id(group)
         committed = (await GroupOffsets().read(self._admin, [group])).all()[name]
-        missing = {place: offsets[place] for place in plan.order if place not in committed}
+        missing = {place: offsets[place] for place in plan.places if place not in committed}
         if not missing:
             return committed
         alter = self._admin.alter_share_offsets if group.spec.is_share else self._admin.alter_group_offsets
@@ -98,6 +104,14 @@ class GroupStarts:
             raise
         logger.info("%s: start positions committed in %d partitions", group.key, len(missing))
         return {**committed, **missing}
+
+    async def _record_partitions(self, group: ConsumerGroup, committed: Committed, begun: Begun) -> None:
+        """Write which partitions exist at a first start: if the operator dies now, later ones still count as new."""
+        now = begun_now(group.spec.topics, self._topics, committed, begun)
+        if now.partitions.keys() - begun.partitions.keys() and group.status.cluster_id in (None, self._cluster_id):
+            ids = dict.fromkeys(group.status.topic_ids) | dict(now.topic_ids)
+            fields = {"clusterId": self._cluster_id, "topicIds": ids, "partitions": dict(now.partitions)}
+            await write_fields(self._context, group, fields)
 
     async def _offsets(self, group: ConsumerGroup, plan: StartPlan) -> dict[TopicPartition, int]:
         admin, topics = self._admin, self._topics

@@ -144,8 +144,6 @@ class StatusWriter:
                 waits = one.status == "Unknown" or one.reason == Reason.READ_ONLY
                 build = conditions.reconciling if waits else conditions.stalled
                 return build(group, now, Reason(one.reason), one.message, own=own)
-        if reason is Reason.POSITION_OUT_OF_RANGE and all(message != one.message for one in group.status.conditions):
-            self._context.events.publish(group, "Warning", reason, message)
         return conditions.ready(group, now, message, own=own)
 
 

@@ -7,7 +7,8 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from typing import Final
 
-from sluice.api.group_snapshots import SnapshotsStatus
+from sluice.api.duration import milliseconds
+from sluice.api.group_snapshots import SnapshotSchedule, SnapshotsStatus
 from sluice.plan.group.snapshot import Positions, Rewound, Snapshot, places_of
 from sluice.plan.group.start_positions import Begun, partitions_of
 from sluice.plan.kafka_types import TopicDescription
@@ -86,8 +87,22 @@ def with_rewinds(snapshot: Snapshot, rewinds: Iterable[Rewound]) -> Snapshot:
     return snapshot if positions == snapshot.positions else replace(snapshot, positions=positions, rewound=True)
 
 
-def loss_since(snapshot: Snapshot, names: Collection[str], committed: Positions, topics: Topics) -> Loss:
-    """The loss in the topics ``names``. Offsets in topics that a group no longer consumes may expire."""
+def protected_topics(snapshot: Snapshot, listed: Collection[str], committed: Positions) -> list[str]:
+    """The topics in which offsets are restored: the listed ones, and all if the group has lost all its offsets.
+
+    Otherwise offsets in other topics may expire, since the group may have stopped consuming them.
+    """
+    return sorted({*listed, *(() if committed else snapshot.topic_ids)})
+
+
+def is_overdue(snapshot: Snapshot, schedule: SnapshotSchedule, now: datetime) -> bool:
+    """Whether scheduled snapshots are missing after this one, so that it may lack many commits."""
+    return now - datetime.fromisoformat(snapshot.taken_at) > 2 * timedelta(milliseconds=milliseconds(schedule.every))
+
+
+def loss_since(snapshot: Snapshot, listed: Collection[str], committed: Positions, topics: Topics) -> Loss:
+    """The loss in the `protected_topics`."""
+    names = protected_topics(snapshot, listed, committed)
     missing = [p for p in partitions_of(names, topics) if p in snapshot.positions and p not in committed]
     former = {place.topic: snapshot.topic_ids.get(place.topic, "") for place in missing}
     recreated = {name: id_ for name, id_ in former.items() if id_ != topics[name].id}
@@ -109,11 +124,14 @@ def vanished_topics(names: Iterable[str], begun: Begun, committed: Positions, to
     ]
 
 
-def restored(snapshot: Snapshot, lost: Positions) -> str:
-    """The message about offsets that were committed again."""
+def restored(snapshot: Snapshot, lost: Positions, hidden: Sequence[str], now: datetime) -> str:
+    """The message about offsets that are committed again; ``hidden``: topics that Sluice may not describe."""
+    age = in_words(now - datetime.fromisoformat(snapshot.taken_at))
+    left_out = f". Offsets in {named('topic', hidden)} stay lost: Kafka refuses to describe them" if hidden else ""
     return (
-        f"offsets in {places_of(sorted(lost))} had expired or were deleted: Sluice has restored them from snapshot"
-        f" {snapshot.name}{' and the Rewinds that followed it' if snapshot.rewound else ''}"
+        f"offsets in {places_of(sorted(lost))} have expired or were deleted: Sluice restores them from snapshot"
+        f" {snapshot.name}{' and the Rewinds that followed it' if snapshot.rewound else ''}. The snapshot is {age} old,"
+        f" and the group repeats the records that it has consumed since{left_out}"
     )
 
 
@@ -132,14 +150,6 @@ def deleted(snapshot: Snapshot, active_at: datetime, retention: timedelta) -> st
         f"somebody deleted the offsets of group {snapshot.group}. They can't have expired: the group was in use after"
         f" {stamp(active_at)}, and Kafka keeps offsets for {in_words(retention)}. The group starts like a new group."
         f" To get its offsets back, rewind it to snapshot:{snapshot.name}"
-    )
-
-
-def recreated(snapshot: Snapshot, names: Sequence[str]) -> str:
-    """The message about topics whose offsets are gone with them."""
-    return (
-        f"{named('topic', names, 'were')} deleted and created again after snapshot {snapshot.name}, so its offsets"
-        " there aren't restored: they belong to other records"
     )
 
 

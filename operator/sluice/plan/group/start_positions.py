@@ -26,11 +26,11 @@ def partitions_of(names: Iterable[str], topics: Mapping[str, TopicDescription]) 
 
 @dataclass(frozen=True)
 class Begun:
-    """The topics in which a group has started before, in the Kafka that it belongs to.
+    """A group's topics as Sluice knew them before, in the Kafka that the group belongs to.
 
     Attributes:
-        topic_ids: Kafka's ids of the topics: one that was deleted and created again has another.
-        partitions: numbers of partitions that the topics had.
+        topic_ids: Kafka's ids of the topics in which it has had offsets: one that was created again has another.
+        partitions: numbers of partitions that all its topics had, from the first scan on. Higher ones are new.
     """
 
     topic_ids: Mapping[str, str] = field(default_factory=dict)
@@ -50,16 +50,16 @@ def begun_before(
 
 @dataclass(frozen=True)
 class StartPlan:
-    """Partitions in which an offset must be committed, by where to start.
-
-    ``order`` has all of them, in commit order: if that is interrupted, the others still count as what they
-    are, by `plan_start`.
-    """
+    """Partitions in which an offset must be committed, by where to start."""
 
     earliest: frozenset[TopicPartition] = frozenset()
     latest: frozenset[TopicPartition] = frozenset()
     at_time: frozenset[TopicPartition] = frozenset()
-    order: tuple[TopicPartition, ...] = ()
+
+    @property
+    def places(self) -> list[TopicPartition]:
+        """All of them."""
+        return sorted(self.earliest | self.latest | self.at_time)
 
 
 def plan_start(
@@ -71,63 +71,68 @@ def plan_start(
     """The start position in each partition without a committed offset.
 
     A partition that was added to a topic starts at its beginning, whatever the spec sets for the first start, and so
-    does a topic that was created again: none of their records may be missed. In a partition that the group knew, its
-    offset has expired or was deleted: there the group starts as if for the first time, as with ``auto.offset.reset``.
-
-    If an interrupted first start hasn't recorded the number of partitions, the group knew the partitions before one
-    with a committed offset: see `StartPlan`.
+    does a topic that was created again: none of their records may be missed. In a partition that the group knew, it
+    has never committed, or its offset is gone: there the group starts as if for the first time.
     """
-    known = _known_partitions(committed, begun)
-    standing = {place.topic for place in committed}
-    recreated = {name for name, id_ in begun.topic_ids.items() if name in topics and topics[name].id != id_}
-
-    def is_added(place: TopicPartition) -> bool:
-        return place.topic in recreated or (place.topic in standing and place.partition >= known[place.topic])
-
-    missing = sorted(place for place in partitions_of(spec.topics, topics) if place not in committed)
-    added = tuple(place for place in missing if is_added(place))
-    first = tuple(place for place in reversed(missing) if not is_added(place))
-    order = first + added
+    missing = frozenset(partitions_of(spec.topics, topics)).difference(committed)
+    added = missing.intersection(added_partitions(spec.topics, topics, begun, committed))
     match spec.start_position.from_:
         case StartFrom.CLIENT:
             return StartPlan()
         case StartFrom.EARLIEST:
-            return StartPlan(earliest=frozenset(order), order=order)
+            return StartPlan(earliest=missing)
         case StartFrom.LATEST:
-            return StartPlan(earliest=frozenset(added), latest=frozenset(first), order=order)
+            return StartPlan(earliest=added, latest=missing - added)
         case StartFrom.TIME:
-            return StartPlan(earliest=frozenset(added), at_time=frozenset(first), order=order)
+            return StartPlan(earliest=added, at_time=missing - added)
 
 
-def _known_partitions(committed: Iterable[TopicPartition], begun: Begun) -> dict[str, int]:
-    """Numbers of partitions that the group knows, by topic."""
-    known = {name: begun.partitions.get(name, 0) for name in begun.topic_ids}
-    for place in committed:
-        if place.topic not in begun.topic_ids:
-            known[place.topic] = max(known.get(place.topic, 0), place.partition + 1)
+def recreated_topics(topics: Mapping[str, TopicDescription], begun: Begun) -> set[str]:
+    """The topics that have another id than they had."""
+    return {name for name, id_ in begun.topic_ids.items() if name in topics and topics[name].id != id_}
+
+
+def added_partitions(
+    names: Iterable[str], topics: Mapping[str, TopicDescription], begun: Begun, committed: Collection[TopicPartition]
+) -> list[TopicPartition]:
+    """Partitions that the group didn't know: those that were added, and all of a topic that was created again."""
+    known = _known_partitions(names, topics, begun, committed)
+    return [place for place in partitions_of(known, topics) if place.partition >= known[place.topic]]
+
+
+def _known_partitions(
+    names: Iterable[str], topics: Mapping[str, TopicDescription], begun: Begun, committed: Collection[TopicPartition]
+) -> dict[str, int]:
+    """Numbers of partitions that the group knows, by topic. It knows all of a topic that Sluice sees first now."""
+    recreated, known = recreated_topics(topics, begun), {}
+    for name in sorted(name for name in names if name in topics):
+        number = len(topics[name].partitions)
+        if name in recreated:
+            known[name] = 0
+        elif name in begun.topic_ids and name not in begun.partitions:
+            # The first release recorded no number. It took every partition without an offset beside others for new.
+            places = partitions_of([name], topics)
+            has = [place in committed for place in places]
+            known[name] = has.index(False) if any(has) and not all(has) else number
+        else:
+            known[name] = min(begun.partitions.get(name, number), number)
     return known
 
 
 def begun_now(
-    names: Iterable[str],
+    names: Collection[str],
     topics: Mapping[str, TopicDescription],
     committed: Collection[TopicPartition],
     before: Begun,
 ) -> Begun:
-    """Topics in which the group has committed offsets, or had some ``before``, as they were at that time."""
-    standing, known = {place.topic for place in committed}, _known_partitions(committed, before)
-    ids, partitions = {}, {}
-    for name in sorted(names):
-        if name in standing and name in topics:
-            ids[name] = topics[name].id
-            places = partitions_of([name], topics)
-            # While a new partition has no offset, it is still to be recognised as new.
-            complete = all(place in committed for place in places)
-            recreated = before.topic_ids.get(name, ids[name]) != ids[name]
-            partitions[name] = len(places) if complete else 0 if recreated else known[name]
-        elif name in before.topic_ids:
-            ids[name], partitions[name] = before.topic_ids[name], before.partitions.get(name, 0)
-    return Begun(ids, {name: number for name, number in partitions.items() if number})
+    """What the next scan has to know. A new partition stays new until the group has offsets in all new ones."""
+    standing, known = {place.topic for place in committed}, _known_partitions(names, topics, before, committed)
+    waiting = {place.topic for place in added_partitions(names, topics, before, committed) if place not in committed}
+    ids = {name: id_ for name, id_ in before.topic_ids.items() if name in names}
+    ids |= {name: topics[name].id for name in known if name in standing}
+    partitions = {name: number for name, number in before.partitions.items() if name in names}
+    partitions |= {name: number if name in waiting else len(topics[name].partitions) for name, number in known.items()}
+    return Begun(dict(sorted(ids.items())), dict(sorted(partitions.items())))
 
 
 def inexact_starts(starts: Mapping[TopicPartition, TimeStart]) -> list[str]:

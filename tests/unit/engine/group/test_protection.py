@@ -49,7 +49,7 @@ async def test_expired_offsets_are_restored_instead_of_the_start_position(world:
     await world.settle(key)
     assert (world.kafka.offsets["g"], world.reasons()) == (READ, ["OffsetsRestored"])
     await world.after(key, hours=2)
-    assert "restored them from snapshot g-20261201t011000z" in world.status(key)["snapshots"]["lastLoss"]
+    assert "restores them from snapshot g-20261201t011000z" in world.status(key)["snapshots"]["lastLoss"]
     assert world.condition(key, "OffsetsKept") == ("True", "Kept")
 
 
@@ -234,7 +234,7 @@ async def test_a_loss_is_told_though_kafka_has_no_snapshot_of_the_schedule(world
     key = await expired(world)
     world.topic.records.clear()
     await world.settle(key)
-    assert world.reasons() == ["OffsetsLost"]
+    assert world.reasons() == ([] if stored_once else ["KafkaRefused"]) + ["OffsetsLost"]
 
 
 async def test_a_group_that_can_not_be_looked_at_no_longer_claims_to_be_protected(world: Groups) -> None:

@@ -45,7 +45,7 @@ async def test_offsets_that_expire_right_after_a_rewind_are_restored_as_it_left_
     world.restart()
     await world.settle(key)
     assert world.kafka.offsets["g"] == {A: offset, B: 7}
-    assert world.status(key)["snapshots"]["lastLoss"].endswith("and the Rewinds that followed it")
+    assert "and the Rewinds that followed it" in world.status(key)["snapshots"]["lastLoss"]
 
 
 async def test_a_rewind_that_was_undone_stays_undone(world: Rewinding) -> None:

@@ -86,16 +86,3 @@ async def test_condition_and_event_say_how_far_behind_the_group_is_and_where(wor
     told = "about 350 records are not consumed, 300 of them in a-1"
     assert told in world.message(key, "LagWithinObjective")
     assert [message for _, reason, message in world.events if reason == "Lagging" and told in message]
-
-
-async def test_many_positions_are_committed_in_the_order_that_can_be_interrupted(
-    world: World, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    committed: list[TopicPartition] = []
-
-    async def commit(_: str, offsets: Mapping[TopicPartition, int]) -> None:
-        committed.extend(offsets)
-
-    monkeypatch.setattr(world.kafka, "alter_group_offsets", commit)
-    await world.settle(group(world))
-    assert committed == [A1, A0]

@@ -45,7 +45,7 @@ def plan(
 ) -> tuple[set[TopicPartition], set[TopicPartition]]:
     """Where a group that is to start at the end starts at the beginning, and where at the end."""
     found = plan_start(LATEST, topics(**changes), committed, begun)
-    assert found.earliest | found.latest == set(found.order)
+    assert found.earliest | found.latest == set(found.places)
     return set(found.earliest), set(found.latest)
 
 
@@ -58,7 +58,6 @@ def test_a_first_start_is_where_the_spec_says() -> None:
 
 
 def test_a_partition_added_later_starts_at_its_beginning() -> None:
-    assert plan({A0: 5}) == ({A1}, {B0})
     assert plan({A0: 5, B0: 1}, Begun({"a": "a", "b": "b"}, {"a": 1, "b": 1})) == ({A1}, set())
 
 
@@ -81,21 +80,22 @@ def test_committed_offsets_are_left_alone() -> None:
     assert plan({A0: 1, A1: 2, B0: 3}) == (set(), set())
 
 
-@pytest.mark.parametrize(("committed", "begun"), [({}, NEVER), ({A0: 1}, Begun({"a": "a"}, {"a": 1}))])
-def test_a_start_that_is_interrupted_goes_on_as_it_began(committed: dict[TopicPartition, int], begun: Begun) -> None:
-    whole = plan_start(LATEST, topics(a=5), committed, begun)
-    for done in range(len(whole.order)):
-        rest = plan_start(LATEST, topics(a=5), committed | dict.fromkeys(whole.order[:done], 7), begun)
-        assert rest.order == whole.order[done:]
-        assert (rest.earliest, rest.latest) == (whole.earliest & set(rest.order), whole.latest & set(rest.order))
+@pytest.mark.parametrize("seen", [False, True])
+@pytest.mark.parametrize("numbers", [(), (0,), (3,), (0, 1), (1, 2), (0, 3)])
+def test_the_partitions_in_which_clients_have_committed_don_t_decide_where_the_others_start(numbers, seen) -> None:
+    committed = {TopicPartition("a", number): 5 for number in numbers}
+    begun = begun_now(["a", "b"], topics(a=4), committed, NEVER) if seen else NEVER
+    assert plan(committed, begun, a=4)[0] == set()
+    if seen:
+        assert plan(committed, begun, a=5)[0] == {TopicPartition("a", 4)}
 
 
 def test_what_a_group_has_begun_is_known_while_its_offsets_or_the_topic_are_gone() -> None:
-    both, a = ["a", "b"], Begun({"a": "a"}, {"a": 2})
+    both, a = ["a", "b"], Begun({"a": "a"}, {"a": 2, "b": 1})
     assert begun_now(both, topics(), [A0, A1], NEVER) == a
     assert begun_now(both, topics(), [], a) == a
     assert begun_now(both, {}, [], a) == a
-    assert begun_now(both, topics(b="new"), [B0], Begun({"b": "old"}, {"b": 1})) == Begun({"b": "new"}, {"b": 1})
+    assert begun_now(both, topics(b="new"), [B0], Begun({"b": "old"}, {"b": 1})) == Begun({"b": "new"}, a.partitions)
 
 
 def test_a_partition_is_new_until_the_group_has_an_offset_there() -> None:

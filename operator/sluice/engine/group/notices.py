@@ -1,0 +1,74 @@
+"""The step that keeps notices about a group's positions in its status, and reports losses as a condition."""
+
+from __future__ import annotations
+
+import logging
+
+from sluice.api.base import ConditionType
+from sluice.api.group_notices import Notice
+from sluice.api.objects import ConsumerGroup, Key
+from sluice.api.reasons import Reason
+from sluice.engine.group.step import Departure, Report, Reports, Scan
+from sluice.engine.runtime.conditions import condition, write_fields
+from sluice.engine.runtime.reconciler import Context
+from sluice.plan.group.notices import losses_in_words, recent_notices, with_notice
+
+logger = logging.getLogger(__name__)
+
+
+def notices_of(context: Context, group: ConsumerGroup) -> list[Notice]:
+    """The group's notices of the last day, with those that this scan has written."""
+    stored = ((context.index.get(group.key) or {}).get("status") or {}).get("notices") or ()
+    return recent_notices(map(Notice.model_validate, stored), context.clock())
+
+
+async def record(context: Context, group: ConsumerGroup, notice: Notice) -> None:
+    """Write a notice. This comes before the commit that it tells of, after which nothing shows what happened."""
+    notices = with_notice(notices_of(context, group), notice)
+    await write_fields(context, group, {"notices": [one.manifest() for one in notices]})
+
+
+def publish(context: Context, group: ConsumerGroup, notice: Notice) -> None:
+    """Send a notice's Event."""
+    logger.warning("%s: %s", group.key, notice.message)
+    context.events.publish(group, "Warning", notice.reason, notice.message)
+
+
+async def tell_once(context: Context, group: ConsumerGroup, notice: Notice) -> bool:
+    """Write and publish a notice, unless the status has it; whether it was news. What lasts is told once a day."""
+    for one in notices_of(context, group):
+        if one.reason == notice.reason and (one.message == notice.message or one.loss > notice.loss):
+            return False
+    await record(context, group, notice)
+    publish(context, group, notice)
+    return True
+
+
+class NoticesStep:
+    """See `sluice.engine.group.step.Step`. It runs after the snapshots' step, whose ``OffsetsKept`` it replaces."""
+
+    fields = ("notices",)
+    conditions = (ConditionType.OFFSETS_KEPT,)
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+
+    def wants(self, group: ConsumerGroup) -> bool:
+        """See `Step.wants`."""
+        return bool(notices_of(self._context, group))
+
+    async def run(self, scan: Scan) -> Reports:
+        """See `Step.run`."""
+        reports = {}
+        for observed in scan.groups:
+            notices = notices_of(self._context, observed.group)
+            own = [
+                condition(ConditionType.OFFSETS_KEPT, False, Reason(one.reason), losses_in_words(notices))
+                for one in notices
+                if one.loss
+            ]
+            reports[observed.key] = Report({"notices": notices}, own[-1:])
+        return reports
+
+    async def leave(self, key: Key, group: ConsumerGroup | None, why: Departure) -> None:
+        """Nothing: the notices are in the status."""

@@ -1,0 +1,112 @@
+"""Compares a scan's positions with the partitions as they are now, and keeps idle groups within them."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from sluice.api.group import StartFrom
+from sluice.api.reasons import Reason
+from sluice.engine.group.notices import notices_of, publish, record, tell_once
+from sluice.engine.group.start_positions import ACTIVE
+from sluice.engine.group.step import Observed, Scan
+from sluice.engine.runtime.bulk import confirm, each, paced
+from sluice.engine.runtime.errors import ChangedError
+from sluice.engine.runtime.reconciler import Context
+from sluice.journal.rewind_positions import MARK
+from sluice.kafka.errors import KafkaRefusedError
+from sluice.plan.group import notices
+from sluice.plan.group.lag import astray, verdict_on
+from sluice.plan.group.notices import new_notice
+from sluice.plan.group.protection import Finding, with_recreated
+from sluice.plan.group.snapshot import Positions
+from sluice.plan.group.start_positions import begun_before
+
+
+async def check_positions(context: Context, scan: Scan) -> list[Observed | Exception]:
+    """Each group of the scan as it is afterwards, or its error. Groups that have nothing to tell cost no request."""
+    results: dict[int, Observed | Exception] = dict(enumerate(scan.groups))
+    due = [number async for number, observed in paced(enumerate(scan.groups)) if _needs_check(scan, observed)]
+    results.update(zip(due, await each(due, lambda number: _check(context, scan, scan.groups[number])), strict=True))
+    return list(results.values())
+
+
+def _needs_check(scan: Scan, observed: Observed) -> bool:
+    status = observed.group.status
+    return (
+        observed.finding is not None
+        or not observed.committed.keys() <= observed.lags.keys()
+        or not all(lag.in_range for lag in observed.lags.values())
+        or any(
+            status.topic_ids.get(name, topic.id) != topic.id or status.partitions.get(name) != len(topic.partitions)
+            for name in observed.group.spec.topics
+            if (topic := scan.topics.get(name)) is not None
+        )
+    )
+
+
+async def _check(context: Context, scan: Scan, observed: Observed) -> Observed:
+    observed = await _keep_in_range(context, scan, observed)
+    group, finding = observed.group, observed.finding
+
+    async def tell(reason: Reason, message: str | None, *, loss: bool = False) -> bool:
+        return message is not None and await tell_once(context, group, new_notice(reason, message, scan.now, loss=loss))
+
+    if strays := _strays(scan, observed):
+        message = astray(sorted({place.topic for place in strays}))
+        await tell(Reason.POSITION_OUT_OF_RANGE, message, loss=notices.is_loss(strays, scan.ends))
+    begun = with_recreated(begun_before(group, scan.cluster, scan.cluster_id, scan.topics), finding)
+    recreated = notices.created_again(group.spec, scan.topics, begun)
+    if await tell(Reason.TOPIC_RECREATED, recreated) and recreated and group.spec.snapshots is not None:
+        finding = finding or Finding(len(observed.committed))
+        observed = replace(observed, finding=replace(finding, message=finding.message or recreated))
+    members = observed.membership is not None and not observed.membership.empty
+    unset = notices.left_to_members(group.spec, scan.topics, begun, observed.committed, scan.ends, members=members)
+    await tell(Reason.START_NOT_SET, unset)
+    if others := sorted({place.topic for place in observed.committed} - {MARK.topic, *group.spec.topics}):
+        await tell(Reason.TOPICS_NOT_LISTED, notices.unlisted_topics(others))
+    return observed
+
+
+def _strays(scan: Scan, observed: Observed) -> Positions:
+    return {
+        place: observed.committed[place]
+        for place, lag in observed.lags.items()
+        if not lag.in_range and place in observed.committed and place in scan.ends
+    }
+
+
+async def _keep_in_range(context: Context, scan: Scan, observed: Observed) -> Observed:
+    """Move offsets that are before a partition's start up to it. A client would apply ``auto.offset.reset`` there."""
+    group, name = observed.group, observed.id
+    behind = {place: offset for place, offset in _strays(scan, observed).items() if offset < scan.ends[place].start}
+    if not behind or scan.read_only or group.spec.is_share or group.spec.start_position.from_ is StartFrom.CLIENT:
+        return observed
+    if observed.membership is None or not observed.membership.empty:
+        return observed
+
+    def is_being_rewound() -> bool:
+        return notices.is_being_rewound(name, context.index.of_cluster(scan.cluster.key, "ReplayJob"))
+
+    if is_being_rewound():
+        return observed
+    if changed := (await confirm(context, [group])).get(group.key):
+        raise changed
+    former = notices_of(context, group)
+    notice = notices.moved_to_start(behind, scan.ends, former, scan.now)
+    await record(context, group, notice)
+    if not any(one.records and one.loss >= notice.loss for one in former):
+        publish(context, group, notice)
+    # Since the scan, a short job or a Rewind may have committed, or the topic may have been deleted.
+    committed = (await scan.admin.each_group_offsets({name: None})).all()[name]
+    if is_being_rewound() or not behind.items() <= committed.items():
+        raise ChangedError(str(group.key))
+    starts = {place: scan.ends[place].start for place in behind}
+    try:
+        await scan.admin.alter_group_offsets(name, starts)
+    except KafkaRefusedError as error:
+        if error.code in ACTIVE:
+            return observed
+        raise
+    lags = {**observed.lags, **{place: observed.lags[place]._replace(in_range=True) for place in starts}}
+    verdict = verdict_on(group, lags, scan.topics)
+    return replace(observed, committed={**observed.committed, **starts}, lags=lags, verdict=verdict)

@@ -1,0 +1,125 @@
+"""Notices about a group's positions: which of them stay, and what they say of positions that Kafka doesn't have."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from datetime import datetime
+from typing import Any, Final
+
+from sluice.api.group import ConsumerGroupSpec, StartFrom
+from sluice.api.group_notices import Notice
+from sluice.api.reasons import Reason
+from sluice.api.replay import ENDED, Mode
+from sluice.plan.group.lag import Ends
+from sluice.plan.group.snapshot import Positions, places_of
+from sluice.plan.group.start_positions import Begun, added_partitions, recreated_topics
+from sluice.plan.kafka_types import TopicDescription, TopicPartition
+from sluice.plan.text import count, named
+from sluice.plan.times import stamp
+from sluice.plan.topic.retention_watch import TOLD_FOR
+
+_SUCCESSIVE: Final = frozenset({Reason.OFFSETS_LOST, Reason.OFFSETS_RESTORED})
+"""Reasons that tell of the same offsets, so that only the later one is true."""
+
+AllEnds = Mapping[TopicPartition, Ends]
+
+
+def new_notice(reason: Reason, message: str, now: datetime, *, loss: bool, records: int | None = None) -> Notice:
+    """A notice of this moment."""
+    return Notice(reason=reason.value, at=now.replace(microsecond=0), message=message, loss=loss, records=records)
+
+
+def recent_notices(notices: Iterable[Notice], now: datetime) -> list[Notice]:
+    """The notices of the last day."""
+    return [notice for notice in notices if now - notice.at < TOLD_FOR]
+
+
+def with_notice(notices: Sequence[Notice], new: Notice) -> list[Notice]:
+    """The notices with one more, which replaces the former one of its reason. A loss isn't forgotten by that."""
+    replaced = _SUCCESSIVE if new.reason in _SUCCESSIVE else {new.reason}
+    former = next((one for one in notices if one.reason == new.reason), None)
+    if former is not None and former.loss and not new.loss:
+        new = former
+    return [*(one for one in notices if one.reason not in replaced), new]
+
+
+def losses_in_words(notices: Iterable[Notice]) -> str:
+    """The message of the condition ``OffsetsKept``, the latest loss first; empty without losses."""
+    return ". Before that, ".join(f"at {stamp(one.at)}: {one.message}" for one in reversed(list(notices)) if one.loss)
+
+
+def is_loss(positions: Positions, ends: AllEnds) -> bool:
+    """Whether positions that are out of range cost records. One offset may be the marker that ends a transaction."""
+    return any(offset != ends[place].start - 1 for place, offset in positions.items())
+
+
+def moved_to_start(positions: Positions, ends: AllEnds, former: Iterable[Notice], now: datetime) -> Notice:
+    """The notice about positions that are before their partitions' first records, and are moved there."""
+    records = sum(ends[place].start - offset for place, offset in positions.items())
+    records += sum(one.records or 0 for one in former)
+    topics = named("topic", sorted({place.topic for place in positions}))
+    message = (
+        f"up to {count(records, 'record', 'were')} deleted before the group consumed them, most recently in {topics}."
+        " Sluice moves the group to the first record that is left, so that its consumers skip no other. Start the"
+        " consumers, or keep records for longer"
+    )
+    return new_notice(Reason.POSITION_OUT_OF_RANGE, message, now, loss=is_loss(positions, ends), records=records)
+
+
+def is_being_rewound(group: str, jobs: Iterable[Mapping[str, Any]]) -> bool:
+    """Whether one of these bodies of ReplayJobs may move the group at any moment."""
+    for body in jobs:
+        spec, status = body["spec"], body.get("status") or {}
+        if spec.get("mode") == Mode.REWIND and spec["rewind"]["group"] == group and not spec.get("dryRun"):
+            changed = status.get("observedGeneration") != body["metadata"].get("generation", 1)
+            if changed or status.get("phase") not in ENDED:
+                return True
+    return False
+
+
+def left_to_members(
+    spec: ConsumerGroupSpec,
+    topics: Mapping[str, TopicDescription],
+    begun: Begun,
+    committed: Positions,
+    ends: AllEnds,
+    *,
+    members: bool,
+) -> str | None:
+    """The warning about new partitions in which members, and not Sluice, decide where the group starts."""
+    if spec.start_position.from_ is StartFrom.CLIENT or spec.is_share:
+        return None
+    added = added_partitions(spec.topics, topics, begun, committed)
+    unsafe = {
+        place.topic
+        for place in added
+        if (place in ends and committed[place] > ends[place].start if place in committed else members)
+    }
+    if not unsafe:
+        return None
+    return (
+        f"the group had members when {places_of([place for place in added if place.topic in unsafe])} appeared, so"
+        " Kafka accepted no start position from Sluice. A member with auto.offset.reset=latest, the default, skips the"
+        " records that arrived there before it noticed. Set auto.offset.reset=earliest in the consumers. To read"
+        " skipped records, rewind the group"
+    )
+
+
+def created_again(spec: ConsumerGroupSpec, topics: Mapping[str, TopicDescription], begun: Begun) -> str | None:
+    """The message about topics whose offsets are gone with them."""
+    if not (names := sorted(recreated_topics(topics, begun).intersection(spec.topics))):
+        return None
+    ids = ", ".join(topics[name].id for name in names[:3])
+    return (
+        f"{named('topic', names, 'were')} deleted and created again (now with id {ids}). The group's former offsets"
+        " there aren't restored: they belong to other records"
+    )
+
+
+def unlisted_topics(names: Sequence[str]) -> str:
+    """The message about topics with offsets of the group that its ConsumerGroup doesn't name."""
+    return (
+        f"the group also has offsets in {named('topic', names)}, outside of spec.topics. There Sluice measures no lag,"
+        " commits no start position, and restores offsets only when the whole group has expired. Complete spec.topics,"
+        " or delete these offsets"
+    )
