@@ -8,6 +8,7 @@ from sluice.api.base import Model, cel, rules, worded
 from sluice.api.choices import DeadLetterFormat
 from sluice.api.record_text import RecordText
 from sluice.api.replay_target import RESERVED_TOPICS
+from sluice.api.retention_status import Finding
 from sluice.api.topic import NOT_A_TOPIC_NAME, TOPIC_NAME
 
 
@@ -60,6 +61,10 @@ class DeadLettersStatus(Model):
     topic_id: str = Field(description="Kafka's id of the dead-letter topic.")
     redriven: dict[str, int] | None = Field(
         default=None, description="By partition, the first offset that no completed Redrive has read."
+    )
+    starts: list[int] | None = Field(default=None, description="First offset of each partition at the last check.")
+    deleted: Finding | None = Field(
+        default=None, description="The latest dead letters that were deleted before a Redrive had read them."
     )
     oldest: str | None = Field(
         default=None, description="Timestamp of the oldest waiting dead letter. Missing if none is waiting."

@@ -682,6 +682,32 @@ spec:
                       format: int64
                     type: object
                     description: By partition, the first offset that no completed Redrive has read.
+                  starts:
+                    items:
+                      type: integer
+                      format: int64
+                    type: array
+                    description: First offset of each partition at the last check.
+                  deleted:
+                    description: The latest dead letters that were deleted before a Redrive had read them.
+                    properties:
+                      at:
+                        description: When Sluice last found such records.
+                        format: date-time
+                        type: string
+                      records:
+                        description: Highest number of records affected. The count starts again after a day in which Sluice
+                          found none.
+                        type: integer
+                        format: int64
+                      message:
+                        description: What happened to the records.
+                        type: string
+                    required:
+                    - at
+                    - records
+                    - message
+                    type: object
                   oldest:
                     type: string
                     description: Timestamp of the oldest waiting dead letter. Missing if none is waiting.

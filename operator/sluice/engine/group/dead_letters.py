@@ -28,10 +28,12 @@ from sluice.plan.group.lag import BatchTime, Ends, condition_of
 from sluice.plan.group.start_positions import partitions_of
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.ownership import owners
+from sluice.plan.topic.retention_watch import found
 
 REASONS_SECONDS: Final = 60.0
 """Shortest time between two readings of a topic's reasons."""
 _WITHIN: Final = ConditionType.DEAD_LETTERS_WITHIN_LIMIT
+_RETAIN: Final = "send dead letters back sooner, or raise the topic's retention"
 _LAST_SECOND: Final = 253_402_300_799
 """The end of the year 9999; producers may write any timestamp."""
 
@@ -124,7 +126,7 @@ class DeadLettersStep:
         group, (topic, ranges) = observed.group, topics.of(letters.topic)
         before = group.status.dead_letters
         if before is None or before.topic_id != topic.id:
-            before = DeadLettersStatus(topic_id=topic.id)
+            before = DeadLettersStatus(topic_id=topic.id, deleted=before.deleted if before else None)
         memory = self._memories.get(group.key)
         if memory is None or memory.topic_id != topic.id:
             memory = self._memories[group.key] = _Memory(topic.id, reasons=before.reasons or [])
@@ -136,15 +138,27 @@ class DeadLettersStep:
         waiting = await _waiting(scan, memory, topic, left)
         reasons, unshown = (None, unread) if unread else await self._reasons(scan, group, memory, topic, left)
         self._measure(observed, topic.name, waiting)
+        former, spans = dict(enumerate(before.starts or ())), topics.spans.get(topic.id, ())
+        gone = dead_letters.deleted_unread(former, known, spans, starts) if former else 0
+        deleted = found(before.deleted, gone, _RETAIN, scan.now)
+        if gone and deleted is not None and deleted.records == gone:
+            message = dead_letters.deleted_message(topic.name, deleted)
+            self._context.events.publish(group, "Warning", Reason.DEAD_LETTERS_DELETED, message)
         status = DeadLettersStatus(
             topic_id=topic.id,
+            starts=[start for _, start in sorted(starts.items())],
+            deleted=deleted or before.deleted,
             redriven={str(number): offset for number, offset in sorted(redriven.items())} or None,
             oldest=_oldest(memory) if waiting.records else None,
             reasons=reasons or None,
             report=_answer(group, before, waiting),
         )
         young = memory.marks[0].time > scan.now.timestamp() - HOUR_SECONDS
-        return Report({"dead_letters": status}, [self._judge(group, letters, waiting, unshown, young=young)])
+        within = self._judge(group, letters, waiting, unshown, young=young, lost=deleted is not None)
+        if deleted is not None:
+            message = f"{dead_letters.deleted_message(topic.name, deleted)}. Now {within.message}"
+            within = condition(_WITHIN, False, Reason.DEAD_LETTERS_DELETED, message)
+        return Report({"dead_letters": status}, [within])
 
     async def _reasons(
         self, scan: Scan, group: ConsumerGroup, memory: _Memory, topic: TopicDescription, left: Ranges
@@ -175,7 +189,14 @@ class DeadLettersStep:
             metrics.replace(group.key, gauge, {} if value is None else {labels: value})
 
     def _judge(
-        self, group: ConsumerGroup, letters: DeadLetters, waiting: Waiting, unshown: str | None, *, young: bool
+        self,
+        group: ConsumerGroup,
+        letters: DeadLetters,
+        waiting: Waiting,
+        unshown: str | None,
+        *,
+        young: bool,
+        lost: bool,
     ) -> Condition:
         former = condition_of(group, _WITHIN)
         exceeded = dead_letters.beyond(letters, waiting)
@@ -184,14 +205,14 @@ class DeadLettersStep:
         note = f". Their reasons aren't shown: {unshown}" if unshown else ""
         if exceeded:
             message = dead_letters.exceeded_message(letters.topic, exceeded)
-            if former is None or former.status != "False":
+            if former is None or dead_letters.REMEDY not in former.message:
                 self._context.events.publish(group, "Warning", Reason.TOO_MANY_DEAD_LETTERS, message)
             return condition(_WITHIN, False, Reason.TOO_MANY_DEAD_LETTERS, message + note)
         if letters.max_seconds is not None and waiting.seconds is None:
             message = f"the age of the dead letters in topic {letters.topic} isn't known"
             return condition(_WITHIN, None, Reason.DEAD_LETTERS_UNKNOWN, message + note)
         message = f"the dead letters in topic {letters.topic} exceed no limit"
-        if former is not None and former.status == "False":
+        if former is not None and former.reason == Reason.TOO_MANY_DEAD_LETTERS and not lost:
             self._context.events.publish(group, "Normal", Reason.WITHIN_LIMIT, message)
         return condition(_WITHIN, True, Reason.WITHIN_LIMIT, message + note)
 
@@ -202,10 +223,10 @@ async def _read_times(scan: Scan, memory: _Memory, topic: TopicDescription, left
     memory.batches = {at: batch for at in firsts if (batch := memory.batches.get(at)) and not batch.control}
     if new := {place: start for place, start in firsts if (place, start) not in memory.batches}:
         try:
-            found = await scan.admin.batch_times(new, {topic.name: topic})
+            times = await scan.admin.batch_times(new, {topic.name: topic})
         except KafkaRefusedError as error:
             return error.message.rstrip(".")
-        memory.batches |= {(place, start): found.get(place) for place, start in new.items()}
+        memory.batches |= {(place, start): times.get(place) for place, start in new.items()}
     return None
 
 
@@ -221,9 +242,9 @@ async def _waiting(scan: Scan, memory: _Memory, topic: TopicDescription, left: R
     earlier = {number: memory.marks[0].ends.get(number, 0) for number in records}
     if memory.marks[0].time > now - HOUR_SECONDS:  # timestamps tell of the time before the first mark
         times = {places[number]: int((now - HOUR_SECONDS) * 1000) for number in records}
-        for place, found in (await scan.admin.each_offset(times, topics={topic.name: topic})).all().items():
-            if found.offset is not None:
-                earlier[place.partition] = min(earlier[place.partition], found.offset)
+        for place, first in (await scan.admin.each_offset(times, topics={topic.name: topic})).all().items():
+            if first.offset is not None:
+                earlier[place.partition] = min(earlier[place.partition], first.offset)
     ages = [lag.seconds for lag in lags.values()]
     return Waiting(
         records=sum(records.values()),

@@ -152,7 +152,7 @@ class Observer:
             if group.key not in errors
         ]
         scan = Scan(cluster, cluster_id, admin, is_read_only(cluster), now, dict(known.topics), ends, observed)
-        checked = await check_positions(self._context, scan)
+        checked = await check_positions(self._context, scan, now.timestamp() - memory.since)
         errors |= {one.key: error for one, error in zip(observed, checked, strict=True) if isinstance(error, Exception)}
         scan = replace(scan, groups=[one for one in checked if isinstance(one, Observed)])
         return Observation(scan, errors, starts.withheld)

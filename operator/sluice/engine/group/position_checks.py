@@ -22,11 +22,15 @@ from sluice.plan.group.snapshot import Positions
 from sluice.plan.group.start_positions import begun_before
 
 
-async def check_positions(context: Context, scan: Scan) -> list[Observed | Exception]:
-    """Each group of the scan as it is afterwards, or its error. Groups that have nothing to tell cost no request."""
+async def check_positions(context: Context, scan: Scan, watched: float) -> list[Observed | Exception]:
+    """Each group of the scan as it is afterwards, or its error. Groups that have nothing to tell cost no request.
+
+    ``watched``: see `verdict_on`.
+    """
     results: dict[int, Observed | Exception] = dict(enumerate(scan.groups))
     due = [number async for number, observed in paced(enumerate(scan.groups)) if _needs_check(scan, observed)]
-    results.update(zip(due, await each(due, lambda number: _check(context, scan, scan.groups[number])), strict=True))
+    checked = await each(due, lambda number: _check(context, scan, scan.groups[number], watched))
+    results.update(zip(due, checked, strict=True))
     return list(results.values())
 
 
@@ -44,8 +48,8 @@ def _needs_check(scan: Scan, observed: Observed) -> bool:
     )
 
 
-async def _check(context: Context, scan: Scan, observed: Observed) -> Observed:
-    observed = await _keep_in_range(context, scan, observed)
+async def _check(context: Context, scan: Scan, observed: Observed, watched: float) -> Observed:
+    observed = await _keep_in_range(context, scan, observed, watched)
     group, finding = observed.group, observed.finding
 
     async def tell(reason: Reason, message: str | None, *, loss: bool = False) -> bool:
@@ -75,7 +79,7 @@ def _strays(scan: Scan, observed: Observed) -> Positions:
     }
 
 
-async def _keep_in_range(context: Context, scan: Scan, observed: Observed) -> Observed:
+async def _keep_in_range(context: Context, scan: Scan, observed: Observed, watched: float) -> Observed:
     """Move offsets that are before a partition's start up to it. A client would apply ``auto.offset.reset`` there."""
     group, name = observed.group, observed.id
     behind = {place: offset for place, offset in _strays(scan, observed).items() if offset < scan.ends[place].start}
@@ -108,5 +112,5 @@ async def _keep_in_range(context: Context, scan: Scan, observed: Observed) -> Ob
             return observed
         raise
     lags = {**observed.lags, **{place: observed.lags[place]._replace(in_range=True) for place in starts}}
-    verdict = verdict_on(group, lags, scan.topics)
+    verdict = verdict_on(group, lags, scan.topics, watched)
     return replace(observed, committed={**observed.committed, **starts}, lags=lags, verdict=verdict)

@@ -17,7 +17,7 @@ from sluice.kafka.admin.offsets import (
     Topics,
     by_leader,
 )
-from sluice.kafka.errors import Answers, KafkaError, check, from_code
+from sluice.kafka.errors import Answers, KafkaError, from_code
 from sluice.plan.group.lag import Ends
 from sluice.plan.kafka_types import TopicPartition
 
@@ -68,8 +68,7 @@ class GlimpseAdmin(OffsetAdmin):
                 max_version=TOPICS_BY_NAME,
             )
             try:
-                response = await self.read(request, "ends of partitions", node=leader)
-                check(response.error_code, "ends of partitions")
+                response = await self.fetch(request, "ends of partitions", leader, attempts=1)
             except KafkaError as error:
                 answers.errors.update(dict.fromkeys(places, error))
             else:

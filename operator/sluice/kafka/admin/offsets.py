@@ -11,6 +11,7 @@ from typing import Any, Final, TypeVar
 from kafka.protocol.consumer import FetchRequest, ListOffsetsRequest
 from kafka.record.default_records import DefaultRecordBatch
 
+from sluice.kafka.admin.requests import ATTEMPTS, THROTTLED_SECONDS
 from sluice.kafka.admin.topics import TopicAdmin
 from sluice.kafka.errors import Answers, KafkaError, KafkaUnreachableError, check, code_name, from_code
 from sluice.plan.group.lag import BatchTime
@@ -205,16 +206,30 @@ class OffsetAdmin(TopicAdmin):
             topics=[topic(topic=place.topic, partitions=[wanted])],
             max_version=TOPICS_BY_NAME,
         )
-        response = await self.read(request, f"record at {place} offset {position}", node=leader)
-        check(response.error_code, f"record at {place}")
-        answered = response.responses[0].partitions[0] if response.responses else None
-        if answered is None or (answered.error_code and code_name(answered.error_code) == "OFFSET_OUT_OF_RANGE"):
+        response = await self.fetch(request, f"record at {place} offset {position}", leader, ATTEMPTS)
+        answered = response.responses[0].partitions[0]
+        if answered.error_code and code_name(answered.error_code) == "OFFSET_OUT_OF_RANGE":
             return None
         check(answered.error_code, f"record at {place}")
         if not answered.records and not wait_ms and position < answered.high_watermark:  # it is in tiered storage
             return await self._fetch_one(place, position, leader, size, _REMOTE_WAIT_MS)
         records: bytes | None = answered.records
         return records
+
+    async def fetch(self, request: FetchRequest, what: str, leader: int, attempts: int) -> Any:
+        """The answer to a Fetch. A broker that throttles answers without partitions, which says nothing about them.
+
+        Raises:
+            KafkaError: as `read`, or every attempt was throttled.
+        """
+        for attempts_left in reversed(range(attempts)):
+            response = await self.read(request, what, node=leader)
+            check(response.error_code, what)
+            if response.responses:
+                return response
+            if attempts_left:
+                await asyncio.sleep(min(response.throttle_time_ms / 1000, THROTTLED_SECONDS / attempts))
+        raise KafkaUnreachableError(f"{what}: broker {leader} throttles Sluice. Raise the quota of Sluice's user")
 
     async def _each_offset(
         self, partitions: Sequence[TopicPartition], when: int, topics: Topics | None

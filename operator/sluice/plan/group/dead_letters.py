@@ -9,10 +9,13 @@ from typing import Any, Final, NamedTuple
 from sluice.api.group_dead_letters import DeadLetters
 from sluice.api.replay import Mode, ReplayPhase
 from sluice.api.replay_range import From
+from sluice.api.retention_status import Finding
 from sluice.plan.group.lag import BatchTime, Ends, Lag
 from sluice.plan.text import count
+from sluice.plan.times import stamp
 
 HOUR_SECONDS: Final = 3600.0
+REMEDY: Final = "correct the consumer, then send them back with a Redrive"
 _MARK_SECONDS: Final = 60.0
 LEFT_UNROUTABLE: Final = "dead letters before the start weren't sent"
 """Identifies the warning of a Redrive's plan that starts behind unroutable dead letters."""
@@ -71,6 +74,21 @@ def redriven(before: Offsets, spans: Iterable[Span], starts: Offsets) -> dict[in
         if partition in starts and start <= max(reached.get(partition, 0), starts[partition]):
             reached[partition] = max(reached.get(partition, 0), end)
     return {partition: offset for partition, offset in reached.items() if offset > starts.get(partition, 0)}
+
+
+def deleted_unread(former: Offsets, before: Offsets, spans: Iterable[Span], starts: Offsets) -> int:
+    """Number of offsets that were deleted since the partitions had the ``former`` starts, and that no Redrive read."""
+    former = {partition: former.get(partition, 0) for partition in starts}
+    reached = former | redriven(before, spans, former)
+    return sum(max(0, start - reached[partition]) for partition, start in starts.items())
+
+
+def deleted_message(topic: str, deleted: Finding) -> str:
+    """The message of a group that has lost dead letters."""
+    return (
+        f"up to {count(deleted.records, 'dead letter', 'were')} deleted from topic {topic} before a Redrive read them,"
+        f" most recently before {stamp(deleted.at)}: {deleted.message}"
+    )
 
 
 def waiting_in(ends: Ends, batch: BatchTime | None, now: float) -> Lag:
@@ -139,4 +157,4 @@ def _too_fast(limit: int) -> str:
 def exceeded_message(topic: str, exceeded: Mapping[str, str]) -> str:
     """The message of a group whose dead letters exceed limits."""
     findings = ", and ".join(f"{words} (spec.deadLetters.{field})" for field, words in exceeded.items())
-    return f"in topic {topic}, {findings}: correct the consumer, then send them back with a Redrive"
+    return f"in topic {topic}, {findings}: {REMEDY}"

@@ -1679,6 +1679,39 @@ spec:
           of group {{ $labels.group }} pile up in {{ $labels.topic }}'
         description: The number of waiting dead letters has been growing for 30 minutes, and is {{ $value | humanize }} now.
         runbook_url: https://docs.example/runbooks/SluiceDeadLettersGrowing.md
+    - alert: SluiceConsumerGroupLostRecords
+      expr: "max by (kind, namespace, name, type, reason) (\n  sluice_object_condition_failing{kind=\"ConsumerGroup\", type=\"\
+        OffsetsKept\", status=\"False\"}\n)\nor\nmax by (kind, namespace, name, type, reason) (\n  sluice_object_condition_failing{kind=\"\
+        ConsumerGroup\", reason=\"DeadLettersDeleted\"}\n)\n"
+      labels:
+        severity: warning
+      annotations:
+        summary: 'ConsumerGroup {{ $labels.namespace }}/{{ $labels.name }} may skip or repeat records: {{ $labels.reason }}'
+        description: Within the last day, the group lost offsets, unconsumed records or dead letters. Its condition {{ $labels.type
+          }} says which.
+        runbook_url: https://docs.example/runbooks/SluiceConsumerGroupLostRecords.md
+    - alert: SluiceConsumerGroupUnprotected
+      expr: "max by (kind, namespace, name, type, reason) (\n  sluice_object_condition_failing{kind=\"ConsumerGroup\", type=\"\
+        SnapshotsTaken\", reason!~\"ReadOnly|Paused\"}\n)\nor\nmax by (kind, namespace, name, type, reason) (\n  sluice_object_condition_failing{kind=\"\
+        ConsumerGroup\", type=\"DeadLettersWithinLimit\", status=\"Unknown\", reason!=\"Paused\"}\n)\n"
+      for: 30m
+      labels:
+        severity: warning
+      annotations:
+        summary: 'ConsumerGroup {{ $labels.namespace }}/{{ $labels.name }}: {{ $labels.type }} fails with {{ $labels.reason
+          }}'
+        description: For 30 minutes, Sluice has been unable to take the group's snapshots, or to watch its dead letters.
+        runbook_url: https://docs.example/runbooks/SluiceConsumerGroupUnprotected.md
+    - alert: SluiceConsumerGroupStuck
+      expr: "max by (kind, namespace, name, type, reason) (\n  sluice_object_condition_failing{kind=\"ConsumerGroup\", type=\"\
+        Stuck\", status=\"True\", reason=\"NoCommits\"}\n)\n"
+      for: 10m
+      labels:
+        severity: warning
+      annotations:
+        summary: ConsumerGroup {{ $labels.namespace }}/{{ $labels.name }} is stuck in a partition
+        description: Records arrive in a partition, and the group's members have committed nothing there for 15 minutes.
+        runbook_url: https://docs.example/runbooks/SluiceConsumerGroupStuck.md
     - alert: SluiceUnconsumedAtRisk
       expr: 'max by (kind, namespace, name) (sluice_object_condition_failing{kind="Topic", reason="UnconsumedAtRisk"})
 

@@ -679,6 +679,32 @@ tests:
         exp_samples:
           - labels: '{severity="warning", broker="1", namespace="demo", cluster="kafka"}'
             value: 1
+  - name: 'losses of a group alarm, and so do its failing safety nets'
+    interval: 1m
+    input_series:
+      - series: 'sluice_object_condition_failing{kind="ConsumerGroup",namespace="demo",name="lost",type="OffsetsKept",status="False",reason="GroupDeleted"}'
+        values: '1x40'
+      - series: 'sluice_object_condition_failing{kind="ConsumerGroup",namespace="demo",name="letters",type="DeadLettersWithinLimit",status="False",reason="DeadLettersDeleted"}'
+        values: '1x40'
+      - series: 'sluice_object_condition_failing{kind="ConsumerGroup",namespace="demo",name="refused",type="SnapshotsTaken",status="False",reason="KafkaRefused"}'
+        values: '1x40'
+      - series: 'sluice_object_condition_failing{kind="ConsumerGroup",namespace="demo",name="blind",type="DeadLettersWithinLimit",status="Unknown",reason="TopicNotFound"}'
+        values: '1x40'
+      - series: 'sluice_object_condition_failing{kind="ConsumerGroup",namespace="demo",name="stuck",type="Stuck",status="True",reason="NoCommits"}'
+        values: '1x40'
+      - series: 'sluice_object_condition_failing{kind="ConsumerGroup",namespace="demo",name="read-only",type="SnapshotsTaken",status="False",reason="ReadOnly"}'
+        values: '1x40'
+      - series: 'sluice_object_condition_failing{kind="ConsumerGroup",namespace="demo",name="waiting",type="Stuck",status="True",reason="OpenTransaction"}'
+        values: '1x40'
+    promql_expr_test:
+      - expr: count by (alertname, name) (ALERTS{alertname=~"SluiceConsumerGroup.*", alertstate="firing"})
+        eval_time: 31m
+        exp_samples:
+          - {labels: '{alertname="SluiceConsumerGroupLostRecords", name="lost"}', value: 1}
+          - {labels: '{alertname="SluiceConsumerGroupLostRecords", name="letters"}', value: 1}
+          - {labels: '{alertname="SluiceConsumerGroupUnprotected", name="refused"}', value: 1}
+          - {labels: '{alertname="SluiceConsumerGroupUnprotected", name="blind"}', value: 1}
+          - {labels: '{alertname="SluiceConsumerGroupStuck", name="stuck"}', value: 1}
   - name: 'promises of retention that are at risk or broken alarm, and one that can not be checked does not'
     interval: 1m
     input_series:

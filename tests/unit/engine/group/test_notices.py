@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from sluice.kafka.errors import Answers
 from sluice.plan.kafka_types import TopicPartition
 from tests.unit.engine.group.snapshot_fakes import RUNNING, A, B, Groups
 from tests.unit.engine.group.test_protection import READ, expired, stopped
@@ -131,3 +132,27 @@ async def test_failing_snapshots_are_an_event_and_a_restore_from_an_old_one_is_a
     assert world.reasons() == ["KafkaRefused", "OffsetsRestored"]
     assert world.condition(key, "OffsetsKept") == ("False", "OffsetsRestored")
     assert "The snapshot is 30 days old" in world.message(key, "OffsetsKept")
+
+
+async def test_dead_letters_that_retention_deletes_are_a_loss_and_no_recovery(world, monkeypatch):
+    async def no_batches(*_):
+        return {}
+
+    async def no_times(*_, **__):
+        return Answers()
+
+    monkeypatch.setattr(world.kafka, "batch_times", no_batches, raising=False)
+    monkeypatch.setattr(world.kafka, "each_offset", no_times, raising=False)
+    world.kafka.add_topic("b")
+    world.kafka.ends[OTHER] = 5000
+    key = world.group(deadLetters={"topic": "b", "maxRecords": 1000})
+    await world.settle(key)
+    world.restart()
+    for start in (3000, 5000):
+        world.kafka.starts[OTHER] = start
+        await world.after(key, hours=1)
+    assert world.condition(key, "DeadLettersWithinLimit") == ("False", "DeadLettersDeleted")
+    await world.after(key, days=1)
+    assert world.condition(key, "DeadLettersWithinLimit") == ("True", "WithinLimit")
+    assert world.status(key)["deadLetters"]["deleted"]["records"] == 5000
+    assert world.reasons() == ["TooManyDeadLetters", "DeadLettersDeleted"]

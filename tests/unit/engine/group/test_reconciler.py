@@ -211,7 +211,7 @@ async def test_old_records_that_are_sent_again_use_no_budget_also_across_a_resta
 async def test_a_position_that_the_topic_does_not_have_is_told(
     world: World, position: int, shown: dict[str, float]
 ) -> None:
-    key = group(world, lagObjective=OBJECTIVE)
+    key = group(world, lagObjective=OBJECTIVE, startPosition={"from": "Client"})
     stands(world, position, 20, start=10, age=1)
     assert await objective(world, key) == ("Unknown", "PositionOutOfRange")
     assert metric(world, "sluice_consumer_group_lag_records") == shown

@@ -13,7 +13,7 @@ from sluice.api.reasons import Reason
 from sluice.plan.doctor.redaction import _OF_RECORDS
 from sluice.plan.group import dead_letters
 from sluice.plan.group.dead_letter_reasons import LONGEST_REASON, NO_REASON, frequent, reason_of, withheld
-from sluice.plan.group.dead_letters import Mark, Span, Waiting
+from sluice.plan.group.dead_letters import Mark, Span, Waiting, deleted_unread
 from sluice.plan.group.lag import BatchTime, Ends
 from sluice.plan.problem import Problem
 from sluice.plan.record_text import quoted
@@ -172,3 +172,9 @@ def test_a_group_that_gives_no_source_says_why(group: dict[str, Any], reason: Re
     assert isinstance(found, Problem)
     assert found.reason is reason
     assert words in found.message
+
+
+def test_deleted_dead_letters_are_lost_unless_a_redrive_has_read_them():
+    assert deleted_unread({0: 0}, {}, [Span(0, 0, 10)], {0: 10}) == 0
+    assert deleted_unread({0: 0}, {0: 4}, [], {0: 10}) == 6
+    assert deleted_unread({0: 10}, {}, [], {0: 10, 1: 3}) == 3
