@@ -3,6 +3,7 @@
 
 def clean_partition(partition, now):
     """Remove what the topic's settings let go at ``now``, in milliseconds."""
+    partition.drop_segments()
     if not partition.batches or partition.leader is None:
         return
     policy = partition.topic.setting("cleanup.policy")
@@ -30,8 +31,11 @@ def _apply_retention(partition, now):
             gone += 1
     while most_ms >= 0 and gone < len(segments) and now - _newest_time(segments[gone]) > most_ms:
         gone += 1
+    if gone == len(segments):
+        partition.roll()
     if gone:
         partition.move_start(partition.end if gone == len(segments) else segments[gone][0].base, "retention")
+        partition.drop_segments()
 
 
 def _list_cleanable(partition, now):

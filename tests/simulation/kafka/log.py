@@ -133,14 +133,18 @@ class Partition:
             return
         removed = self.list_visible(self.batches[: self.index_of(offset) + 1], offset)
         before, self.start = self.start, offset
-        while len(self.segment_starts) > 1 and self.segment_starts[1] <= offset:
-            del self.segment_starts[0]
-        if offset == self.end:
-            self.segment_starts = [offset]
-        whole = offset if self.topic.kafka.rolls_every_batch else self.segment_starts[0]
-        del self.batches[: self.index_of(whole)]
         self.aborted = [one for one in self.aborted if one.marker >= offset]
         self.topic.kafka.note("remove", self.place, before, offset, cause=cause, records=removed)
+
+    def drop_segments(self):
+        """Delete the segments before the start. Until then they take room, and searches by time look at them."""
+        while len(self.segment_starts) > 1 and self.segment_starts[1] <= self.start:
+            del self.segment_starts[0]
+        del self.batches[: self.index_of(self.start if self.topic.kafka.rolls_every_batch else self.segment_starts[0])]
+
+    def find_segment_end(self, offset):
+        """The offset at which a Fetch ends at the latest: it reads one segment."""
+        return next((start for start in self.segment_starts if start > offset), self.end)
 
     def list_visible(self, batches, end):
         """The records of ``batches`` before ``end`` that are kept and weren't aborted."""

@@ -8,12 +8,14 @@ from unittest.mock import patch
 
 from cryptography import x509
 from kafka import errors as client_errors
+from kafka.future import Future
 from kafka.protocol.broker_version_data import BrokerVersionData
 from kafka.protocol.consumer import FetchRequest
 from kafka.protocol.producer import ProduceRequest
 
 from sluice.kafka import settings as connection_settings
 from sluice.kafka.admin import requests
+from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.undecoded import Payload, Undecoded
 from sluice.kafka.errors import KafkaUnreachableError, from_code
 from sluice.kafka.read_only import permit
@@ -50,14 +52,16 @@ class Network:
         known = address if address in self._kafkas else max(filter(host.endswith, self._kafkas), key=len, default=None)
         return self._kafkas.get(known), None
 
+    def make_admin(self, settings, **options):
+        """A ``KafkaAdmin`` that uses this network even if that isn't installed, while others use sockets."""
+        return _Admin(self, settings, **options)
+
     @contextmanager
     def installed(self):
         """Have the product's connections go through this network."""
 
         async def connect_channel(channel):
-            await asyncio.sleep(0)
-            channel._manager = _Manager(self._log_in(channel.settings, channel.settings.bootstrap_servers))
-            return channel._manager
+            return await self._connect_channel(channel)
 
         async def open_connection(host, port, settings):
             await asyncio.sleep(0)
@@ -74,6 +78,11 @@ class Network:
             stack.enter_context(patch.object(Connection, "open", staticmethod(open_connection)))
             yield self
 
+    async def _connect_channel(self, channel):
+        await asyncio.sleep(0)
+        channel._manager = _Manager(self._log_in(channel.settings, channel.settings.bootstrap_servers))
+        return channel._manager
+
     def _log_in(self, settings, servers):
         where = f"Kafka at {', '.join(servers)}"
         for server in servers:
@@ -85,6 +94,32 @@ class Network:
             if serving:
                 return _Session(self, address, kafka, serving[0], _authenticate(kafka, settings, where))
         raise KafkaUnreachableError(f"{where} can't be reached: no answer")
+
+
+class _Admin(KafkaAdmin):
+    def __init__(self, network, settings, **options):
+        self._network = network
+        super().__init__(settings, **options)
+
+    async def close(self):
+        self._manager = None
+        await super().close()
+
+    async def _connect(self):
+        return await self._network._connect_channel(self)
+
+    async def _await(self, manager, call, what):
+        return await super()._await(SimpleNamespace(call_soon=_run_as_future), call, what)
+
+
+def _run_as_future(call):
+    """Run a coroutine function; its result is in a future of kafka-python."""
+    future = Future()
+    task = asyncio.create_task(call())
+    task.add_done_callback(
+        lambda _: future.failure(task.exception()) if task.exception() else future.success(task.result())
+    )
+    return future
 
 
 def _authenticate(kafka, settings, where):

@@ -132,7 +132,7 @@ GROUP_SETTINGS = {
     "share.renew.acknowledge.enable": Setting(BOOLEAN, "true"),
     "share.session.timeout.ms": Setting(INT, "45000", _between(45000, 60000)),
     "streams.assignment.interval.ms": Setting(INT, "1000", _between(0, 15000)),
-    "streams.assignor.name": Setting(STRING, None),
+    "streams.assignor.name": Setting(STRING, "sticky", _one_of("sticky")),
     "streams.heartbeat.interval.ms": Setting(INT, "5000", _between(5000, 15000)),
     "streams.initial.rebalance.delay.ms": Setting(INT, "3000", _between(0)),
     "streams.num.standby.replicas": Setting(INT, "0", _between(0, 2)),

@@ -109,6 +109,8 @@ def _read_batches(partition, offset, end, room, *, at_least_one):
     for batch in islice(partition.batches, partition.index_of(offset), None):
         if batch.base >= end or offset >= end or (parts and size >= room):
             break
+        if not parts and not partition.topic.kafka.rolls_every_batch:
+            end = min(end, partition.find_segment_end(batch.base))
         if not parts and batch.size > room:
             if not at_least_one:
                 break
