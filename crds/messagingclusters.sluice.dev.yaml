@@ -2419,7 +2419,7 @@ spec:
                             maxLength: 500
                             type: string
                             x-kubernetes-validations:
-                            - rule: self.matches('^https?://[^/@?#\\s]+(/[^@?#\\s]*)?$')
+                            - rule: self.matches('^https?://[^/@?# \\t\\n\\f\\r]+(/[^@?# \\t\\n\\f\\r]*)?$')
                               message: address has to be a URL such as http://prometheus.monitoring:9090, without a password
                                 or a query string
                           tokenSecretRef:
@@ -2542,7 +2542,7 @@ spec:
                       maxLength: 100
                       type: string
                       x-kubernetes-validations:
-                      - rule: self.matches('^\\s*(\\S+\\s+){4}\\S+\\s*$')
+                      - rule: self.matches('^[ \\t\\n\\f\\r]*([^ \\t\\n\\f\\r]+[ \\t\\n\\f\\r]+){4}[^ \\t\\n\\f\\r]+[ \\t\\n\\f\\r]*$')
                         message: 'schedule has to be five fields as in cron: minute, hour, day of month, month, day of week'
                     durationMinutes:
                       description: Minutes for which the window is open.

@@ -13,6 +13,8 @@ from pydantic.config import JsonDict
 GROUP: Final = "sluice.dev"
 VERSION: Final = "v1alpha1"
 API_VERSION: Final = f"{GROUP}/{VERSION}"
+SPACES: Final = r" \t\n\f\r"
+"""White space in patterns, as the API server knows it. Pydantic's own class for it has more characters."""
 FIELD_MANAGER: Final = "sluice"
 """Field manager of everything that the operator applies."""
 CLI_FIELD_MANAGER: Final = "sluice-cli"

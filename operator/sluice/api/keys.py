@@ -144,6 +144,10 @@ class NextLogin(Model):
     revoke: str | None = Field(
         default=None, description=f"Value of `{REVOKE_ANNOTATION}` when Sluice began to create the login."
     )
+    others_ended: bool | None = Field(
+        default=None,
+        description="True if every serving broker has confirmed a revocation, while the User is paused or can't be applied.",
+    )
 
 
 MOST_MEMBERS: Final = 100
@@ -191,6 +195,8 @@ class FormerLogin(Model):
         default=None,
         description=f"On an external cluster: at most {MOST_MEMBERS} group members that haven't been restarted since the login was replaced. On such a cluster, Kafka shows no other sign that a login is in use.",
     )
+    certificate_not_after: Timestamp | None = Field(default=None, description="When the login's certificate expires.")
     ends_at_latest: Timestamp | None = Field(
-        default=None, description="When the login stops being valid even if it is in use, because of `maxOverlap`."
+        default=None,
+        description="When the login stops being valid even if it is in use: after `maxOverlap`, or with its certificate.",
     )

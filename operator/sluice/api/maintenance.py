@@ -6,7 +6,7 @@ from typing import Final
 
 from pydantic import Field
 
-from sluice.api.base import GROUP, Model, worded
+from sluice.api.base import GROUP, SPACES, Model, worded
 
 ROLL_ANNOTATION: Final = f"{GROUP}/roll"
 """A new token in it (``now``, say) lets nodes be restarted at once that wait for a maintenance window."""
@@ -16,7 +16,7 @@ class MaintenanceWindow(Model):
     """A recurring time in which Sluice may restart nodes."""
 
     schedule: str = Field(
-        pattern=r"^\s*(\S+\s+){4}\S+\s*$",
+        pattern=rf"^[{SPACES}]*([^{SPACES}]+[{SPACES}]+){{4}}[^{SPACES}]+[{SPACES}]*$",
         max_length=100,
         json_schema_extra=worded(
             "schedule has to be five fields as in cron: minute, hour, day of month, month, day of week"

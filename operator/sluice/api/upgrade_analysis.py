@@ -6,7 +6,7 @@ from typing import Final
 
 from pydantic import Field
 
-from sluice.api.base import Model, SecretKeyReference, cel, rules, worded
+from sluice.api.base import SPACES, Model, SecretKeyReference, cel, rules, worded
 
 PLACEHOLDERS: Final = ("pod", "node", "others", "namespace", "cluster")
 """Placeholders that a query may use in double braces."""
@@ -67,7 +67,7 @@ class Prometheus(Model):
     """Metrics of your own, asked of a Prometheus or of what answers as one."""
 
     address: str = Field(
-        pattern=r"^https?://[^/@?#\s]+(/[^@?#\s]*)?$",
+        pattern=rf"^https?://[^/@?#{SPACES}]+(/[^@?#{SPACES}]*)?$",
         max_length=500,
         json_schema_extra=worded(
             "address has to be a URL such as http://prometheus.monitoring:9090, without a password or a query string"

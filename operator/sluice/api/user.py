@@ -304,3 +304,11 @@ class UserStatus(Status):
         default=None,
         description=f"Last value of the annotation `{REVOKE_ANNOTATION}` that Sluice has carried out on every broker that is available.",
     )
+    ignored_requests: dict[str, str] | None = Field(
+        default=None,
+        description="Annotations to rotate or revoke that were set while that wasn't possible, as without `spec.keys` in the cluster. Sluice never carries these values out.",
+    )
+    secret_repairs: int | None = Field(
+        default=None,
+        description="Rotations in a row that were needed because somebody else had changed or deleted the Secret. Sluice stops after three.",
+    )

@@ -14,6 +14,7 @@ from sluice.api.base import API_VERSION, PAUSED_ANNOTATION, ConditionType
 from sluice.api.keys import REVOKE_ANNOTATION, ROTATE_ANNOTATION
 from sluice.api.objects import Cluster, User, cluster_key, parse
 from sluice.api.restarts import RestartState
+from sluice.api.user import AuthenticationType
 from sluice.cli.kubernetes import annotate, current_namespace, kubernetes, one
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError
@@ -35,7 +36,7 @@ def run_request(
 
     async def run() -> int:
         async with kubernetes(context) as kube:
-            user: User = await one(kube, "User", where, name)
+            user: User = await one(kube, "User", where, name, to_stop=revoke)
             return await request(kube, user, reason, seconds, revoke=revoke)
 
     where = namespace or current_namespace(context)
@@ -49,14 +50,25 @@ async def request(kube: Kube, user: User, reason: str, seconds: float, *, revoke
         typer.echo(f"{user.name}: nothing was changed: {why}", err=True)
         return 1
     value = " ".join([token(datetime.now(UTC), secrets.token_hex(4)), *reason.split()])
-    await annotate(kube, user, {REVOKE_ANNOTATION if revoke else ROTATE_ANNOTATION: value})
+    annotation = REVOKE_ANNOTATION if revoke else ROTATE_ANNOTATION
+    await annotate(kube, user, {annotation: value})
     end = time.monotonic() + seconds
     while (user.status.revoke if revoke else user.status.rotate) != value:
+        if (user.status.ignored_requests or {}).get(annotation) == value:
+            why = unsupported(user, cluster) if cluster else None
+            typer.echo(f"{user.name}: nothing was changed: {why or _without_keys(user)}", err=True)
+            return 1
+        if revoke and (begun := user.status.next_login) and begun.revoke == value and begun.others_ended:
+            typer.echo(
+                f"{user.name}: every running broker refuses its former credentials. Its Secret gets new ones when the"
+                f" User is applied again. {_condition(user)}"
+            )
+            return 0
         if time.monotonic() >= end:
             typer.echo(unconfirmed(user, seconds, revoke=revoke), err=True)
             return 1
         await asyncio.sleep(_PAUSE)
-        user = await one(kube, "User", user.namespace, user.name)
+        user = await one(kube, "User", user.namespace, user.name, to_stop=revoke)
     typer.echo(outcome(user, cluster, revoke=revoke))
     return 0
 
@@ -73,7 +85,7 @@ async def _cluster(kube: Kube, user: User) -> Cluster | None:
 
 def refusal(user: User, cluster: Cluster | None, *, revoke: bool) -> str | None:
     """The reason that the operator would refuse the request, or None if none is known."""
-    if user.paused:
+    if user.paused and not revoke:
         return f"the User is paused: remove its annotation {PAUSED_ANNOTATION} first"
     if cluster is None:
         return None
@@ -88,10 +100,20 @@ def refusal(user: User, cluster: Cluster | None, *, revoke: bool) -> str | None:
 
 def unconfirmed(user: User, seconds: float, *, revoke: bool) -> str:
     """The message for a request that the status hasn't confirmed."""
-    ready = [one.message for one in user.status.conditions if one.type == ConditionType.READY.value and one.message]
     risk = ", so its credentials may still work" if revoke else ""
-    why = f"The User says: {ready[0]}" if ready else "Check that the operator runs"
+    why = _condition(user)
     return f"{user.name}: not confirmed within {seconds:g} s{risk}. The request stays, and Sluice keeps trying. {why}"
+
+
+def _condition(user: User) -> str:
+    ready = [one.message for one in user.status.conditions if one.type == ConditionType.READY.value and one.message]
+    return f"The User says: {ready[0]}" if ready else "Check that the operator runs"
+
+
+def _without_keys(user: User) -> str:
+    if user.spec.authentication is AuthenticationType.EXTERNAL:
+        return "Sluice doesn't have the credentials of a User with authentication: External"
+    return f"MessagingCluster {user.spec.cluster_ref.name} has no spec.keys: ask its owner to set keys: {{}}"
 
 
 def outcome(user: User, cluster: Cluster | None, *, revoke: bool) -> str:

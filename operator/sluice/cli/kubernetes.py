@@ -77,8 +77,8 @@ async def list_visible(kube: Kube, kinds: Collection[str], namespace: str, missi
         return [body for kind in kinds for body in await kube.list(API_VERSION, kind, namespace)]
 
 
-async def one(kube: Kube, kind: str, namespace: str, name: str) -> Resource[Any, Any]:
-    """One object of this API.
+async def one(kube: Kube, kind: str, namespace: str, name: str, *, to_stop: bool = False) -> Resource[Any, Any]:
+    """One object of this API. ``to_stop``: as much of it as can be read.
 
     Raises:
         typer.Exit: there is none of this name, or it can't be read.
@@ -89,7 +89,7 @@ async def one(kube: Kube, kind: str, namespace: str, name: str) -> Resource[Any,
         typer.echo(f"{kind} {namespace}/{name} doesn't exist: {remedy}", err=True)
         raise typer.Exit(1)
     try:
-        parsed = parse(body, to_act=False)
+        parsed = parse(body, to_act=False, to_stop=to_stop)
     except InvalidSpecError as error:
         typer.echo(f"{kind} {namespace}/{name} can't be read by this version: {error}", err=True)
         raise typer.Exit(1) from error

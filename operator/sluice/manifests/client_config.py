@@ -172,6 +172,13 @@ def belongs_to(secret: Mapping[str, Any], namespace: str, user: str) -> bool:
     return bool(annotations.get(USER_ANNOTATION, "").removesuffix(_WITH_LOGIN) == f"{namespace}/{user}")
 
 
+def user_of(secret: Mapping[str, Any]) -> tuple[str, str] | None:
+    """Namespace and name of the User whose Secret this is; None if it is no User's."""
+    metadata = secret["metadata"]
+    name = (metadata.get("annotations") or {}).get(USER_ANNOTATION, "").removesuffix(_WITH_LOGIN).partition("/")[2]
+    return (metadata["namespace"], name) if name and belongs_to(secret, metadata["namespace"], name) else None
+
+
 def _label(key: str, value: str) -> dict[str, str]:
     return {key: value} if len(value) <= LONGEST_LABEL else {}
 

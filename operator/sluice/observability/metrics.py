@@ -72,7 +72,7 @@ class Metrics:
         )
         self.certificate_renewal = Gauge(
             "sluice_certificate_renewal_timestamp_seconds",
-            "When Sluice renews the certificates in a Secret of a cluster with `spec.keys`.",
+            "When Sluice renews the certificates in a Secret of a cluster with `spec.keys`, or of one of its Users.",
             ["kind", "namespace", "name", "secret"],
             registry=registry,
         )
@@ -260,6 +260,10 @@ class Metrics:
             owned[gauge] = set(values)
         else:
             owned.pop(gauge, None)
+
+    def has(self, owner: Key, gauge: Gauge) -> bool:
+        """Whether ``owner`` has a series of ``gauge``."""
+        return gauge in self._owned.get(owner, {})
 
     def set_bulk(
         self, owner: Key, gauge: BulkGauge, common: Values, rest: Sequence[Values], numbers: Sequence[float | None]

@@ -30,6 +30,7 @@ from sluice.plan.ownership import allows_namespace
 from sluice.plan.replay.planning import range, redrive, selection
 from sluice.plan.schema import schema
 from sluice.plan.tenant.admission import own_namespace_refused, refused_names
+from sluice.plan.tenant.limits import external_refused
 from sluice.plan.text import count
 from sluice.plan.topic import classes
 from sluice.plan.user.changes import name_refused, refused_from_elsewhere
@@ -93,6 +94,8 @@ def judge(body: Mapping[str, Any], old_body: Mapping[str, Any] | None, view: Clu
         refusals += [problem for problem in checks if problem is not None]
     elif isinstance(spec, UserSpec):
         refusals += _user_refused(body, spec, view.cluster)
+        if old_body is None and view.cluster is not None:
+            refusals += filter(None, [external_refused(view.cluster, body["metadata"]["namespace"], spec)])
     return refusals
 
 

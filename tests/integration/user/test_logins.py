@@ -294,9 +294,8 @@ async def test_a_revoked_certificate_stays_refused_when_its_user_is_deleted_and_
     async def deleted() -> bool:
         brokers = (await here.admin.describe_cluster()).brokers
         answers = [await here.admin.describe_acls(node=broker.id) for broker in brokers]
-        return {acl.name for acls in answers for acl in acls if acl.principal.endswith(":restored")} == {
-            "restored~revoked"
-        }
+        left = {acl.name for acls in answers for acl in acls if acl.principal in ("User:restored", "Login:restored")}
+        return left == {"restored~revoked"}
 
     await eventually(deleted)
     backup["metadata"] = {name: backup["metadata"][name] for name in ("name", "namespace", "labels", "annotations")}

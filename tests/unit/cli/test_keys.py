@@ -4,12 +4,15 @@ from __future__ import annotations
 
 from datetime import UTC, datetime, timedelta
 from typing import Any
+from unittest.mock import AsyncMock
 
 import pytest
 
 from sluice.api.objects import parse
+from sluice.cli import keys_request
 from sluice.cli.keys_request import outcome, request
 from sluice.plan.times import stamp
+from tests.unit.engine.audit_fakes import use_audit_log
 from tests.unit.engine.user.login_fakes import LoginsWorld
 
 
@@ -47,3 +50,27 @@ async def test_a_revocation_that_no_operator_confirms_is_a_failure(capsys: pytes
     world.define()
     assert await revoke(world) == 1
     assert "so its credentials may still work" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("keys", "code", "told"), [(True, 0, "refuses its former credentials"), (False, 1, "no spec.keys")]
+)
+async def test_a_team_that_may_not_read_the_cluster_learns_whether_its_paused_user_was_revoked(
+    keys: bool, code: int, told: str, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    use_audit_log(monkeypatch, lambda kafka: kafka.audit_log)
+    world = LoginsWorld()
+    if keys:
+        world.run_by_sluice(keys={})
+    await world.apply()
+    world.ask("paused", "true")
+
+    async def annotate(_: object, __: object, annotations: dict[str, str]) -> None:
+        world.ask("revoke", annotations["sluice.dev/revoke"])
+        await world.look()
+
+    monkeypatch.setattr(keys_request, "annotate", annotate)
+    monkeypatch.setattr(keys_request, "_cluster", AsyncMock(return_value=None))
+    kube: Any = world.kube
+    assert await request(kube, parse(world.kube.objects[world.key]), "", 60, revoke=True) == code
+    assert told in "".join(capsys.readouterr())

@@ -337,7 +337,7 @@ spec:
                       maxLength: 100
                       type: string
                       x-kubernetes-validations:
-                      - rule: self.matches('^\\s*(\\S+\\s+){4}\\S+\\s*$')
+                      - rule: self.matches('^[ \\t\\n\\f\\r]*([^ \\t\\n\\f\\r]+[ \\t\\n\\f\\r]+){4}[^ \\t\\n\\f\\r]+[ \\t\\n\\f\\r]*$')
                         message: 'schedule has to be five fields as in cron: minute, hour, day of month, month, day of week'
                     durationMinutes:
                       description: Minutes for which the window is open.
@@ -507,6 +507,10 @@ spec:
                   revoke:
                     type: string
                     description: Value of `sluice.dev/revoke` when Sluice began to create the login.
+                  othersEnded:
+                    type: boolean
+                    description: True if every serving broker has confirmed a revocation, while the User is paused or can't
+                      be applied.
                 required:
                 - name
                 - cause
@@ -577,10 +581,15 @@ spec:
                       type: array
                       description: 'On an external cluster: at most 100 group members that haven''t been restarted since the
                         login was replaced. On such a cluster, Kafka shows no other sign that a login is in use.'
+                    certificateNotAfter:
+                      format: date-time
+                      type: string
+                      description: When the login's certificate expires.
                     endsAtLatest:
                       format: date-time
                       type: string
-                      description: When the login stops being valid even if it is in use, because of `maxOverlap`.
+                      description: 'When the login stops being valid even if it is in use: after `maxOverlap`, or with its
+                        certificate.'
                   required:
                   - name
                   - replacedAt
@@ -685,6 +694,17 @@ spec:
                 type: string
                 description: Last value of the annotation `sluice.dev/revoke` that Sluice has carried out on every broker
                   that is available.
+              ignoredRequests:
+                additionalProperties:
+                  type: string
+                type: object
+                description: Annotations to rotate or revoke that were set while that wasn't possible, as without `spec.keys`
+                  in the cluster. Sluice never carries these values out.
+              secretRepairs:
+                type: integer
+                description: Rotations in a row that were needed because somebody else had changed or deleted the Secret.
+                  Sluice stops after three.
+                format: int64
             type: object
         x-kubernetes-validations:
         - rule: has(self.spec.userName) || !self.metadata.name.startsWith('sluice-')

@@ -14,6 +14,7 @@ from typing import Final
 from sluice.api.objects import Cluster
 from sluice.api.topic import DeletionPolicy
 from sluice.engine.cluster.objects import ClusterObjects
+from sluice.engine.cluster.stored_expiry import measure_stored
 from sluice.engine.cluster.upgrade.restarts import pod_health
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.finalizers import fresh, hold, remove_finalizer
@@ -62,6 +63,7 @@ class ClusterData:
             objects = ClusterObjects(self._context.kube, cluster)
             if cluster.uid not in self._seen:
                 await objects.load()
+                measure_stored(self._context, objects)
             await self.guard(cluster, objects)
             self._seen.add(cluster.uid)
             cluster, stopped = await self._with_pods(cluster), await self._stopped(cluster)

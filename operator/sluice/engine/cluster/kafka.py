@@ -25,6 +25,7 @@ from sluice.engine.replay.credentials.orphans import Leftovers
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.errors import ClusterNotReadyError
 from sluice.engine.runtime.reconciler import Context
+from sluice.engine.user.orphans import Orphans
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.plan.cluster import identity
 from sluice.plan.cluster.restart_gate import Health
@@ -45,12 +46,14 @@ class RunningKafka:
         self._probing = probing
         self._disks = Disks(context)
         self._leftovers = Leftovers(context)
+        self._orphans = Orphans(context)
         self._silent_since: dict[Key, datetime] = {}
 
     def forget(self, key: Key) -> None:
         """The cluster is gone."""
         self._disks.forget(key)
         self._leftovers.forget(key)
+        self._orphans.forget(key)
         self._silent_since.pop(key, None)
 
     async def look_after(self, cluster: Cluster, objects: ClusterObjects, seen: Observation) -> KafkaView:
@@ -85,6 +88,7 @@ class RunningKafka:
             former = [one.name for one in seen.desired.leftover]
             view = await finalise(self._context, cluster, objects, admin, view, former, at_rest=seen.view.at_rest)
             await self._leftovers.take(cluster, admin)
+            view = replace(view, notes=await self._orphans.take(cluster, admin))
             self._silent_since.pop(cluster.key, None)
         except (KafkaUnreachableError, ClusterNotReadyError) as error:
             silence = self._context.clock() - self._silent_since.setdefault(cluster.key, began)

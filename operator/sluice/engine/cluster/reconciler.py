@@ -25,6 +25,7 @@ from sluice.engine.cluster.replicas.reassignment import Reassignments
 from sluice.engine.cluster.slowed_users import LOOK_SECONDS, SlowedUsers
 from sluice.engine.cluster.status import status_of
 from sluice.engine.cluster.step_values import Decided, Observation
+from sluice.engine.cluster.stored_expiry import measure_stored
 from sluice.engine.cluster.token_keys import TokenKeys
 from sluice.engine.cluster.unapplied_spec import protect
 from sluice.engine.cluster.upgrade.decision import decide
@@ -144,6 +145,7 @@ class ClusterReconciler:
         """
         objects = ClusterObjects(self._context.kube, cluster)
         await objects.load()
+        measure_stored(self._context, objects)
         cluster = objects.cluster = as_running(cluster, objects)
         await self._data.guard(cluster, objects)
 
@@ -170,7 +172,7 @@ class ClusterReconciler:
         replicas = await self._reassignments.advance(cluster, objects, seen, kafka, decided)
         astray = await self._leaderships.advance(cluster, readiness(objects, seen.desired.nodes), decided, kafka)
 
-        notes = [*longer_than_class(self._context, cluster), *token_keys.notes]
+        notes = [*longer_than_class(self._context, cluster), *kafka.notes, *token_keys.notes]
         report = Report(seen, kafka, decided, replicas, undone, guarded=guarded, astray=astray, notes=notes)
         await self._write(cluster, report)
         return Outcome(requeue_after=min(report.again(), seen.keys.again))

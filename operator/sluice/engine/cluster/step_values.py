@@ -193,6 +193,7 @@ class KafkaView:
         features: feature levels that can be raised; None: as before.
         finalized: the token with which a user asked for that, once it is used up.
         problems: parts of the spec that aren't done.
+        notes: sentences for the condition, on principals without a User.
         unreachable: why Kafka doesn't answer; empty if it does, or wasn't asked.
         hiccup: it has been so for a moment only, in a cluster that was ready: the status doesn't say it yet.
         may_answer: it hasn't been so for long enough to restart a node without asking Kafka.
@@ -210,6 +211,7 @@ class KafkaView:
     features: Sequence[FeatureChange] | None = None
     finalized: str | None = None
     problems: Sequence[Problem] = ()
+    notes: Sequence[str] = ()
     unreachable: str = ""
     hiccup: bool = False
     may_answer: bool = False

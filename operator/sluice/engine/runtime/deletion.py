@@ -106,6 +106,8 @@ def _tell_left(context: Context, cluster: Key, resource: ResourceT, *, read_only
             f" still runs, or comes back with its volumes, it still has everything that belonged to {resource.name}. To"
             f" remove that, apply both objects again, and delete the {resource.key.kind} first"
         )
+        if resource.key.kind == "User":
+            message += ". Its Secret stays too. A cluster that Sluice runs removes both when it is back"
     logger.warning("%s: %s", resource.key, message)
     context.events.publish(resource, "Warning", _KEPT[resource.key.kind], message)
 

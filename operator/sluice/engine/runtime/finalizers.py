@@ -51,7 +51,7 @@ async def fresh(context: Context, resource: AnyResource) -> AnyResource:
         context.index.remove(key, resource.uid)
         raise ChangedError(str(key))
     context.index.put(body)
-    current = parse(body)
+    current = parse(body, to_stop=True)  # with the same generation, it is the spec that the caller has read
     if current.generation != resource.generation or current.deleting != resource.deleting:
         raise ChangedError(str(key))
     return current

@@ -38,8 +38,8 @@ _PAUSED_BY_THEMSELVES: Final = frozenset({"MessagingCluster", "ReplayJob", "User
 """Kinds whose reconcilers see paused objects, too: workers of replays run on unless they are stopped, a cluster's
 finalizer follows its ``deletionPolicy``, a User in a namespace that is no longer allowed loses its rights, and steps of
 a ConsumerGroup clean up."""
-_STOPPED_THOUGH_UNREAD: Final = "ReplayJob"
-"""Kind whose reconciler sees objects with specs that can't be read, too: their workers may run, and be to stop."""
+_STOPPED_THOUGH_UNREAD: Final = frozenset({"ReplayJob", "User"})
+"""Kinds whose reconcilers see objects with specs that can't be read, too: workers and rights may have to end."""
 _WAITS_AFTER: Final = 0.2
 """Seconds after which a reconciliation counts as waiting for somebody else, and its slot is given to others: clusters
 that don't answer hold up nobody."""
@@ -233,7 +233,7 @@ class Workers:
                 return True
             await status.write_paused(self.context, resource)
         except InvalidSpecError as error:
-            if key.kind == _STOPPED_THOUGH_UNREAD:
+            if key.kind in _STOPPED_THOUGH_UNREAD:
                 return True
             results[key] = UserError(Reason.INVALID_SPEC, f"the spec can't be read: {error}")
         except Exception as error:  # noqa: BLE001 - classified by _settle

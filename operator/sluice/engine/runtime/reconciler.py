@@ -37,8 +37,8 @@ class Reconciler(Protocol):
 
     It sees keys, reads the objects from the index, and is called again whenever something may have changed: it
     must not care why it is called. Deleted objects are called for too (the index has no object for the key then).
-    Objects whose spec can't be read aren't passed on to it, and paused ones only if they are
-    ReplayJobs, MessagingClusters, Users or ConsumerGroups.
+    Objects whose spec can't be read are passed on only if they are ReplayJobs or Users, and paused ones only if they
+    are ReplayJobs, MessagingClusters, Users or ConsumerGroups.
     """
 
     @property

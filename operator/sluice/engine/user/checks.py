@@ -14,6 +14,7 @@ from sluice.engine.user.tenant_rights import check_name
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.own_names import own_names
 from sluice.plan.cluster.listeners import listener_problem
+from sluice.plan.tenant.limits import external_refused
 from sluice.plan.user.changes import (
     SCRAM,
     name_refused,
@@ -35,6 +36,9 @@ def check_spec(user: User, cluster: Cluster, owner: Key) -> None:
     if (why := name_refused(user.spec, name)) is not None:
         raise UserError(Reason.INVALID_SPEC, why)
     if user.namespace != cluster.namespace and (why := refused_from_elsewhere(user.spec)) is not None:
+        raise UserError(Reason.INVALID_SPEC, why)
+    is_new = user.status.user_name is None and user.status.origin is None
+    if is_new and (why := external_refused(cluster, user.namespace, user.spec)) is not None:
         raise UserError(Reason.INVALID_SPEC, why)
     check_name(cluster, user)
     check_owner(user.key, name, owner)

@@ -7,7 +7,7 @@ import logging
 import secrets
 import string
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from dataclasses import dataclass, replace
 from datetime import datetime
@@ -22,6 +22,7 @@ from sluice.engine.runtime.kafka_clients import trusted_in
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.settings import with_port
 from sluice.kube.compare import differs
+from sluice.kube.errors import NotFoundError
 from sluice.kube.pki import AuthorityError, KeyPair, inspect, issue, start_of
 from sluice.manifests import labels, names
 from sluice.manifests.client_config import ClientAccess, belongs_to, secret_data, user_secret
@@ -39,8 +40,11 @@ APPLIED_ANNOTATION: Final = f"{GROUP}/scram-applied"
 """On a User's Secret: digest of the password that Kafka was told, so that a changed or half-made one is seen."""
 LOGIN_ANNOTATION: Final = f"{GROUP}/login"
 """On a User's Secret, where the cluster understands logins: `sluice.plan.user.rotation.Issued` as JSON."""
+DELETED_USER: Final = f"{GROUP}/deleted-user"
+"""Label of a Secret whose User was deleted while its cluster was gone, and annotation with the principal's name."""
 NO_CLUSTER: Final = "none"
 """On a User's Secret, in the place of Kafka's cluster id: Sluice has deleted the principal."""
+CREDENTIAL_KEYS: Final = frozenset({"password", "user.crt", "user.key"})
 PASSWORD_LENGTH: Final = 32
 _READ: Final[ContextVar[dict[tuple[str, str], dict[str, str]] | None]] = ContextVar("cluster_secrets", default=None)
 """Values of clusters' Secrets, by namespace and name, while they are read once."""
@@ -94,6 +98,12 @@ class Held:
         """Name of the cluster's listener whose addresses the Secret has."""
         listener: str | None = _annotations(self.body).get(labels.LISTENER)
         return listener or listener_at(cluster, self.data.get("bootstrap.servers"))
+
+    @property
+    def password_is_applied(self) -> bool:
+        """Whether its password is one that Sluice has set in Kafka, and not one that somebody has written since."""
+        access = ClientAccess(self.data.get("username", ""), "", password=self.data.get("password"))
+        return self.applied in (digest_of(access), digest_of(access, self.origin.cluster_id or ""))
 
     def kafka_has_password(self, access: ClientAccess, cluster_id: str) -> bool:
         """Whether Sluice has set this password in the Kafka with this id."""
@@ -168,12 +178,27 @@ async def store(
     )
     if secret.body is None or differs(desired, secret.body, FIELD_MANAGER):  # it has just been read
         await context.kube.ensure(desired)
+    if secret.annotation(DELETED_USER):
+        await mark_deleted(context, user, secret, deleted=False)
+    # An apply leaves keys that somebody else owns too, as kubectl does after it has restored the Secret.
+    if access.token_file and (stale := secret.data.keys() & CREDENTIAL_KEYS):
+        await context.kube.patch("v1", "Secret", user.namespace, secret.name, {"data": dict.fromkeys(sorted(stale))})
 
 
 async def disown(context: Context, user: User, secret: Held) -> None:
     """Write down that no Kafka has the principal of these credentials any more."""
     if secret.body is not None:
-        patch = {"metadata": {"annotations": {labels.CLUSTER_ID_ANNOTATION: NO_CLUSTER, APPLIED_ANNOTATION: None}}}
+        access = ClientAccess(secret.data.get("username", ""), "", password=secret.data.get("password"))
+        applied = digest_of(access, NO_CLUSTER) if secret.password_is_applied else None
+        patch = {"metadata": {"annotations": {labels.CLUSTER_ID_ANNOTATION: NO_CLUSTER, APPLIED_ANNOTATION: applied}}}
+        await context.kube.patch("v1", "Secret", user.namespace, secret.name, patch)
+
+
+async def mark_deleted(context: Context, user: User, secret: Held, *, deleted: bool) -> None:
+    """Write down that the User is deleted while Kafka still has its principal, or that it is back."""
+    label, name = ("true", user_name(user)) if deleted else (None, None)
+    patch = {"metadata": {"labels": {DELETED_USER: label}, "annotations": {DELETED_USER: name}}}
+    with suppress(NotFoundError):  # it goes with its namespace or cluster
         await context.kube.patch("v1", "Secret", user.namespace, secret.name, patch)
 
 

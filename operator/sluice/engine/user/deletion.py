@@ -12,9 +12,10 @@ from sluice.engine.runtime import deletion
 from sluice.engine.runtime.bulk import each
 from sluice.engine.runtime.deletion import Errors
 from sluice.engine.runtime.errors import WaitingError
+from sluice.engine.runtime.finalizers import Duty, duty_of
 from sluice.engine.runtime.kafka_id import kafka_id
 from sluice.engine.runtime.reconciler import Context
-from sluice.engine.user.credentials import Held, own, remove, secret_name
+from sluice.engine.user.credentials import Held, mark_deleted, own, remove, secret_name
 from sluice.engine.user.last_release import release_leaving
 from sluice.engine.user.origin import created_by_sluice
 from sluice.engine.user.rights import observe, restore_quota, take
@@ -36,8 +37,15 @@ async def leave(context: Context, users: Sequence[User]) -> Errors:
         return {}
     cluster = cluster_key(users[0].spec.cluster_ref, users[0].namespace)
 
+    async def leave_behind(user: User) -> None:
+        await release_leaving(context, user)
+        if await duty_of(context, cluster, user.namespace) is Duty.TELL:  # for `sluice.engine.user.orphans`
+            for secret in await secrets_of(context, user):
+                if secret.body is not None:
+                    await mark_deleted(context, user, secret, deleted=True)
+
     async def release(going: Sequence[User]) -> Errors:
-        answers = zip(going, await each(going, lambda user: release_leaving(context, user)), strict=True)
+        answers = zip(going, await each(going, leave_behind), strict=True)
         return {user.key: error for user, error in answers if error is not None}
 
     return await deletion.leave(

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from datetime import datetime
 from typing import Final
 
-from sluice.api.keys import Cause
+from sluice.api.keys import Cause, NextLogin
 from sluice.api.objects import Cluster, User
 from sluice.engine.runtime.reconciler import Context
 from sluice.journal.audit_entries import AuditEntry, Fact
@@ -16,7 +16,7 @@ from sluice.kafka.errors import KafkaError
 from sluice.plan.times import stamp
 from sluice.plan.user.changes import principal, user_name
 from sluice.plan.user.former_logins import Verdict
-from sluice.plan.user.rotation import Act
+from sluice.plan.user.rotation import Act, requested
 
 _SECONDS: Final = 3.0
 """A revocation isn't reported later than this because of the audit log."""
@@ -27,26 +27,45 @@ async def audit(
 ) -> str | None:
     """Record acts, and logins that are about to end. Returns why that isn't possible now; None if it is done."""
     records = [_of_act(user, act) for act in acts] + [_of_end(user, one, context.clock()) for one in ending]
+    urgent = [act.cause is Cause.REVOCATION for act in acts] + [bool(one.login.in_use) for one in ending]
+    return await _write(context, cluster, admin, user, records, urgent)
+
+
+async def audit_revocation(
+    context: Context, cluster: Cluster, admin: KafkaAdmin, user: User, successor: NextLogin
+) -> str | None:
+    """As `audit`, for the revocation of a User that doesn't get its next login now. That adds no second entry later."""
+    asked = requested(user, Cause.REVOCATION, successor.revoke or "")
+    act = Act(cause=asked.cause, login=successor.name, at=context.clock(), why=asked.why, by=asked.by)
+    record = _of_act(user, act, issued=False)
+    return await _write(context, cluster, admin, user, [record], [True]) if context.audit.lacks(user, record) else None
+
+
+async def _write(
+    context: Context,
+    cluster: Cluster,
+    admin: KafkaAdmin,
+    user: User,
+    records: Sequence[AuditEntry],
+    urgent: Sequence[bool],
+) -> str | None:
     try:
         async with asyncio.timeout(_SECONDS):
             await context.audit.write(user, cluster, admin, records)
     except (KafkaError, TimeoutError) as error:
         return str(error) or f"no answer within {_SECONDS:g} s"
-    urgent = [act.cause is Cause.REVOCATION for act in acts] + [bool(one.login.in_use) for one in ending]
     for record, warning in zip(records, urgent, strict=True):
         context.events.publish(user, "Warning" if warning else "Normal", record.fact.value, record.detail["message"])
     return None
 
 
-def _of_act(user: User, act: Act) -> AuditEntry:
+def _of_act(user: User, act: Act, *, issued: bool = True) -> AuditEntry:
     whose, requested_by = principal(user_name(user)), f" at the request of {act.by}" if act.by else ""
     if act.cause is Cause.REVOCATION and user.spec.authentication.by_token:
         fact, what = Fact.LOGINS_REVOKED, f"all tokens and logins of {whose} were revoked{requested_by}"
     elif act.cause is Cause.REVOCATION:
-        fact, what = (
-            Fact.LOGINS_REVOKED,
-            f"all logins of {whose} were revoked{requested_by}, and it got the login {act.login}",
-        )
+        successor = f", and it got the login {act.login}" if issued else ""
+        fact, what = Fact.LOGINS_REVOKED, f"all logins of {whose} were revoked{requested_by}{successor}"
     else:
         fact, what = Fact.LOGIN_ROTATED, f"{whose} got the login {act.login}{requested_by}"
     return _record(user, fact, act.at, act.login, f"{what}: {act.why}", act.by)

@@ -7,19 +7,19 @@ password, a confirmation by every broker, the Secret. Until the Secret has it, t
 from __future__ import annotations
 
 import secrets
-from collections.abc import Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from typing import Any, Final
 
 from pydantic import ValidationError
 
-from sluice.api.keys import REVOKE_ANNOTATION, ROTATE_ANNOTATION, Cause, Login, NextLogin
+from sluice.api.keys import REVOKE_ANNOTATION, ROTATE_ANNOTATION, Cause, Login
 from sluice.api.objects import Cluster, User
 from sluice.api.reasons import Reason
 from sluice.api.user import AuthenticationType, UserOrigin
 from sluice.engine.runtime.conditions import write_fields
-from sluice.engine.runtime.errors import WaitingError
+from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.finalizers import fresh, hold
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.user.credentials import (
@@ -32,7 +32,7 @@ from sluice.engine.user.credentials import (
 )
 from sluice.engine.user.login_audit import audit
 from sluice.engine.user.login_brokers import LoginBrokers
-from sluice.engine.user.rights import end_logins
+from sluice.engine.user.rights import end_logins, record_revocation
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.manifests.client_config import ClientAccess
 from sluice.plan.certificates import why_renew
@@ -40,7 +40,9 @@ from sluice.plan.text import named
 from sluice.plan.times import in_words
 from sluice.plan.user import former_logins, rotation
 from sluice.plan.user.changes import SCRAM, ObservedUser, set_by_sluice, user_name
-from sluice.plan.user.login_names import ID_BYTES, is_login_of, login_acl, login_name, revocation_acl
+from sluice.plan.user.former_logins import expiry_of, record_of
+from sluice.plan.user.login_names import ID_BYTES, is_login_of, login_acl, login_name
+from sluice.plan.user.requests import request_of
 from sluice.plan.user.rotation import Found, Issued, Replacement
 
 _AGAIN: Final = timedelta(seconds=5)
@@ -56,12 +58,14 @@ class Present:
         access: what the Secret has.
         times: when its certificate is renewed, and ends.
         former: the other logins that are valid.
+        repairs: rotations in a row for a Secret that somebody else had changed.
     """
 
     issued: Issued
     access: ClientAccess
     times: tuple[datetime, datetime] | None
     former: Sequence[str]
+    repairs: int
 
 
 @dataclass(frozen=True)
@@ -91,10 +95,14 @@ class UserLogins:
 
         Raises:
             WaitingError: a broker hasn't confirmed the new login, so the Secret doesn't have it yet.
+            UserError: somebody else writes the Secret.
         """
         user, name = self.user, user_name(self.user)
         adopting = bool(self.observed.traces) and not ours
-        login_state = Found(await self.issued(), self.observed.logins.keys(), ours, adopting, self.observed.revoked)
+        last = max(self.observed.revocations, default=None)
+        login_state = Found(
+            await self.issued(), self.observed.logins.keys(), ours, adopting, self.observed.revoked, last
+        )
         replacement = rotation.forced(user, login_state)
         if replacement is None and login_state.issued is not None:
             replacement = await self._due(login_state.issued)
@@ -102,11 +110,10 @@ class UserLogins:
                 return await self._keep(login_state, login_state.issued, origin)
         assert replacement is not None  # noqa: S101 - a User without a login is given one
         login = rotation.begun_as(user, login_state, replacement) or login_name(name, secrets.token_bytes(ID_BYTES))
-        begun = NextLogin(name=login, cause=replacement.cause, revoke=user.annotations.get(REVOKE_ANNOTATION))
-        await self._claim(origin, begun)
+        repairs = await self._begin(origin, replacement, login, login_state.listed)
         former = await self._list(login_state, replacement, login)
-        if replacement.cause is Cause.REVOCATION and not login_state.revoked:
-            await self.admin.create_acls([revocation_acl(name)])
+        if replacement.cause is Cause.REVOCATION:
+            await record_revocation(self.admin, name, self.observed, login, self._now)
         if replacement.ends_others:
             await end_logins(self.admin, name, {**self.observed.logins, name: self.observed.scram}, but=login)
             former = []
@@ -115,15 +122,17 @@ class UserLogins:
             await self.admin.upsert_scram(login, access.password, SCRAM)
         await self._confirm(login, replacement, password=bool(access.password))
         issued = rotation.issued_now(user, login_state.issued, replacement, login, self._now)
-        return await self._store(Present(issued, access, times, former))
+        return await self._store(Present(issued, access, times, former, repairs))
 
     async def follow(self, present: Present) -> Told:
         """Write the audit log, and end former logins whose time is over."""
         user, issued, now = self.user, present.issued, self.context.clock()
         name, policy = user_name(user), rotation.policy_of(user, self.cluster)
         reports = await self.brokers.reports(name) if present.former else {}
-        before = {login.name: login for login in user.status.former_logins}
-        verdicts = [former_logins.judge(one, before.get(one), reports, policy, now) for one in present.former]
+        verdicts = [
+            former_logins.judge(one, record_of(user, one), reports, policy, now, expiry_of(user, one))
+            for one in present.former
+        ]
         ending = [verdict for verdict in verdicts if verdict.ends]
         refused = None
         if issued.unaudited or ending:
@@ -139,8 +148,9 @@ class UserLogins:
         fields = {
             "login": Login(name=issued.login, since=issued.since, rotate_at=rotate_at),
             "former_logins": [verdict.login for verdict in verdicts],
-            "rotate": user.annotations.get(ROTATE_ANNOTATION) or issued.rotate,
-            "revoke": user.annotations.get(REVOKE_ANNOTATION) or issued.revoke,
+            "rotate": request_of(user, ROTATE_ANNOTATION) or issued.rotate,
+            "revoke": request_of(user, REVOKE_ANNOTATION) or issued.revoke,
+            "secret_repairs": present.repairs or None,
         }
         notes = [verdict.note for verdict in verdicts]
         times = [rotate_at, *(verdict.look_at for verdict in verdicts)]
@@ -172,24 +182,33 @@ class UserLogins:
 
     async def _due(self, issued: Issued) -> Replacement | None:
         """The rotation that the credentials themselves call for."""
-        now, why = self.context.clock(), None
-        if self.user.spec.authentication is AuthenticationType.TLS:
+        user, now = self.user, self.context.clock()
+        if user.spec.authentication is AuthenticationType.TLS:
             certificate = await certificate_of(self.context, self.cluster, self.secret)
             if flaw := why_renew(certificate, issued.login, (), now):
                 why = f"a new certificate was needed, as {flaw}"
-        elif self.user.spec.authentication.by_token:
-            why = "it logs in with tokens now" if self.secret.data.keys() & {"password", "user.crt"} else None
+                own = certificate is not None and certificate.common_name == issued.login
+                return Replacement(Cause.ROTATION, why) if own else rotation.repair(user, why)
+        elif user.spec.authentication.by_token:
+            if self.secret.data.keys() & {"password", "user.crt"}:
+                return rotation.repair(user, "it logs in with tokens now")
         elif not self.secret.data.get("password"):
-            why = "the Secret had no password"
-        due = rotation.rotate_at(self.user, self.cluster, issued.since, now)
-        if why is None and due is not None and now >= due:
-            why = f"its credentials were {in_words(now - issued.since)} old"
-        return None if why is None else Replacement(Cause.ROTATION, why)
+            return rotation.repair(user, "the Secret had no password")
+        due = rotation.rotate_at(user, self.cluster, issued.since, now)
+        if due is not None and now >= due:
+            return Replacement(Cause.ROTATION, f"its credentials were {in_words(now - issued.since)} old")
+        return None
+
+    def _check_password(self, access: ClientAccess, *, revoked: bool) -> None:
+        """Refuse a password that somebody else has written after a revocation: it may be the leaked one."""
+        if revoked and access.password and not self.secret.password_is_applied:
+            raise UserError(Reason.CONFLICT, rotation.foreign_password(self.user, self.secret.name))
 
     async def _keep(self, found: Found, issued: Issued, origin: UserOrigin | None) -> Present:
         """Keep the login in the Secret; Kafka gets whatever it lacks of it."""
         login, name = issued.login, user_name(self.user)
         access, times = await access_of(self.context, self.cluster, self.user, self.secret, login)
+        self._check_password(access, revoked=found.revoked)
         passwords = self.observed.scram if login == name else self.observed.logins.get(login, {})
         known = set_by_sluice(login, passwords) and self.secret.kafka_has_password(access, self.cluster_id)
         unknown = bool(access.password) and not known
@@ -197,25 +216,44 @@ class UserLogins:
         # A password for the principal's own name, though that login has ended.
         stray = self.observed.scram if login != name and name not in found.listed else {}
         if unknown or unwanted or stray or rotation.to_list(self.user, found, None, login):
-            await self._claim(origin, None)
+            await self._claim(origin, issued)
         former = await self._list(found, None, login)
         if unknown:
             await self.admin.upsert_scram(login, access.password or "", SCRAM)
         await self.admin.delete_scram(login, sorted(unwanted))
         await self.admin.delete_scram(name, sorted(stray))
-        return await self._store(Present(issued, access, times, former))
+        return await self._store(Present(issued, access, times, former, rotation.count_repairs(self.user, former)))
 
-    async def _claim(self, origin: UserOrigin | None, begun: NextLogin | None) -> None:
+    async def _begin(
+        self, origin: UserOrigin | None, replacement: Replacement, login: str, valid: Collection[str]
+    ) -> int:
+        """Write down the next login. Returns the number of repairs in a row, with this one.
+
+        Raises:
+            UserError: there were too many.
+        """
+        user, begun = self.user, rotation.next_login(self.user, login, replacement.cause)
+        repairs = (user.status.secret_repairs or 0) if replacement.repair else 0
+        if replacement.repair and begun != user.status.next_login:
+            repairs = rotation.count_repairs(user, valid) + 1
+        if repairs > rotation.MOST_REPAIRS:
+            message = rotation.endless_repairs(user, self.cluster, self.secret.name, replacement.why)
+            raise UserError(Reason.CONFLICT, message)
+        fields = {"nextLogin": begun.model_dump(mode="json", by_alias=True), "secretRepairs": repairs or None}
+        await self._write_claim(origin, fields)
+        return repairs
+
+    async def _claim(self, origin: UserOrigin | None, issued: Issued) -> None:
+        """Write down that the Secret's login stays. So it has answered every request to revoke."""
+        revoke = request_of(self.user, REVOKE_ANNOTATION) or issued.revoke
+        await self._write_claim(origin, {"nextLogin": None, "revoke": revoke})
+
+    async def _write_claim(self, origin: UserOrigin | None, fields: Mapping[str, Any]) -> None:
         """Write down that the principal is this User's, before Kafka gets anything of it."""
         await hold(self.context, self.user)
         await fresh(self.context, self.user)
-        fields = {
-            "userName": user_name(self.user),
-            "clusterId": self.cluster_id,
-            "origin": origin and origin.value,
-            "nextLogin": begun and begun.model_dump(mode="json"),
-        }
-        await write_fields(self.context, self.user, fields)
+        claim = {"userName": user_name(self.user), "clusterId": self.cluster_id, "origin": origin and origin.value}
+        await write_fields(self.context, self.user, {**claim, **fields})
 
     async def _list(self, found: Found, replacement: Replacement | None, login: str) -> list[str]:
         """Make a login valid. Returns the others that are."""

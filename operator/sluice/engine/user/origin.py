@@ -42,12 +42,17 @@ async def created_by_sluice(
 
 
 async def note_principal(
-    context: Context, cluster: Cluster, user: User, cluster_id: str, origin: UserOrigin | None
+    context: Context,
+    cluster: Cluster,
+    user: User,
+    cluster_id: str,
+    origin: UserOrigin | None,
+    revoke: str | None = None,
 ) -> None:
     """Write into the User's status that it has its principal, before Sluice gives that any rights.
 
     Otherwise nothing would tell after an interruption, or if Kafka refuses a part of them: the User has no Secret, or
-    it is in a namespace where others could have written that.
+    it is in a namespace where others could have written that. ``revoke``: the request that its login has answered.
 
     Raises:
         ChangedError: the object is gone.
@@ -56,7 +61,7 @@ async def note_principal(
     secret_tells = user.spec.authentication is not AuthenticationType.EXTERNAL and user.namespace == cluster.namespace
     if not secret_tells and (user.status.user_name, user.status.cluster_id) != (name, cluster_id):
         fields = {"userName": name, "clusterId": cluster_id, "origin": origin and origin.value}
-        await write_fields(context, user, fields)
+        await write_fields(context, user, fields | ({"revoke": revoke} if revoke else {}))
 
 
 async def _are_good(context: Context, cluster: Cluster, user: User, secret: Held) -> bool:

@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 from datetime import timedelta
 from typing import Final
 
-from sluice.api.keys import REVOKE_ANNOTATION, ROTATE_ANNOTATION, Cause, Login, NextLogin
+from sluice.api.keys import REVOKE_ANNOTATION, ROTATE_ANNOTATION, Cause, Login
 from sluice.api.reasons import Reason
 from sluice.api.user import UserOrigin
 from sluice.engine.runtime.errors import WaitingError
@@ -41,6 +41,7 @@ from sluice.plan.user.changes import (
 )
 from sluice.plan.user.login_names import ID_BYTES, login_name
 from sluice.plan.user.principals import NOTHING, PrincipalVerdict
+from sluice.plan.user.requests import request_of
 from sluice.plan.user.rotation import Found, Issued, Replacement
 
 _AGAIN: Final = timedelta(minutes=1)
@@ -165,15 +166,16 @@ class UserPrincipals(UserLogins):
     async def _maintain(self, issued: Issued, former: Sequence[str], origin: UserOrigin | None) -> Present:
         """Keep the principal in the Secret; Kafka gets whatever it and the former one lack."""
         login, access = issued.login, await self._access(issued.login)
+        self._check_password(access, revoked=bool(issued.revoke or self.user.status.revoke))
         lacks, unwanted = self._lacks_password(access), sorted(self._of(login).scram.keys() - {SCRAM})
         changes = map(self._changes, [login, *former])
         if lacks or unwanted or any(rights.create or rights.delete or quotas for rights, quotas in changes):
-            await self._claim(origin, None)
+            await self._claim(origin, issued)
         if lacks:
             await self.admin.upsert_scram(login, access.password or "", SCRAM)
         await self.admin.delete_scram(login, unwanted)
         await self._equalize([login, *former])
-        return await self._store(Present(issued, access, None, former))
+        return await self._store(Present(issued, access, None, former, rotation.count_repairs(self.user, former)))
 
     async def _replace(
         self, found: Found, replacement: Replacement, former: Sequence[str], origin: UserOrigin | None, *, compare: bool
@@ -184,8 +186,7 @@ class UserPrincipals(UserLogins):
         in_secret = {found.issued.login} & {*found.listed} if found.issued else set()
         if user.status.next_login and (abandoned := user.status.next_login.name) not in {login, *found.listed}:
             await end_principal(self.admin, abandoned, self._of(abandoned))
-        revoke = user.annotations.get(REVOKE_ANNOTATION)
-        await self._claim(origin, NextLogin(name=login, cause=replacement.cause, revoke=revoke))
+        repairs = await self._begin(origin, replacement, login, {*former, *in_secret})
         staying = [] if replacement.ends_others else sorted({*former, *in_secret} - {login})
         ending = self._left_over({login}) if replacement.ends_others else []
         last = user.status.login.name if user.status.login else name
@@ -204,7 +205,7 @@ class UserPrincipals(UserLogins):
         if compare:
             await self._compare(await self._access(source), access)
         issued = rotation.issued_now(user, found.issued, replacement, login, self._now)
-        return await self._store(Present(issued, access, None, staying))
+        return await self._store(Present(issued, access, None, staying, repairs))
 
     async def _compare(self, former: ClientAccess, new: ClientAccess) -> None:
         if self._lacks_password(former):
@@ -267,8 +268,9 @@ class UserPrincipals(UserLogins):
             "login": Login(name=issued.login, since=issued.since, rotate_at=rotate_at),
             "former_logins": [verdict.login for verdict in verdicts],
             "principals": [principal(name) for name in (issued.login, *present.former)],
-            "rotate": user.status.rotate if waits else user.annotations.get(ROTATE_ANNOTATION) or issued.rotate,
-            "revoke": user.annotations.get(REVOKE_ANNOTATION) or issued.revoke,
+            "rotate": user.status.rotate if waits else request_of(user, ROTATE_ANNOTATION) or issued.rotate,
+            "revoke": request_of(user, REVOKE_ANNOTATION) or issued.revoke,
+            "secret_repairs": present.repairs or None,
         }
         notes = [f"the rotation waits: {waits}" if waits else "", *(verdict.note for verdict in verdicts)]
         notes.append(principals.left_alone(self.observed))

@@ -8,18 +8,20 @@ from collections.abc import Mapping, Sequence
 from datetime import datetime
 from typing import Final
 
-from sluice.api.objects import Cluster, Key, User
+from sluice.api.objects import Cluster, InvalidSpecError, Key, User
 from sluice.api.reasons import Reason
 from sluice.api.user import AuthenticationType, UserOrigin, UserStatus
 from sluice.engine.runtime import conditions
-from sluice.engine.runtime.bulk import confirm, each, readable
+from sluice.engine.runtime.bulk import confirm, each
 from sluice.engine.runtime.claims import Claims
-from sluice.engine.runtime.errors import ClusterRefusesNamespaceError, UserError, WaitingError
+from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.finalizers import finalizer_of, fresh, hold
 from sluice.engine.runtime.kafka_id import kafka_id
 from sluice.engine.runtime.reconciler import Context, Outcome
+from sluice.engine.user.access import AccessRemoval
 from sluice.engine.user.acl_propagation import Hearing
 from sluice.engine.user.backpressure import Slowing
+from sluice.engine.user.certificate_metrics import measure_certificates
 from sluice.engine.user.checks import check_no_login, check_not_own, check_spec
 from sluice.engine.user.credentials import (
     Held,
@@ -38,15 +40,16 @@ from sluice.engine.user.open_access import OpenAccess
 from sluice.engine.user.origin import created_by_sluice, note_principal
 from sluice.engine.user.principals import UserPrincipals
 from sluice.engine.user.restarts import note_clients, restart_clients
+from sluice.engine.user.revocation import REVOKED
 from sluice.engine.user.rights import all_acls, grant, observe
-from sluice.engine.user.tenant_rights import allowed_acls, applied_conditions, confine, wanted_acls
-from sluice.engine.user.tokens import Prepared, TokenSubjects, release_withdrawn
-from sluice.engine.user.withdrawal import refusal, withdraw
+from sluice.engine.user.tenant_rights import allowed_acls, applied_conditions, wanted_acls
+from sluice.engine.user.tokens import Prepared, TokenSubjects
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.manifests.client_config import ClientAccess
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.ownership import owners
 from sluice.plan.read_only import is_read_only, pending, user_changes
+from sluice.plan.tenant.limits import external_refused
 from sluice.plan.user.acl_names import problems_of
 from sluice.plan.user.changes import (
     SCRAM,
@@ -112,15 +115,25 @@ class UserReconciler:
 
     async def reconcile(self, keys: Sequence[Key]) -> Mapping[Key, Outcome | Exception]:
         """See `sluice.engine.runtime.reconciler.Reconciler`."""
-        results = await self._reconcile(keys)
-        results |= await release_withdrawn(self._context, results) | await confine(self._context, results)
-        return results | await self._slowing.finish(results)
+        removal = AccessRemoval(self._context)
+        try:
+            shut_out = await removal.take(keys)
+            results = await self._reconcile([key for key in keys if key not in shut_out]) | shut_out
+            results |= await removal.report(results)
+            return results | await self._slowing.finish(results)
+        finally:
+            for key in keys:
+                measure_certificates(self._context, key)
 
     async def _reconcile(self, keys: Sequence[Key]) -> Results:
         results: Results = {key: Outcome() for key in keys}
         users: list[User] = []
         for key in keys:
-            user = readable(self._context, key)
+            try:
+                user = self._context.index.resource(key)
+            except InvalidSpecError as error:
+                results[key] = UserError(Reason.INVALID_SPEC, f"the spec can't be read: {error}")
+                continue
             if user is not None:
                 users.append(user)
             else:
@@ -146,16 +159,14 @@ class UserReconciler:
         return results
 
     async def _without_paused(self, users: Sequence[User]) -> tuple[list[User], Results]:
-        """Users that aren't paused, and errors of paused ones whose status can't be written.
+        """Users that aren't paused, and errors of paused ones whose status can't be written."""
 
-        A User whose namespace is no longer allowed loses its rights though it is paused.
-        """
-        paused = {
-            user.key: user
-            for user in users
-            if user.paused and refusal(self._context, user.spec.cluster_ref, user.namespace) is None
-        }
-        answers = await each(paused.values(), lambda user: conditions.write_paused(self._context, user))
+        async def write_paused(user: User) -> None:
+            revoked = user.status.next_login and user.status.next_login.others_ended
+            await conditions.write_paused(self._context, user, stopped=REVOKED if revoked else None)
+
+        paused = {user.key: user for user in users if user.paused}
+        answers = await each(paused.values(), write_paused)
         unwritten: Results = {
             key: answer for key, answer in zip(paused, answers, strict=True) if isinstance(answer, Exception)
         }
@@ -164,7 +175,6 @@ class UserReconciler:
     async def _admit(self, users: Sequence[User]) -> tuple[list[User], KafkaAdmin | None, Results]:
         """Users that can be applied, the cluster's client (None without such users), and the errors of the others."""
         admitted: list[User] = []
-        shut_out: list[User] = []
         admin: KafkaAdmin | None = None
         refused: Results = {}
         owner_of: dict[str, Key] | None = None
@@ -177,14 +187,11 @@ class UserReconciler:
                 check_spec(user, cluster, owner_of.get(user_name(user), user.key))
                 client = await self._context.clusters.connect(user.spec.cluster_ref, user.namespace)
                 check_not_own(user, client)
-            except ClusterRefusesNamespaceError:
-                shut_out.append(user)
             except (UserError, WaitingError) as error:
                 refused[user.key] = error
             else:
                 admin = client
                 admitted.append(user)
-        refused.update(await withdraw(self._context, shut_out))
         return admitted, admin, refused
 
     async def _acls_of_others(self, admin: KafkaAdmin, users: Sequence[User]) -> Existing:
@@ -255,6 +262,8 @@ class UserReconciler:
         await admin.delete_scram(name, sorted(unwanted))
         await _change_rights(kafka, user, rights, quotas)
         notes = [await self._lockout_warning(cluster, access, acls, kafka.existing), *problems_of(user.spec.acls)]
+        if why := external_refused(cluster, user.namespace, user.spec):
+            notes.append(f"this User stays, but a new one would be refused: {why}")
         notes += [not_done(user, cluster), without_logins(user, observed.logins, revoked=observed.revoked)]
         message = ". ".join(filter(None, notes))
         status = UserStatus(
@@ -276,7 +285,7 @@ class UserReconciler:
         quotas = quota_changes(user.spec, observed.quotas)
         if rights.create or rights.delete or quotas:
             await fresh(self._context, user)
-            await note_principal(self._context, logins.cluster, user, kafka.cluster_id, origin)
+            await note_principal(self._context, logins.cluster, user, kafka.cluster_id, origin, present.issued.revoke)
         await _change_rights(kafka, user, rights, quotas)
         login_report = await logins.follow(present)
         notes = [*login_report.notes, not_done(user, logins.cluster), *problems_of(user.spec.acls)]
@@ -346,16 +355,12 @@ class UserReconciler:
         now = self._context.clock()
         clients = await restart_clients(self._context, user, status)
         ready = applied_conditions(self._context, user, ". ".join(filter(None, [clients.note, message])))
-        written = status.model_copy(update={"conditions": [*ready, *clients.conditions], "restarts": clients.records})
+        kept = {"restarts": clients.records, "ignored_requests": user.status.ignored_requests}
+        written = status.model_copy(update={"conditions": [*ready, *clients.conditions], **kept})
         former, secret = user.status.secret_name, status.secret_name or ""
         if former and secret and former != secret:
             await remove(self._context, user, former)
         await conditions.write_status(self._context, user, self._slowing.told(user, written))
-        metrics = self._context.metrics
-        ends: dict[tuple[str, ...], float] = {}
-        if times is not None:
-            ends[user.key.kind, user.namespace, user.name, secret] = times[1].timestamp()
-        metrics.replace(user.key, metrics.certificate_end, ends)
         if (again := min(filter(None, [look_at or (times and times[0]), clients.look_at]), default=None)) is None:
             return Outcome()
         return Outcome(requeue_after=min(LONGEST_SLEEP, max(1.0, (again - now).total_seconds())))

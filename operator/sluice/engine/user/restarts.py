@@ -16,10 +16,9 @@ from sluice.api.user import AuthenticationType, UserStatus
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.finalizers import fresh
 from sluice.engine.runtime.reconciler import Context
-from sluice.engine.user.credentials import Held, digest_of, held
+from sluice.engine.user.credentials import Held, held
 from sluice.kube.errors import ForbiddenError, InvalidError, NotFoundError
 from sluice.kube.pki import certificates_in
-from sluice.manifests.client_config import ClientAccess
 from sluice.plan.maintenance_windows import ALWAYS, permission
 from sluice.plan.user import restarts
 from sluice.plan.user.restarts import Credentials
@@ -122,5 +121,4 @@ def _password_ends(user: User, secret: Held, *, logins: bool) -> bool:
         return by_password and not logins and "user.crt" not in data
     if not by_password:
         return not logins
-    access = ClientAccess(data.get("username", ""), "", password=data["password"])
-    return secret.applied not in (None, digest_of(access), digest_of(access, secret.origin.cluster_id or ""))
+    return secret.applied is not None and not secret.password_is_applied

@@ -6,6 +6,7 @@ import asyncio
 import logging
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
+from datetime import datetime
 
 from sluice.api.objects import Cluster, Key, User
 from sluice.engine.runtime.kafka_id import kafka_id
@@ -24,14 +25,18 @@ from sluice.plan.user.changes import (
 )
 from sluice.plan.user.login_names import (
     ID_BYTES,
+    LastRevocation,
+    last_revocation_acl,
     login_acl,
     login_name,
     logins_in,
     logins_principal,
     revocation_acl,
+    revocations_in,
+    revocations_principal,
     stem_of,
 )
-from sluice.plan.user.principals import allowances, may_have_principals, named_in_status
+from sluice.plan.user.principals import allowances, may_have_principals, named_in_status, without_stranger
 from sluice.plan.user.token_acls import cutoff_acl, holder_acl, holder_principal, subjects_in
 
 logger = logging.getLogger(__name__)
@@ -46,7 +51,7 @@ async def observe(admin: KafkaAdmin, users: Sequence[User], cluster: Cluster) ->
         admin.describe_user_quotas(who),
     )
     if cluster.status.logins and acls is not None and len(who) == 1:
-        marks = [admin.describe_acls(of(who[0])) for of in (logins_principal, holder_principal)]
+        marks = [admin.describe_acls(of(who[0])) for of in (logins_principal, holder_principal, revocations_principal)]
         acls = acls.union(*await asyncio.gather(*marks))
     by_principal = _by_principal(acls)
     logins = {name: logins_in(name, by_principal.get(logins_principal(name), ())) for name in who}
@@ -59,13 +64,16 @@ async def observe(admin: KafkaAdmin, users: Sequence[User], cluster: Cluster) ->
             quotas=quotas.get(name, {}),
             logins={login: scram.get(login, {}) for login in logins[name]},
             revoked=revocation_acl(name) in (acls or ()),
+            revocations=revocations_in(name, by_principal.get(revocations_principal(name), ())),
             subjects=subjects_in(name, by_principal.get(holder_principal(name), ())),
         )
         for name in who
     }
     if rotating := [user for user in users if may_have_principals(user, cluster)]:
         by_name |= await _with_principals(admin, rotating, by_name)
-    return {user.key: by_name[user_name(user)] for user in users}
+    return {user.key: by_name[user_name(user)] for user in users} | {
+        user.key: without_stranger(user, by_name[user_name(user)]) for user in rotating
+    }
 
 
 async def _with_principals(
@@ -143,6 +151,20 @@ async def end_logins(
     ending = sorted(passwords.keys() - {but})
     await asyncio.gather(*(admin.delete_scram(login, sorted(passwords[login])) for login in ending))
     await admin.delete_acls([login_acl(name, login) for login in ending])
+
+
+async def record_revocation(
+    admin: KafkaAdmin, name: str, observed: ObservedUser, successor: str, now: datetime
+) -> None:
+    """Record in Kafka that all logins of a user but this one are revoked. That outlasts the User and its backups."""
+    if not observed.revoked:
+        await admin.create_acls([revocation_acl(name)])
+    recorded = list(observed.revocations)
+    if not recorded or recorded[-1].successor != successor:
+        recorded.append(LastRevocation(max([int(now.timestamp()), *(one.seconds + 1 for one in recorded)]), successor))
+        await admin.create_acls([last_revocation_acl(name, recorded[-1])])
+    if recorded[:-1]:
+        await admin.delete_acls([last_revocation_acl(name, one) for one in recorded[:-1]])
 
 
 async def release_subjects(admin: KafkaAdmin, name: str, subjects: Sequence[str]) -> None:

@@ -8,23 +8,20 @@ credentials: it keeps older certificates for its name out, and its replacement c
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
-from sluice.api.objects import Cluster, Key, User
-from sluice.api.reasons import Reason
+from sluice.api.objects import Cluster, User
 from sluice.api.tokens import UserTokens
-from sluice.engine.runtime.bulk import readable, referred
 from sluice.engine.runtime.conditions import write_fields
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.finalizers import fresh
-from sluice.engine.runtime.reconciler import Context, Outcome
+from sluice.engine.runtime.reconciler import Context
 from sluice.engine.user.acl_propagation import Hearing
 from sluice.engine.user.logins import UserLogins
 from sluice.engine.user.rights import release_subjects
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.errors import KafkaError
 from sluice.plan.cluster.listeners import listener_for
 from sluice.plan.problem import Problem
 from sluice.plan.user import tokens
@@ -78,7 +75,7 @@ class TokenSubjects:
         issued = await logins.issued()
         asked = tokens.revocation_asked(user, issued.revoke if issued else None)
         if asked and (revoked := sorted({*held, *wanted})):
-            cutoff = await self._revoke(context, user, revoked, asked)
+            cutoff = await revoke_tokens(context, self._admin, user, revoked, asked)
             prepared = replace(prepared, state=replace(prepared.state, cutoffs=[*prepared.state.cutoffs, cutoff]))
         undecided = isinstance(claim, Problem)  # the cluster's status may be lost: clients go on meanwhile
         if not undecided and (former := sorted(set(held) - set(wanted))):
@@ -104,7 +101,7 @@ class TokenSubjects:
             await self._admin.create_acls([cutoff_acl(subject, cutoff)])
         if name not in state.holders:
             await fresh(logins.context, user)
-            await write_fields(logins.context, user, {"tokens": status.manifest()})  # for `release_withdrawn`
+            await write_fields(logins.context, user, {"tokens": status.manifest()})  # for `AccessRemoval`
             await self._admin.create_acls([holder_acl(subject, name)])
             await self._hearing.wait(holder_acl(subject, name))
         if superseded := [cutoff_acl(subject, one) for one in state.cutoffs if one < cutoff]:
@@ -118,46 +115,20 @@ class TokenSubjects:
             seen = replace(state, holders=[self._claimed.setdefault(subject, name)])
         return Prepared(claim, state, tokens.refusal(cluster, user, claim, seen))
 
-    async def _revoke(self, context: Context, user: User, subjects: list[str], asked: str) -> int:
-        """A broker that confirms the User's next login has this too, since it reads the metadata log in order."""
-        now = context.clock()
-        cutoff = tokens.revoked_until(now)
-        await fresh(context, user)
-        await self._admin.create_acls([cutoff_acl(subject, cutoff) for subject in subjects])
-        await write_fields(context, user, {"tokensRevoke": asked})
-        # Pods may be replaced as soon as the revocation is reported, and their tokens have to count.
-        await asyncio.sleep(min(cutoff - now.timestamp(), cutoff - context.clock().timestamp()))
-        return cutoff
 
+async def revoke_tokens(context: Context, admin: KafkaAdmin, user: User, subjects: Sequence[str], asked: str) -> int:
+    """Revoke the tokens that were issued until now. Returns the cutoff.
 
-async def release_withdrawn(context: Context, results: Mapping[Key, Outcome | Exception]) -> dict[Key, Exception]:
-    """Take subjects that their namespaces may no longer name from Users whose specs weren't applied.
-
-    Otherwise a namespace could keep one by pausing its User, or by a mistake in its spec. Returns what failed.
+    A broker that confirms the end of the User's logins has this too, since it reads the metadata log in order.
     """
-    failed: dict[Key, Exception] = {}
-    for key, result in results.items():
-        body = context.index.get(key)
-        if body is None or "tokens" not in (body.get("status") or {}):
-            continue
-        user, cluster = readable(context, key), readable(context, referred(body))
-        if user is None or cluster is None or user.deleting or not (user.paused or isinstance(result, Exception)):
-            continue
-        if (claim := tokens.withdrawn(cluster, user)) is None:
-            continue
-        try:
-            _, admin = await context.clusters.to_take_back(cluster.key)
-            await release_subjects(admin, user_name(user), [claim.in_kafka])
-            await write_fields(context, user, {"tokens": None})
-        except (KafkaError, WaitingError) as error:
-            failed[key] = error
-        else:
-            message = (
-                f"{cluster.key} no longer gives the subject {claim.subject} to this namespace: its tokens are no"
-                " longer accepted"
-            )
-            context.events.publish(user, "Warning", Reason.OUTSIDE_TENANT, message)
-    return failed
+    now = context.clock()
+    cutoff = tokens.revoked_until(now)
+    await fresh(context, user)
+    await admin.create_acls([cutoff_acl(subject, cutoff) for subject in subjects])
+    await write_fields(context, user, {"tokensRevoke": asked})
+    # Pods may be replaced as soon as the revocation is reported, and their tokens have to count.
+    await asyncio.sleep(min(cutoff - now.timestamp(), cutoff - context.clock().timestamp()))
+    return cutoff
 
 
 def _error(problem: Problem) -> Exception:

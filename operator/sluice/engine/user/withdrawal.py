@@ -99,7 +99,9 @@ async def _withdraw(context: Context, cluster: Cluster, admin: KafkaAdmin, user:
         context.events.publish(user, "Warning", Reason.CLUSTER_REFUSES_NAMESPACE, message)
     for secret in held:
         await disown(context, user, secret)
-    written = user.status.model_copy(update={"user_name": None, "cluster_id": None, "tokens": None})
+    written = user.status.model_copy(
+        update={"user_name": None, "cluster_id": None, "tokens": None, "former_logins": []}
+    )
     await conditions.write_status(context, user, written)
 
 

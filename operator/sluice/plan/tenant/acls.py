@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from sluice.api.user import Operation, PatternType, Permission
+from sluice.api.user import Operation, PatternType, Permission, ResourceType
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.tenant.limits import Limits
 from sluice.plan.tenant.names import Noun, allowed_by
@@ -16,7 +16,15 @@ def narrowed(acls: Iterable[AclBinding], limits: Limits | None) -> set[AclBindin
     Clients go on with what is theirs: a tenant's ``*`` becomes its prefixes. Another namespace keeps its ``*``, and is
     denied the prefixes of others.
     """
-    return set(acls) if limits is None else {part for acl in acls for part in _parts(acl, limits)}
+    if limits is None:
+        return set(acls)
+    parts = {part for acl in acls for part in _parts(acl, limits)}
+    # All includes AlterConfigs, which reaches other names: see `allowed_by`.
+    return parts | {
+        acl._replace(operation=Operation.ALTER_CONFIGS.value, permission=Permission.DENY.value)
+        for acl in parts
+        if (acl.resource, acl.operation, acl.permission) == (ResourceType.GROUP, Operation.ALL, Permission.ALLOW)
+    }
 
 
 def _parts(acl: AclBinding, limits: Limits) -> Iterator[AclBinding]:

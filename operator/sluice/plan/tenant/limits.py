@@ -12,6 +12,7 @@ from typing import Final
 
 from sluice.api.objects import Cluster
 from sluice.api.replay_target import RESERVED_TOPICS
+from sluice.api.user import AuthenticationType, UserSpec
 from sluice.plan.tenant.names import FIELDS, Body, Name, Noun, names_used
 from sluice.plan.text import some
 
@@ -126,3 +127,18 @@ class Tenancy:
         return limits is None or all(
             limits.allows(Name(one.noun, name, "")) for one in FIELDS.get(kind, ()) if one.or_own
         )
+
+
+def external_refused(cluster: Cluster, namespace: str, spec: UserSpec) -> str | None:
+    """The reason that a namespace may not name a principal with credentials from elsewhere, with the remedy; or None.
+
+    Kafka may have no trace of such a principal, though its clients work. Quotas and Deny rules would bind them.
+    """
+    trusted = {cluster.namespace, *(tenant.namespace for tenant in cluster.spec.tenants)}
+    if spec.authentication is not AuthenticationType.EXTERNAL or namespace in trusted:
+        return None
+    return (
+        f"authentication: External names a principal that exists elsewhere, and nothing shows that it belongs to"
+        f" namespace {namespace}: create the User in namespace {cluster.namespace}, or ask the cluster's owner to give"
+        " this namespace the principal's name in spec.tenants"
+    )

@@ -141,6 +141,9 @@ def allowed_by(resource: str, name: str, pattern: str | None, operation: str) ->
     if noun is None:
         harmless = resource == ResourceType.CLUSTER and operation == Operation.IDEMPOTENT_WRITE
         return None if harmless else Name(Noun.CLUSTER, resource, "spec.acls", operation=operation)
+    if noun is Noun.GROUP and operation == Operation.ALTER_CONFIGS:
+        # A share group's settings name a topic, into which brokers write its dead letters with their own rights.
+        return Name(Noun.CLUSTER, resource, "spec.acls", operation=operation)
     prefixed = pattern == PatternType.PREFIXED
     every = name == "*" and not prefixed
     return Name(noun, "" if every else name, "spec.acls", prefix=prefixed or every, operation=operation)

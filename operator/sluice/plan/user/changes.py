@@ -8,10 +8,11 @@ from dataclasses import dataclass, field
 from itertools import groupby
 from typing import Final
 
+from sluice.api.base import ConditionType
 from sluice.api.objects import User
 from sluice.api.user import USER_NAME, AuthenticationType, Operation, Permission, ResourceType, UserSpec
 from sluice.plan.kafka_types import AclBinding
-from sluice.plan.user.login_names import stem_of
+from sluice.plan.user.login_names import LastRevocation, stem_of
 
 CLUSTER_RESOURCE_NAME: Final = "kafka-cluster"
 QUOTA_KEYS: Final = ("producer_byte_rate", "consumer_byte_rate", "request_percentage")
@@ -39,9 +40,10 @@ class ObservedUser:
         quotas: its limits, by Kafka's names.
         logins: its logins that have an ACL, each with its passwords as in ``scram``.
         revoked: it was revoked once, maybe under a former holder of the name. That doesn't keep the name taken.
+        revocations: Kafka's records of when that was, the latest last. Earlier releases of Sluice wrote none.
         subjects: subjects of tokens that log in as it.
         principals: on an external cluster, the state of its logins that are principals of their own.
-        lookalikes: on an external cluster, SCRAM users of somebody else that are named like those logins.
+        lookalikes: on an external cluster, principals of somebody else that are named like those logins, or like it.
     """
 
     acls: frozenset[AclBinding] | None
@@ -49,6 +51,7 @@ class ObservedUser:
     quotas: Mapping[str, float]
     logins: Mapping[str, Mapping[str, int]] = field(default_factory=dict)
     revoked: bool = False
+    revocations: Sequence[LastRevocation] = ()
     subjects: Sequence[str] = ()
     principals: Mapping[str, ObservedUser] = field(default_factory=dict)
     lookalikes: Sequence[str] = ()
@@ -132,6 +135,13 @@ def refused_from_elsewhere(spec: UserSpec) -> str | None:
             "or choose another name"
         )
     return None
+
+
+def gives_up_rights(user: User) -> bool:
+    """Whether the spec allows nothing any more, and may not have been applied. Then no ACL has to be created first."""
+    ready = any(one.type == ConditionType.READY.value and one.status == "True" for one in user.status.conditions)
+    applied = ready and user.status.observed_generation == user.generation
+    return not applied and not user.paused and not user.spec.acls
 
 
 def desired_acls(spec: UserSpec, name: str) -> set[AclBinding]:

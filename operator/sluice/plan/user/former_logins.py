@@ -1,4 +1,4 @@
-"""The end of a replaced login: once every broker has seen it unused, or after the longest overlap."""
+"""The end of a replaced login: once every broker has seen it unused, after ``maxOverlap``, or when it expires."""
 
 from __future__ import annotations
 
@@ -8,6 +8,8 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from sluice.api.keys import MOST_CLIENTS, FormerClient, FormerLogin, UserKeys
+from sluice.api.objects import User
+from sluice.api.user import UserStatus
 from sluice.plan.text import named
 from sluice.plan.times import in_words, stamp
 from sluice.plan.user.login_names import Use
@@ -59,9 +61,27 @@ class Verdict:
         return ""
 
 
-def judge(name: str, before: FormerLogin | None, reports: Reports, policy: UserKeys, now: datetime) -> Verdict:
-    """Judge a former login. ``before``: what the status has of it; without that, it was replaced just now."""
-    login = before or FormerLogin(name=name, replaced_at=now.replace(microsecond=0))
+def record_of(user: User, name: str) -> FormerLogin | None:
+    """The status's record of a former login; None if it was replaced just now."""
+    return next((one for one in user.status.former_logins if one.name == name), None)
+
+
+def expiry_of(user: User, name: str) -> datetime | None:
+    """Expiry of a login's certificate, while the status still has that login as the one in the Secret."""
+    last = user.status.login.name if user.status.login else user.status.user_name
+    return user.status.certificate_not_after if last == name else None
+
+
+def judge(
+    name: str,
+    before: FormerLogin | None,
+    reports: Reports,
+    policy: UserKeys,
+    now: datetime,
+    expiry: datetime | None = None,
+) -> Verdict:
+    """Judge a former login. ``before``: as by `record_of`. ``expiry``: as by `expiry_of`."""
+    login = before or FormerLogin(name=name, replaced_at=now.replace(microsecond=0), certificate_not_after=expiry)
     uses = [report[name] for report in reports.values() if name in report]
     silent = sorted(broker for broker, report in reports.items() if name not in report)
     unused_for = length_of(policy.unused_for or UNUSED_FOR)
@@ -74,7 +94,8 @@ def judge(name: str, before: FormerLogin | None, reports: Reports, policy: UserK
     users = recent_clients(login, now) or list(filter(None, [login.last_client]))
     recent = login.last_used is not None and now - login.last_used < RECENTLY
     all_told = bool(uses) and not silent
-    latest = login.replaced_at + length_of(policy.max_overlap) if policy.max_overlap else None
+    overlap_ends = login.replaced_at + length_of(policy.max_overlap) if policy.max_overlap else None
+    latest = min(filter(None, [overlap_ends, login.certificate_not_after]), default=None)
     login = login.model_copy(update={"in_use": recent or (False if all_told else None), "ends_at_latest": latest})
 
     # A broker that has restarted has forgotten connections, and counts from its start.
@@ -85,7 +106,8 @@ def judge(name: str, before: FormerLogin | None, reports: Reports, policy: UserK
         ends = f"no broker has seen it for {in_words(unused_for)}"
     elif latest is not None and now >= latest:
         used = f", though {in_full(login, users)} still used it" if recent else ""
-        ends = f"maxOverlap of {policy.max_overlap} is over{used}"
+        why = f"maxOverlap of {policy.max_overlap} is over" if latest == overlap_ends else "its certificate has expired"
+        ends = f"{why}{used}"
     pause = timedelta(minutes=1 if now - login.replaced_at < RECENTLY else 5)
     coming = [time for time in (now + pause, unused_at, latest) if time is not None and time > now]
     return Verdict(login, ends, silent, min(coming), users if recent else ())
@@ -118,3 +140,13 @@ def _with_clients(
 
 def _minute(time: datetime) -> datetime:
     return time.replace(second=0, microsecond=0)
+
+
+def certificate_times(status: UserStatus, *, renewing: bool) -> tuple[datetime | None, datetime | None]:
+    """Expiry of the first certificate that the User's clients depend on, and the time at which it should be replaced.
+
+    ``renewing``: the User is applied, so Sluice will keep the time in its status.
+    """
+    present = status.certificate_not_after, status.login.rotate_at if status.login and renewing else None
+    used = [(one.certificate_not_after, one.replaced_at) for one in status.former_logins if one.in_use is not False]
+    return min(((end, due) for end, due in (*used, present) if end), key=lambda one: one[0], default=(None, None))

@@ -9,8 +9,8 @@ import hashlib
 import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
-from datetime import timedelta
-from typing import Final
+from datetime import datetime, timedelta
+from typing import Final, NamedTuple
 
 from sluice.plan.kafka_types import AclBinding
 
@@ -76,6 +76,34 @@ def revocation_acl(user: str) -> AclBinding:
     So brokers refuse the user's own name after its deletion too, and Sluice doesn't trust a restored Secret.
     """
     return login_acl(user, f"{_stem(user)}{_REVOKED}")
+
+
+class LastRevocation(NamedTuple):
+    """Kafka's record of a user's last revocation: its time in seconds since 1970, and the login that it has spared."""
+
+    seconds: int
+    successor: str
+
+    def spares(self, login: str, since: datetime) -> bool:
+        """Whether a login that was created at that time is younger than the revocation."""
+        return login == self.successor or since.timestamp() > self.seconds
+
+
+def revocations_principal(user: str) -> str:
+    """Principal of the ACL that records a user's last revocation. Brokers don't read it."""
+    return f"LastRevocation:{user}"
+
+
+def last_revocation_acl(user: str, last: LastRevocation) -> AclBinding:
+    """The ACL by which Sluice knows a revoked login, even if status and Secret are from a backup."""
+    name = f"{last.seconds}/{last.successor}"
+    return AclBinding("User", name, "Literal", revocations_principal(user), "*", "Describe", "Allow")
+
+
+def revocations_in(user: str, acls: Iterable[AclBinding]) -> list[LastRevocation]:
+    """Revocations of a user that these ACLs record, the latest last. There are several only after an interruption."""
+    parts = [acl.name.partition("/") for acl in acls if acl.principal == revocations_principal(user)]
+    return sorted(LastRevocation(int(seconds), login) for seconds, _, login in parts if seconds.isdecimal())
 
 
 def logins_in(user: str, acls: Iterable[AclBinding]) -> list[str]:

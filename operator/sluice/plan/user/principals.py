@@ -7,7 +7,7 @@ their rights back.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from typing import Final
 
@@ -17,8 +17,8 @@ from sluice.api.user import AuthenticationType, PatternType, Permission, Resourc
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.text import some
 from sluice.plan.times import in_words, stamp
-from sluice.plan.user.changes import ObservedUser, principal, user_name
-from sluice.plan.user.former_logins import UNUSED_FOR, Verdict
+from sluice.plan.user.changes import ObservedUser, principal, set_by_sluice, user_name
+from sluice.plan.user.former_logins import UNUSED_FOR, Verdict, record_of
 from sluice.plan.user.rotation import Found, Replacement, length_of
 
 NOTHING: Final = ObservedUser(frozenset(), {}, {})
@@ -46,6 +46,24 @@ def named_in_status(user: User) -> set[str]:
 def all_of(user: User, observed: ObservedUser) -> dict[str, ObservedUser]:
     """The User's principals by name, with the one of its own name."""
     return {user_name(user): observed, **observed.principals}
+
+
+def without_stranger(user: User, observed: ObservedUser) -> ObservedUser:
+    """The User's state without the principal of its own name, if that isn't one of its logins, or no longer.
+
+    Somebody else may have taken the name, or a script may have set a revoked password again.
+    """
+    name, known = user_name(user), named_in_status(user)
+    further = {login for login, one in observed.principals.items() if one.scram}
+    if not further and user.spec.authentication is not AuthenticationType.SCRAM_SHA_512:
+        return observed
+    claimed = user.status.login is None or name in known
+    # A status that lacks some of Sluice's principals is lost or from a backup: then only the password tells.
+    if claimed and (further <= known or set_by_sluice(name, observed.scram)):
+        return observed
+    lookalikes = [name, *observed.lookalikes] if is_left_over(observed) else observed.lookalikes
+    acls = None if observed.acls is None else NOTHING.acls
+    return replace(observed, acls=acls, scram={}, quotas={}, lookalikes=lookalikes)
 
 
 def valid_ones(user: User, observed: ObservedUser, in_secret: str | None) -> set[str]:
@@ -146,8 +164,7 @@ class Members:
 
 def judge(user: User, name: str, members: Members, policy: UserKeys, now: datetime) -> PrincipalVerdict:
     """Judge a former principal. A member that has kept its id since the rotation hasn't been restarted."""
-    before = next((one for one in user.status.former_logins if one.name == name), None)
-    login = before or FormerLogin(name=name, replaced_at=now.replace(microsecond=0))
+    login = record_of(user, name) or FormerLogin(name=name, replaced_at=now.replace(microsecond=0))
     left = login.members
     if members.error is None:
         candidates = sorted(members.present, key=lambda one: (one.group, one.id)) if left is None else left
@@ -179,7 +196,7 @@ def with_changes(quotas: Mapping[str, float], changes: Mapping[str, float | None
 
 def left_unmanaged(user: User, observed: ObservedUser) -> str | None:
     """The reason to refuse another authentication for a User that has further principals; None if it has none."""
-    if not (names := sorted(name for name, one in observed.principals.items() if one.scram)):
+    if not (names := sorted(name for name, one in observed.principals.items() if is_left_over(one))):
         return None
     return (
         f"Kafka has this User's rights under {some(names)}, from a rotation, and they would stay there unmanaged with"
@@ -189,10 +206,10 @@ def left_unmanaged(user: User, observed: ObservedUser) -> str | None:
 
 
 def left_alone(observed: ObservedUser) -> str:
-    """The condition's message about SCRAM users that only look like the User's principals; empty if there are none."""
+    """The condition's message about principals that only look like the User's principals; empty if there are none."""
     if not observed.lookalikes:
         return ""
     return (
-        f"Kafka has passwords that Sluice didn't set for {some(observed.lookalikes)}. Such names look like principals"
-        " of this User, but rotations and revocations leave them alone"
+        f"Kafka has passwords or rights that Sluice didn't set for {some(observed.lookalikes)}. Such names look like"
+        " principals of this User, but they get none of its rights, and rotations and revocations leave them alone"
     )

@@ -1,12 +1,12 @@
 """Whether a User gets a new login, and whether its other logins end with that.
 
-Kafka knows which logins are valid, and the Secret has the present one. So a Secret from a backup can't make a revoked
-login valid again.
+Kafka knows which logins are valid and when the last revocation was, and the Secret has the present login. So neither a
+Secret nor a status from a backup can make a revoked login valid again.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Final
@@ -15,14 +15,18 @@ from pydantic import Field
 
 from sluice.api.base import Model, Timestamp
 from sluice.api.duration import milliseconds
-from sluice.api.keys import ASKED_BY, REVOKE_ANNOTATION, ROTATE_ANNOTATION, Cause, UserKeys
+from sluice.api.keys import ASKED_BY, REVOKE_ANNOTATION, ROTATE_ANNOTATION, Cause, NextLogin, UserKeys
 from sluice.api.objects import Cluster, User
 from sluice.api.user import AuthenticationType
 from sluice.plan.maintenance_windows import permission
 from sluice.plan.text import named
-from sluice.plan.user.changes import external, user_name
+from sluice.plan.user.changes import ObservedUser, external, user_name
+from sluice.plan.user.login_names import LastRevocation
+from sluice.plan.user.requests import request_of, revocation_due
 
 _LONGEST_REASON: Final = 500
+MOST_REPAIRS: Final = 3
+"""Rotations in a row for a Secret that somebody else has changed."""
 
 
 class Act(Model):
@@ -63,6 +67,7 @@ class Found:
         ours: Kafka has something of the principal, which Sluice created for this User.
         adopting: Kafka has something of the principal, which somebody else created.
         revoked: Kafka has a record that the principal was revoked once.
+        last_revocation: its record of the time, if it has one.
     """
 
     issued: Issued | None
@@ -70,15 +75,17 @@ class Found:
     ours: bool
     adopting: bool = False
     revoked: bool = False
+    last_revocation: LastRevocation | None = None
 
 
 @dataclass(frozen=True)
 class Replacement:
-    """A new login is due. ``why`` is for the audit log, ``by`` is who asked."""
+    """A new login is due. ``why`` is for the audit log, ``by`` is who asked. ``repair``: the Secret was changed."""
 
     cause: Cause
     why: str
     by: str | None = None
+    repair: bool = False
 
     @property
     def ends_others(self) -> bool:
@@ -102,37 +109,71 @@ def forced(user: User, found: Found) -> Replacement | None:
     begun, issued = user.status.next_login, found.issued
     if found.adopting or (begun and begun.cause is Cause.FIRST and (issued is None or issued.login != begun.name)):
         return Replacement(Cause.FIRST, "the User is new")
+    due = revocation_due(user)
+    if due and begun and begun.cause is Cause.REVOCATION and (issued is None or issued.login != begun.name):
+        return requested(user, Cause.REVOCATION, due)
     if issued is None and not found.ours:
         return Replacement(Cause.FIRST, "the User is new")
-    if _is_new(user.annotations.get(REVOKE_ANNOTATION), user.status.revoke, issued.revoke if issued else None):
-        return _asked(Cause.REVOCATION, user.annotations, REVOKE_ANNOTATION)
+    if revoke := _new(request_of(user, REVOKE_ANNOTATION), user.status.revoke, issued.revoke if issued else None):
+        return requested(user, Cause.REVOCATION, revoke)
     if issued is None:
-        return Replacement(Cause.ROTATION, "the Secret was deleted, or had no login of this User")
+        return repair(user, "the Secret was deleted, or had no login of this User")
     if not _is_valid(user, found, issued.login):
-        return Replacement(Cause.ROTATION, f"the Secret had the login {issued.login}, which had ended")
+        return repair(user, f"the Secret had the login {issued.login}, which had ended")
     if any(former.name == issued.login for former in user.status.former_logins):
-        return Replacement(Cause.ROTATION, f"the Secret had the login {issued.login}, which had been replaced")
-    if not user.spec.authentication.by_token and _is_new(
-        user.annotations.get(ROTATE_ANNOTATION), user.status.rotate, issued.rotate
-    ):
-        return _asked(Cause.ROTATION, user.annotations, ROTATE_ANNOTATION)
-    return None
+        return repair(user, f"the Secret had the login {issued.login}, which had been replaced")
+    rotate = _new(request_of(user, ROTATE_ANNOTATION), user.status.rotate, issued.rotate)
+    return requested(user, Cause.ROTATION, rotate) if rotate and not user.spec.authentication.by_token else None
 
 
-def _is_new(token: str | None, *done: str | None) -> bool:
-    return bool(token) and token not in done
+def _new(value: str | None, *done: str | None) -> str | None:
+    return None if value in done else value
 
 
-def _asked(cause: Cause, annotations: Mapping[str, str], name: str) -> Replacement:
-    reason = annotations[name].partition(" ")[2].strip()[:_LONGEST_REASON]
-    return Replacement(cause, reason or "it was requested without a reason", annotations.get(ASKED_BY[name]))
+def requested(user: User, cause: Cause, value: str) -> Replacement:
+    """The replacement that a value of one of the User's annotations asks for."""
+    annotation = REVOKE_ANNOTATION if cause is Cause.REVOCATION else ROTATE_ANNOTATION
+    reason = value.partition(" ")[2].strip()[:_LONGEST_REASON]
+    return Replacement(cause, reason or "it was requested without a reason", user.annotations.get(ASKED_BY[annotation]))
+
+
+def repair(user: User, why: str) -> Replacement:
+    """A rotation for a Secret that doesn't fit. It doesn't count as a repair after a request or a new spec."""
+    edited = user.generation != user.status.observed_generation
+    asked = _new(request_of(user, ROTATE_ANNOTATION), user.status.rotate) and not user.spec.authentication.by_token
+    return Replacement(Cause.ROTATION, why, repair=not (edited or asked))
+
+
+def count_repairs(user: User, former: Collection[str]) -> int:
+    """Repairs in a row, as far as the logins that they have replaced are still valid."""
+    return min(user.status.secret_repairs or 0, len(former))
+
+
+def endless_repairs(user: User, cluster: Cluster, secret: str, why: str) -> str:
+    """The message of a User whose Secret isn't repaired any more."""
+    verb = "rotate" if cluster.spec.external is None and not user.spec.authentication.by_token else "revoke"
+    return (
+        f"somebody else keeps changing Secret {secret}, so Sluice has stopped after {MOST_REPAIRS} rotations in a row."
+        f" This time, {why}. Stop the tool that writes the Secret, such as Argo CD or External Secrets. Then run"
+        f" kubectl sluice {verb} user {user.name} -n {user.namespace}"
+    )
+
+
+def foreign_password(user: User, secret: str) -> str:
+    """The message of a User that was revoked once, and whose Secret has a password from somebody else."""
+    return (
+        f"Secret {secret} has a password that Sluice didn't create. Kafka doesn't get it, because this User was revoked"
+        " once and it may be the revoked password. Stop the tool that writes the Secret, such as Argo CD or External"
+        f" Secrets. Then run kubectl sluice rotate user {user.name} -n {user.namespace}"
+    )
 
 
 def _is_valid(user: User, found: Found, login: str) -> bool:
     if found.listed:
         return login in found.listed
-    if found.revoked and (user.status.login is None or login == user_name(user)):
-        return False  # the User was deleted, and its Secret may be older than the revocation
+    if found.revoked:  # status and Secret may both be older than the revocation
+        last, known = found.last_revocation, user.status.login
+        return last is not None and known is not None and known.name == login and last.spares(login, known.since)
     # Never rotated, or all ACLs were taken while its namespace wasn't allowed: the status knows the last login.
     return user.status.login is None or user.status.login.name == login
 
@@ -153,9 +194,30 @@ def begun_as(user: User, found: Found, replacement: Replacement) -> str | None:
     begun = user.status.next_login
     if begun is None or (found.issued is not None and found.issued.login == begun.name):
         return None
-    same = begun.cause is replacement.cause and begun.revoke == user.annotations.get(REVOKE_ANNOTATION)
-    # Without a Secret, a deleted one may have had it.
-    return begun.name if same and (found.issued is not None or begun.cause is not Cause.REVOCATION) else None
+    same = begun == next_login(user, begun.name, replacement.cause)
+    if begun.name in found.listed:  # without a Secret, a deleted one may have had it
+        return begun.name if same and (found.issued is not None or begun.cause is not Cause.REVOCATION) else None
+    last = found.last_revocation  # a status from a backup may name a login that has been revoked since
+    return begun.name if same and (not found.revoked or (last and last.successor == begun.name)) else None
+
+
+def successor_of(user: User, observed: ObservedUser, asked: str, *, external: bool) -> str | None:
+    """Name of the login that a revocation spares, if one is chosen already."""
+    if (begun := user.status.next_login) is None:
+        return None
+    goes_on = begun.cause is Cause.REVOCATION and begun.revoke == asked
+    if external:  # one without a password may have ACLs, of which only the status tells
+        has = observed.principals.get(begun.name)
+        return begun.name if goes_on or has is None or not has.scram else None
+    return begun.name if goes_on and [one.successor for one in observed.revocations[-1:]] == [begun.name] else None
+
+
+def next_login(user: User, login: str, cause: Cause) -> NextLogin:
+    """The User's ``status.nextLogin`` while this login is created."""
+    asked = request_of(user, REVOKE_ANNOTATION)
+    new = NextLogin(name=login, cause=cause, revoke=(cause is Cause.REVOCATION and revocation_due(user)) or asked)
+    begun = user.status.next_login
+    return begun if begun is not None and begun.model_copy(update={"others_ended": None}) == new else new
 
 
 def rotate_at(user: User, cluster: Cluster, since: datetime, now: datetime) -> datetime | None:
@@ -179,8 +241,8 @@ def issued_now(user: User, before: Issued | None, replacement: Replacement, logi
     return Issued(
         login=login,
         since=now,
-        rotate=user.annotations.get(ROTATE_ANNOTATION) or user.status.rotate,
-        revoke=user.annotations.get(REVOKE_ANNOTATION) or user.status.revoke,
+        rotate=request_of(user, ROTATE_ANNOTATION) or user.status.rotate,
+        revoke=request_of(user, REVOKE_ANNOTATION) or user.status.revoke,
         unaudited=earlier if replacement.cause is Cause.FIRST else [*earlier, act],
     )
 
@@ -221,6 +283,11 @@ def not_done(user: User, cluster: Cluster) -> str:
     ]
     if (why := unsupported(user, cluster)) is not None:
         return f"no effect of {' and '.join(fields)}: {why}" if fields else ""
+    if ignored := [name for name in ASKED_BY if user.annotations.get(name) and request_of(user, name) is None]:
+        return (
+            f"no effect of {named('annotation', ignored)}: the request is from a time when Sluice couldn't carry it"
+            " out. Repeat the request if you still want it, or remove the annotation"
+        )
     if (why := nothing_to_rotate(user)) is not None:
         return (
             f"no effect of the annotation {ROTATE_ANNOTATION}: {why}" if ROTATE_ANNOTATION in user.annotations else ""

@@ -16,6 +16,7 @@ from sluice.plan.problem import Problem
 from sluice.plan.text import named
 from sluice.plan.token_realms import audience_of, realm_of, token_listeners
 from sluice.plan.user.changes import principal, user_name
+from sluice.plan.user.requests import request_of
 from sluice.plan.user.token_acls import SubjectState
 
 
@@ -128,7 +129,7 @@ def refusal(cluster: Cluster, user: User, claim: Claim, state: SubjectState) -> 
 
 def revocation_asked(user: User, answered: str | None) -> str | None:
     """Value of a request to revoke that wasn't applied to tokens yet. ``answered``: the one in the User's Secret."""
-    value = user.annotations.get(REVOKE_ANNOTATION)
+    value = request_of(user, REVOKE_ANNOTATION)
     return value if value and value not in (user.status.revoke, user.status.tokens_revoke, answered) else None
 
 

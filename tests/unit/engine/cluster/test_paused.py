@@ -3,16 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from datetime import UTC, datetime
 from typing import Any
 
 import pytest
 
 from sluice.api.base import ClusterReference
-from sluice.api.objects import Key
+from sluice.api.objects import Key, parse
 from sluice.engine.cluster.data_ownership import ClusterData
 from sluice.engine.runtime.errors import ClusterNotReadyError
+from sluice.kube.pki import end_of, make_authority
+from sluice.manifests.metadata import encode
 from tests.unit.engine.engine_fakes import make_context
-from tests.unit.engine.kafka_fakes import MemoryKube
+from tests.unit.engine.kafka_fakes import CLUSTER, MemoryKube
+from tests.unit.engine.user.login_fakes import LoginsWorld
 
 DEMO = Key("MessagingCluster", "ns", "demo")
 NAMES = [f"demo-nodes-{number}" for number in range(3)]
@@ -76,3 +80,17 @@ async def test_a_cluster_that_is_stopped_while_it_is_paused_is_not_ready_until_i
     with pytest.raises(ClusterNotReadyError):
         await context.clusters.connect(ClusterReference(name="demo"), "ns")
     assert await seen(1) == ("Unknown", [True] * 3), "somebody has started it by hand, and nobody looks after it"
+
+
+async def test_the_certificates_of_a_paused_cluster_are_measured_after_a_restart_of_the_operator() -> None:
+    world = LoginsWorld()
+    world.kube.__class__ = LabelledKube
+    authority = make_authority("nodes", world.now)
+    metadata = {"namespace": "kafka", "name": "demo-cluster-ca", "uid": "ca"}
+    world.kube.put(
+        {"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": encode({"ca.crt": authority.cert_pem})}
+    )
+    await ClusterData(world.context).pause(parse(world.kube.objects[CLUSTER]))
+    labels = {"kind": "MessagingCluster", "namespace": "kafka", "name": "demo", "secret": "demo-cluster-ca"}
+    end = world.context.metrics.registry.get_sample_value("sluice_certificate_not_after_timestamp_seconds", labels)
+    assert datetime.fromtimestamp(end or 0, UTC) == end_of(authority.cert_pem)

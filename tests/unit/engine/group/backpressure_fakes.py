@@ -102,7 +102,10 @@ class Plant(UsersWorld):
         meta = {part: spec.pop(part) for part in ("namespace", "annotations") if part in spec}
         acls = [{"resource": "Topic", "name": topic, "operations": ["Write"]}]
         self.offered[name] = TopicPartition(topic, 0), rate
-        return self.put("User", name, {"authentication": "External", "acls": acls, **spec}, **meta)
+        key = self.put("User", name, {"authentication": "External", "acls": acls, **spec}, **meta)
+        # As accepted by an earlier release: a new one would have to be in the cluster's namespace.
+        self.context.index.put(self.kube.put({"status": {"origin": "Created"}, **self.kube.objects[key]}))
+        return key
 
     def group(self, name: str = "billing", capacity: int = 100, users: Sequence[Any] = ("shop",), **wanted: Any) -> Key:
         """A group that consumes so many orders a second, and slows these Users at once."""

@@ -32,7 +32,7 @@ async def test_rights_that_a_user_keeps_since_its_cluster_went_first_are_told() 
     assert "shop" in world.kafka.scram
     (said,) = [text for _, reason, text in world.events if reason == "PrincipalKept"]
     assert said.startswith("MessagingCluster ")
-    assert said.endswith("To remove that, apply both objects again, and delete the User first")
+    assert "To remove that, apply both objects again, and delete the User first. Its Secret stays too" in said
 
 
 @pytest.mark.parametrize(("spec", "told"), [(DELETE, ["TopicKept"]), ({"replicas": 1}, [])])

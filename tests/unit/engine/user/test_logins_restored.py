@@ -60,6 +60,7 @@ async def test_an_external_user_with_a_revoked_name_does_not_revive_its_certific
     world.ask("revoke")
     await world.look()
     await deleted(world)
+    world.run_by_sluice(keys={}, tenants=[{"namespace": "ns", "prefixes": ["bill"]}])
     await world.apply("External")
     assert not world.kafka.lets_in(leaked)
     assert world.message(world.key).startswith("brokers refuse credentials for the name billing, because")

@@ -267,7 +267,7 @@ async def test_somebody_elses_user_that_is_named_like_a_principal_is_never_touch
     world.kafka.set_password(name, "theirs")
     world.kafka.acls.add(AclBinding("Topic", "salaries", "Literal", f"User:{name}", "*", "Read", "Allow"))
     await world.asks()
-    assert f"passwords that Sluice didn't set for {name}" in world.message(world.key)
+    assert f"passwords or rights that Sluice didn't set for {name}" in world.message(world.key)
     await world.look(days=2)
     await world.asks("revoke")
     world.kube.objects[world.secret_key]["data"] |= encode({"username": name, "password": "mine"})
@@ -288,7 +288,7 @@ async def test_a_user_that_has_lost_its_status_still_revokes_its_former_principa
 
 
 async def test_an_imported_principal_stays_valid_when_its_user_gets_a_password(world: External) -> None:
-    world.outside()
+    world.outside(tenants=[{"namespace": "ns", "prefixes": ["bill"]}])
     await world.apply("External", **SPEC)
     secret = await world.apply(**SPEC)
     assert world.works(secret)

@@ -43,7 +43,7 @@ class UsersKafka(MemoryKafka):
         return await self.describe_passwords(list(self.scram))
 
     async def describe_client_quotas(self, user: str) -> dict[str | None, dict[str, float]]:
-        return dict(self.client_quotas.get(user, {}))
+        return {client: quotas for client, quotas in self.client_quotas.get(user, {}).items() if quotas}
 
     async def alter_client_quotas(self, user: str, changes: dict[str | None, dict[str, float | None]]) -> None:
         for client, quotas in changes.items():

@@ -263,6 +263,22 @@ def test_narrowed_acls_allow_exactly_what_was_allowed_on_own_names(
         assert {one for one in names if kafka_allows(given, one)} == expected, (name, pattern)
 
 
+def test_a_tenant_can_not_point_its_share_group_to_the_dead_letters_of_another() -> None:
+    rule = {"resource": "Group", "name": "shop.", "pattern": "Prefixed", "operations": ["AlterConfigs"]}
+    assert "AlterConfigs on Group (spec.acls) affects all tenants" in refusal(body("User", "shop", acls=[rule]))
+    limits = Tenancy(cluster(TENANTS)).of("shop")
+    everything = AclBinding("Group", "shop.", "Prefixed", "User:u", "*", "All", "Allow")
+    alter = everything._replace(operation="AlterConfigs")
+    given = narrowed({everything, alter}, limits)
+    assert given == {everything, alter._replace(permission="Deny")} == narrowed(given, limits)
+
+
+def test_a_principal_with_credentials_from_elsewhere_is_for_the_owner_and_for_tenants() -> None:
+    assert "nothing shows that it belongs" in refusal(body("User", "other", "admin", authentication="External"))
+    for namespace in ("shop", "kafka"):
+        assert not judge(body("User", namespace, authentication="External"), None, ClusterView(cluster(TENANTS)))
+
+
 def test_the_guide_shows_the_real_refusal() -> None:
     said = refusal(body("Topic", "shop", "billing.payments"))
     assert f"\n{said}\n" in (ROOT / "docs/guides/tenants.md").read_text()

@@ -1,0 +1,181 @@
+"""The step that takes access away. It comes first in each look at Users, and goes by status, cluster and Kafka.
+
+So it works whatever else is wrong: for a User that is paused, whose spec can't be read, or whose Secret or listener is
+gone. `sluice.engine.user.orphans` looks after what Users have left that no longer exist.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Mapping, Sequence
+
+from sluice.api.objects import Cluster, InvalidSpecError, Key, User, cluster_key, parse
+from sluice.api.reasons import Reason
+from sluice.engine.runtime import conditions
+from sluice.engine.runtime.bulk import PLANNED_AT_ONCE, each, paced, readable
+from sluice.engine.runtime.errors import UserError, WaitingError
+from sluice.engine.runtime.finalizers import fresh
+from sluice.engine.runtime.kafka_id import kafka_id
+from sluice.engine.runtime.reconciler import Context, Outcome
+from sluice.engine.user.revocation import Revocation
+from sluice.engine.user.rights import grant, observe, release_subjects
+from sluice.engine.user.withdrawal import AGAIN_SECONDS, withdraw
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.errors import KafkaError
+from sluice.kafka.own_names import own_names
+from sluice.plan.ownership import allows_namespace, owners
+from sluice.plan.read_only import is_read_only
+from sluice.plan.tenant.acls import narrowed
+from sluice.plan.tenant.limits import Tenancy
+from sluice.plan.user import requests, tokens
+from sluice.plan.user.changes import ObservedUser, acl_changes, gives_up_rights, principal, user_name
+from sluice.plan.user.origin import Origin, origin_by_status
+from sluice.plan.user.principals import all_of, allowances
+from sluice.plan.user.rotation import unsupported
+
+logger = logging.getLogger(__name__)
+
+Results = Mapping[Key, Outcome | Exception]
+
+
+class AccessRemoval:
+    """Takes from Users of one cluster what they may no longer have, for one reconciliation."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self._failed: dict[Key, Exception] = {}
+        self._revocations: dict[Key, Revocation] = {}
+
+    async def take(self, keys: Sequence[Key]) -> dict[Key, Exception]:
+        """Take what is due. Returns the errors of Users whose namespace isn't allowed: that is all for them."""
+        found = [self._read(key) async for key in paced(keys, PLANNED_AT_ONCE)]
+        users = [user for user in found if user is not None and not user.deleting]
+        cluster = readable(self._context, cluster_key(users[0].spec.cluster_ref, users[0].namespace)) if users else None
+        if cluster is None:
+            return {}
+        shut_out = await withdraw(self._context, [one for one in users if not allows_namespace(cluster, one.namespace)])
+        users = [user for user in users if user.key not in shut_out]
+        changed = [user for user in users if requests.ignored(user, cluster) != (user.status.ignored_requests or {})]
+        self._note_failures(changed, await each(changed, lambda user: self._ignore_requests(cluster, user)))
+        if cluster.deleting or is_read_only(cluster):
+            return shut_out
+        tenancy = Tenancy(cluster)
+        users = [user for user in users if user.status.user_name and self._may_lose(cluster, tenancy, user)]
+        owner = owners(self._context.index.claiming(cluster.key, "User", map(user_name, users)), cluster)
+        if users := [user for user in users if owner.get(user_name(user)) == user.key]:
+            try:
+                await self._take_in_kafka(cluster, tenancy, users)
+            except (KafkaError, WaitingError) as error:
+                self._note_failures(users, [error] * len(users))
+        return shut_out
+
+    async def report(self, results: Results) -> dict[Key, Outcome | Exception]:
+        """Changes to the results of Users whose specs weren't applied: what they have lost, or still have."""
+        unapplied = [
+            key
+            for key in {*self._failed, *self._revocations}
+            if isinstance(results[key], Exception) or ((user := self._read(key)) is not None and user.paused)
+        ]
+
+        async def report_one(key: Key) -> Outcome | Exception:
+            if key in self._failed:
+                return _again(self._failed[key], results[key])
+            return await self._revocations[key].report(results[key])
+
+        return dict(zip(unapplied, await each(unapplied, report_one), strict=True))
+
+    def _read(self, key: Key) -> User | None:
+        """As much of a User as can be read; None if that doesn't even name its cluster."""
+        body = self._context.index.get(key)
+        try:
+            return None if body is None else parse(body, to_stop=True)
+        except InvalidSpecError:
+            return None
+
+    def _note_failures(self, users: Sequence[User], answers: Sequence[object]) -> None:
+        self._failed |= {user.key: one for user, one in zip(users, answers, strict=True) if isinstance(one, Exception)}
+
+    async def _ignore_requests(self, cluster: Cluster, user: User) -> None:
+        patch = conditions.merge_patch(user.status.ignored_requests or {}, ignored := requests.ignored(user, cluster))
+        await conditions.write_fields(self._context, user, {"ignoredRequests": patch if ignored else None})
+
+    def _may_lose(self, cluster: Cluster, tenancy: Tenancy, user: User) -> bool:
+        return bool(
+            _revocation_due(cluster, user)
+            or tenancy.of(user.namespace)
+            or tokens.withdrawn(cluster, user)
+            or self._gives_up_rights(user)
+        )
+
+    def _gives_up_rights(self, user: User) -> bool:
+        return gives_up_rights(user) and readable(self._context, user.key) is not None
+
+    async def _take_in_kafka(self, cluster: Cluster, tenancy: Tenancy, users: Sequence[User]) -> None:
+        _, admin = await self._context.clusters.to_take_back(cluster.key)
+        cluster_id, observed = await kafka_id(cluster, admin), await observe(admin, users, cluster)
+
+        async def take_from(user: User) -> None:
+            has = observed[user.key]
+            if asked := _revocation_due(cluster, user):
+                self._revocations[user.key] = await Revocation.begin(self._context, cluster, admin, user, has, asked)
+                user = self._read(user.key) or user
+                has = (await observe(admin, [user], cluster))[user.key]
+            await self._release_subject(cluster, admin, user)
+            await self._narrow(cluster, tenancy, admin, user, has)
+
+        having = [
+            user
+            for user in users
+            if origin_by_status(user, cluster, cluster_id) is Origin.SLUICE
+            and user_name(user) not in own_names(admin.settings)
+        ]
+        self._note_failures(having, await each(having, take_from))
+
+    async def _release_subject(self, cluster: Cluster, admin: KafkaAdmin, user: User) -> None:
+        if (claim := tokens.withdrawn(cluster, user)) is None:
+            return
+        await release_subjects(admin, user_name(user), [claim.in_kafka])
+        await conditions.write_fields(self._context, user, {"tokens": None})
+        self._warn(
+            user,
+            f"{cluster.key} no longer gives the subject {claim.subject} to this namespace: its tokens are no longer"
+            " accepted",
+        )
+
+    async def _narrow(
+        self, cluster: Cluster, tenancy: Tenancy, admin: KafkaAdmin, user: User, observed: ObservedUser
+    ) -> None:
+        principals = all_of(user, observed).values()
+        present = {acl for has in principals for acl in has.acls or ()}
+        if self._gives_up_rights(user):
+            await fresh(self._context, user)
+            await grant(admin, acl_changes(set(), {acl for has in principals for acl in allowances(has)}))
+            return
+        changes = acl_changes(narrowed(present, tenancy.of(user.namespace)), present)
+        if changes.create or changes.delete:
+            await grant(admin, changes)
+            self._warn(
+                user,
+                f"{principal(user_name(user))} has lost its rights on names that spec.tenants of {cluster.key} doesn't"
+                f" give to namespace {user.namespace}",
+            )
+
+    def _warn(self, user: User, message: str) -> None:
+        logger.warning("%s: %s", user.key, message)
+        self._context.events.publish(user, "Warning", Reason.OUTSIDE_TENANT, message)
+
+
+def _revocation_due(cluster: Cluster, user: User) -> str | None:
+    return None if unsupported(user, cluster) else requests.revocation_due(user)
+
+
+def _again(error: Exception, before: Outcome | Exception) -> Exception:
+    """The error by which a User is looked at again; one that it has anyway goes first if it is retried, too."""
+    if isinstance(before, Exception) and not isinstance(before, UserError):
+        return before
+    if not isinstance(error, (KafkaError, WaitingError)):
+        return error
+    message = f"this User may still have access that it should lose, and Sluice tries again: {error.message}"
+    if isinstance(before, UserError):
+        return UserError(before.reason, f"{before.message}. Also, {message}", AGAIN_SECONDS)
+    return WaitingError(Reason.KAFKA_UNREACHABLE, message, AGAIN_SECONDS)

@@ -1,0 +1,141 @@
+"""Access that has outlived its User, in clusters that Sluice runs: Kafka or the cluster was away at the deletion.
+
+A User that is merely missing may be applied again in a moment, or be newer than a backup of Kubernetes. So passwords
+and certificates end only if the Secret records a deletion. Other principals are named.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Collection, Mapping, Sequence
+from datetime import datetime, timedelta
+from typing import Any, Final
+
+from sluice.api.base import ClusterReference
+from sluice.api.objects import Cluster, Key, Resource, User, clusters_of
+from sluice.api.user import UserSpec, UserStatus
+from sluice.engine.runtime.finalizers import namespace_stays
+from sluice.engine.runtime.kafka_id import kafka_id
+from sluice.engine.runtime.reconciler import Context
+from sluice.engine.user.credentials import DELETED_USER, Held, remove
+from sluice.engine.user.deletion import take_back
+from sluice.engine.user.rights import all_acls, observe, release_subjects
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.errors import KafkaRefusedError
+from sluice.kube.errors import KubeError
+from sluice.manifests import labels
+from sluice.manifests.client_config import user_of
+from sluice.plan.ownership import allows_namespace, name_in_kafka
+from sluice.plan.user import orphans
+from sluice.plan.user.changes import principal, user_name
+
+logger = logging.getLogger(__name__)
+
+_EVERY: Final = timedelta(minutes=5)
+"""The first look is as long after the start of operator or cluster: by then, Users that come back are known."""
+_EVENT: Final = "PrincipalWithoutUser"
+
+
+class Orphans:
+    """Looks for such access now and then."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self._next: dict[Key, datetime] = {}
+        self._named: dict[Key, Collection[str]] = {}
+
+    def forget(self, key: Key) -> None:
+        """The cluster is gone."""
+        self._next.pop(key, None)
+        self._named.pop(key, None)
+
+    async def take(self, cluster: Cluster, admin: KafkaAdmin) -> list[str]:
+        """Take what has to go. Returns notes on what stays, for the cluster's condition.
+
+        Raises:
+            KafkaUnreachableError: nobody answers.
+        """
+        now = self._context.clock()
+        if now >= self._next.setdefault(cluster.key, now + _EVERY):
+            try:
+                await self._take_from_deleted(cluster, admin)
+                if cluster.status.logins:
+                    await self._take_subjects(cluster, admin)
+            except (KafkaRefusedError, KubeError) as error:
+                self._warn(cluster, f"Sluice can't remove what deleted Users have left, and tries again: {error}")
+            self._next[cluster.key] = now + _EVERY
+        names = self._named.get(cluster.key)
+        return [orphans.note(names, cluster)] if names else []
+
+    def _claimed(self, cluster: Cluster) -> set[str]:
+        """Names of Users of this Kafka, also of those that reach it through another MessagingCluster."""
+        return {
+            name_in_kafka(body)
+            for body in self._context.index.list("User")
+            if (applied_to := (body.get("status") or {}).get("clusterId")) == cluster.status.cluster_id
+            or (cluster.key in clusters_of(body) and (applied_to or _may_be_restored(cluster, body)))
+        }
+
+    async def _take_from_deleted(self, cluster: Cluster, admin: KafkaAdmin) -> None:
+        context, cluster_id = self._context, await kafka_id(cluster, admin)
+        watched: Sequence[str | None] = [
+            space for space in context.settings.watch_namespaces if space not in context.settings.left_out
+        ]
+        for namespace in watched if context.settings.watch_namespaces else [None]:
+            for body in await context.kube.list("v1", "Secret", namespace, {DELETED_USER: "*"}):
+                secret = Held(body["metadata"]["name"], body)
+                user = _deleted_user(cluster, secret)
+                if user is None or secret.annotation(labels.CLUSTER_ID_ANNOTATION) != cluster_id:
+                    continue
+                if context.index.get(user.key) is not None or user_name(user) in self._claimed(cluster):
+                    continue
+                observed = (await observe(admin, [user], cluster))[user.key]
+                taken = await take_back(context, cluster, admin, user, observed, [secret])
+                await remove(context, user, secret.name)
+                if taken:
+                    self._warn(
+                        cluster,
+                        f"{principal(user_name(user))} has lost its ACLs, passwords and quotas, and its Secret"
+                        f" {secret.name} was deleted: {user.key} was deleted while this cluster was gone",
+                    )
+
+    async def _take_subjects(self, cluster: Cluster, admin: KafkaAdmin) -> None:
+        """A subject needs no secret, so whoever gets a namespace or an identity of that name would have the rights."""
+        acls = await all_acls(admin) or ()
+        left, before = orphans.without_user(acls, self._claimed(cluster)), self._named.get(cluster.key, ())
+        for name, subjects in left.items():
+            ending = [one for one in subjects if await self._has_to_end(cluster, one, named=name in before)]
+            if ending and name not in self._claimed(cluster):
+                await release_subjects(admin, name, ending)
+                self._warn(cluster, f"tokens no longer log in as {principal(name)}, because it has no User")
+        if left.keys() - set(before):
+            self._warn(cluster, orphans.note(left, cluster))
+        self._named[cluster.key] = left.keys()
+
+    async def _has_to_end(self, cluster: Cluster, subject: str, *, named: bool) -> bool:
+        namespace, watched = orphans.namespace_of(subject), self._context.settings.watch_namespaces
+        if namespace is not None and not allows_namespace(cluster, namespace):
+            return True
+        if watched and not {*([namespace] if namespace else cluster.spec.allowed_namespaces)} <= {*watched}:
+            return False  # it may have a User that this operator doesn't see
+        return named or (namespace is not None and not await namespace_stays(self._context, namespace))
+
+    def _warn(self, cluster: Cluster, message: str) -> None:
+        logger.warning("%s: %s", cluster.key, message)
+        self._context.events.publish(cluster, "Warning", _EVENT, message)
+
+
+def _may_be_restored(cluster: Cluster, user: Mapping[str, Any]) -> bool:
+    """Whether a User that was never applied may yet turn out to have its principal. One in Conflict shields nothing."""
+    refused = any(one.get("reason") == "Conflict" for one in (user.get("status") or {}).get("conditions") or ())
+    return not refused and allows_namespace(cluster, user["metadata"]["namespace"])
+
+
+def _deleted_user(cluster: Cluster, secret: Held) -> User | None:
+    """The User that a Secret records as deleted. It has no status, so the credentials have to prove what it had."""
+    whose, name = user_of(secret.body or {}), secret.annotation(DELETED_USER)
+    if whose is None or not name:
+        return None
+    reference = ClusterReference(name=cluster.name, namespace=cluster.namespace)
+    spec = UserSpec.model_construct(cluster_ref=reference, user_name=name, secret_name=secret.name)
+    return Resource(Key("User", *whose), "", 1, "", cluster.created, spec, UserStatus())

@@ -1,0 +1,145 @@
+"""The first half of a revocation: the end of a User's logins and tokens, which needs neither its spec nor its Secret.
+
+``status.nextLogin`` names the login that follows. `sluice.engine.user.logins` creates it when the User can be applied.
+"""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from sluice.api.keys import Cause, NextLogin
+from sluice.api.objects import Cluster, User
+from sluice.api.reasons import Reason
+from sluice.engine.runtime import conditions
+from sluice.engine.runtime.errors import ChangedError, UserError, WaitingError
+from sluice.engine.runtime.finalizers import fresh
+from sluice.engine.runtime.reconciler import Context, Outcome
+from sluice.engine.user.login_audit import audit_revocation
+from sluice.engine.user.login_brokers import LoginBrokers
+from sluice.engine.user.rights import all_acls, end_logins, end_principal, grant, record_revocation
+from sluice.engine.user.tokens import revoke_tokens
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.errors import KafkaRefusedError
+from sluice.plan.text import named
+from sluice.plan.user import principals, rotation
+from sluice.plan.user.changes import ObservedUser, acl_changes, user_name
+from sluice.plan.user.login_names import (
+    ID_BYTES,
+    login_name,
+    logins_in,
+    logins_principal,
+    revocations_in,
+    revocations_principal,
+)
+
+REVOKED: Final = "the credentials from before the request to revoke have ended"
+_AGAIN_SECONDS: Final = 5.0
+
+
+@dataclass(frozen=True)
+class Revocation:
+    """A revocation that Kafka has been told of.
+
+    Attributes:
+        successor: the login that the User gets next.
+        ended: on an external cluster, the principals that this look has ended.
+    """
+
+    context: Context
+    cluster: Cluster
+    admin: KafkaAdmin
+    user: User
+    successor: NextLogin
+    ended: Sequence[str]
+
+    @classmethod
+    async def begin(
+        cls, context: Context, cluster: Cluster, admin: KafkaAdmin, user: User, observed: ObservedUser, asked: str
+    ) -> Revocation:
+        """End all credentials but those of the next login. Wherever this stops, the next call goes on."""
+        name, external = user_name(user), cluster.spec.external is not None
+        login = rotation.successor_of(user, observed, asked, external=external)
+        login = login or login_name(name, secrets.token_bytes(ID_BYTES))
+        successor = rotation.next_login(user, login, Cause.REVOCATION)
+        await fresh(context, user)
+        if observed.subjects and user.status.tokens_revoke != asked:
+            await revoke_tokens(context, admin, user, observed.subjects, asked)
+        if not external:
+            await record_revocation(admin, name, observed, login, context.clock())
+        if successor != user.status.next_login:
+            await conditions.write_fields(
+                context, user, {"nextLogin": successor.model_dump(mode="json", by_alias=True)}
+            )
+        if external:
+            return cls(context, cluster, admin, user, successor, await _end_principals(admin, user, observed, login))
+        if observed.scram or observed.logins.keys() - {login}:
+            await end_logins(admin, name, {**observed.logins, name: observed.scram}, but=login)
+        return cls(context, cluster, admin, user, successor, ())
+
+    async def report(self, result: Outcome | Exception) -> Outcome | Exception:
+        """Confirm and audit the revocation of a User that is paused or can't be applied. Returns its new result."""
+        context, user = self.context, self.user
+        if not isinstance(result, (Outcome, UserError, WaitingError, KafkaRefusedError)):
+            return result
+        if isinstance(result, ChangedError) or (
+            isinstance(result, WaitingError) and result.reason is Reason.PROGRESSING
+        ):
+            return result  # its new login is on the way
+        status = (context.index.get(user.key) or {}).get("status") or {}
+        if (status.get("nextLogin") or {}).get("name") != self.successor.name:
+            return result  # the next look goes by the status as it is now
+        if not self.successor.others_ended:
+            if behind := await LoginBrokers(self.admin).unconfirmed(self._has_ended):
+                brokers = named("broker", [str(broker) for broker in behind], "don't")
+                message = f"{brokers} confirm the revocation yet, and may still accept the revoked credentials"
+                return WaitingError(Reason.PROGRESSING, message, _AGAIN_SECONDS)
+            await conditions.write_fields(context, user, {"nextLogin": {"othersEnded": True}})
+        unwritten = await audit_revocation(context, self.cluster, self.admin, user, self.successor)
+        retry_after = None if unwritten is None else _AGAIN_SECONDS
+        if isinstance(result, Outcome):
+            await conditions.write_paused(context, await fresh(context, user), stopped=REVOKED)
+            return Outcome(retry_after)
+        message = f"{REVOKED}, but the User can't be applied: {result.message}"
+        if isinstance(result, KafkaRefusedError):
+            return KafkaRefusedError(result.reason, message, code=result.code)
+        if isinstance(result, UserError):
+            return UserError(result.reason, message, retry_after or result.retry_after)
+        return WaitingError(result.reason, message, retry_after or result.retry_after)
+
+    async def _has_ended(self, node: int) -> bool:
+        name, login = user_name(self.user), self.successor.name
+        if self.cluster.spec.external is not None:
+            return not self.ended or not await self.admin.describe_passwords(self.ended, node=node)
+        recorded = revocations_in(name, await self.admin.describe_acls(revocations_principal(name), node=node))
+        valid = logins_in(name, await self.admin.describe_acls(logins_principal(name), node=node))
+        return any(one.successor == login for one in recorded) and set(valid) <= {login}
+
+
+async def _end_principals(admin: KafkaAdmin, user: User, observed: ObservedUser, successor: str) -> list[str]:
+    """On an external cluster, hand the rights over to a principal without a password, and end the others.
+
+    Where Kafka allows everybody what has no ACLs, the User's topics would otherwise be open meanwhile.
+    """
+    everybody = principals.all_of(user, observed)
+    ending = {name: has for name, has in everybody.items() if name != successor and principals.is_left_over(has)}
+    if not ending:
+        return []
+    denials_stay = principals.allows_everybody(await all_acls(admin) or ())
+    source = user.status.login.name if user.status.login else user_name(user)
+    heir = everybody.get(successor, principals.NOTHING)
+    try:
+        if source in ending and not heir.scram:
+            await grant(admin, acl_changes(principals.acls_for(ending[source].acls or (), successor), set()))
+            if ending[source].quotas:
+                await admin.alter_user_quotas(successor, ending[source].quotas)
+            await admin.alter_client_quotas(successor, await admin.describe_client_quotas(source))
+    except KafkaRefusedError:
+        for name, has in ending.items():
+            await end_principal(admin, name, has, denials_stay=denials_stay)
+        raise
+    for name, has in ending.items():
+        await end_principal(admin, name, has, denials_stay=denials_stay)
+    return list(ending)

@@ -1,0 +1,37 @@
+"""Principals whose logins or tokens Kafka accepts, though they have no User."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterable
+
+from sluice.api.objects import Cluster
+from sluice.plan.kafka_types import AclBinding
+from sluice.plan.text import some
+from sluice.plan.user.login_names import logins_in
+from sluice.plan.user.token_acls import subjects_in
+
+
+def without_user(acls: Iterable[AclBinding], claimed: Collection[str]) -> dict[str, list[str]]:
+    """Subjects of each such principal, by its name. Only Sluice writes the ACLs of logins and subjects."""
+    found: dict[str, list[str]] = {}
+    for acl in acls:
+        name = acl.principal.partition(":")[2]
+        if name not in claimed and ((subjects := subjects_in(name, [acl])) or logins_in(name, [acl])):
+            found.setdefault(name, []).extend(subjects)
+    return found
+
+
+def namespace_of(subject: str) -> str | None:
+    """Namespace of the ServiceAccount that a subject names; None for subjects of other issuers."""
+    match = re.fullmatch(r"kubernetes/system:serviceaccount:([^:]+):.+", subject)
+    return match[1] if match else None
+
+
+def note(names: Collection[str], cluster: Cluster) -> str:
+    """The message about such principals, with the remedy."""
+    return (
+        f"Kafka has credentials and rights without a User for {some(sorted(names))}. Apply each User again. To remove"
+        f" a principal instead, create a User with its name and adoptExisting: true in namespace {cluster.namespace},"
+        " and delete that User when it is ready"
+    )
