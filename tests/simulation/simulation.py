@@ -134,6 +134,10 @@ class Simulation:
         """Seconds since the epoch."""
         return self.loop.wall_time()
 
+    def write_date(self, seconds):
+        """A time as manifests have it."""
+        return datetime.fromtimestamp(seconds, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+
     def run(self, coroutine):
         """The result of a coroutine; everything else runs meanwhile."""
         return self.loop.run_until_complete(coroutine)

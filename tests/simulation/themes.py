@@ -3,10 +3,13 @@
 from tests.simulation.subjects.cluster import ExternalCluster
 from tests.simulation.subjects.faults import Faults
 from tests.simulation.subjects.gitops import GitOps
+from tests.simulation.subjects.kept_records import KeptRecords
+from tests.simulation.subjects.retention import Retention
 from tests.simulation.subjects.topics import Topics
 
 COMMON = (ExternalCluster, Faults, GitOps, Topics)
 
 THEMES = {
     "topics": COMMON,
+    "retention": (*COMMON, Retention, KeptRecords),
 }
