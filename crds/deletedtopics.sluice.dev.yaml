@@ -73,6 +73,9 @@ spec:
                 description: When the Topic was deleted.
                 format: date-time
                 type: string
+              deletedBy:
+                type: string
+                description: User who deleted the Topic, if that was recorded.
               window:
                 maxLength: 32
                 type: string

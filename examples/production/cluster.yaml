@@ -5,6 +5,7 @@ metadata:
   name: main
 spec:
   version: 4.4.0
+  deletionProtection: true  # Kubernetes refuses to delete this cluster and its namespace
   nodePools:
     - name: controllers
       roles: [controller]
@@ -66,3 +67,7 @@ spec:
   allowedNamespaces:
     - payments
     - orders
+  # Their topics, groups and users must have names that begin with these prefixes.
+  tenants:
+    - {namespace: payments, prefixes: [payments.]}
+    - {namespace: orders, prefixes: [orders.]}

@@ -34,6 +34,31 @@ webhooks:
     sideEffects: None
     timeoutSeconds: {{ $.Values.webhook.timeoutSeconds }}
   {{- end }}
+  # Refuses nothing. It records who deletes a Topic for which Sluice has work to do, and warns of a cluster that is in use.
+  - name: note-deletions.sluice.dev
+    admissionReviewVersions: [v1]
+    clientConfig:
+      service:
+        name: {{ include "sluice.fullname" . }}-webhook
+        namespace: {{ .Release.Namespace }}
+        path: /note-deletions
+        port: 443
+    failurePolicy: Ignore
+    matchConditions:
+      - name: begins-a-deletion
+        expression: >-
+          !has(oldObject.metadata.deletionTimestamp) &&
+          (oldObject.kind == 'MessagingCluster' || has(oldObject.metadata.finalizers))
+    matchPolicy: Equivalent
+    {{- include "sluice.namespaceSelector" . | nindent 4 }}
+    rules:
+      - apiGroups: [sluice.dev]
+        apiVersions: [v1alpha1]
+        operations: [DELETE]
+        resources: [messagingclusters, topics]
+        scope: Namespaced
+    sideEffects: NoneOnDryRun
+    timeoutSeconds: {{ .Values.webhook.timeoutSeconds }}
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingWebhookConfiguration
@@ -236,6 +261,37 @@ webhooks:
     sideEffects: None
     # Above what the operator gives the API server to say what somebody may do.
     timeoutSeconds: 10
+  # Records who consents to a shorter retention.
+  - name: note-consents.sluice.dev
+    admissionReviewVersions: [v1]
+    clientConfig:
+      service:
+        name: {{ include "sluice.fullname" . }}-webhook
+        namespace: {{ .Release.Namespace }}
+        path: /note-consents
+        port: 443
+    failurePolicy: Ignore
+    matchConditions:
+      - name: may-change-a-consent
+        expression: >-
+          (has(object.spec) && (oldObject == null || !has(oldObject.spec) || object.spec != oldObject.spec) &&
+          ((has(object.spec.allowShorterRetention) && size(object.spec.allowShorterRetention) > 0) ||
+          (has(object.spec.retention) && has(object.spec.retention.classes)) ||
+          (has(object.metadata.annotations) && 'sluice.dev/consented-by' in object.metadata.annotations))) ||
+          (has(object.metadata.annotations) ? object.metadata.annotations[?'sluice.dev/consented-by'].orValue('') : '') !=
+          (oldObject != null && has(oldObject.metadata.annotations) ?
+          oldObject.metadata.annotations[?'sluice.dev/consented-by'].orValue('') : '')
+    matchPolicy: Equivalent
+    {{- include "sluice.namespaceSelector" . | nindent 4 }}
+    reinvocationPolicy: Never
+    rules:
+      - apiGroups: [sluice.dev]
+        apiVersions: [v1alpha1]
+        operations: [CREATE, UPDATE]
+        resources: [messagingclusters, topics]
+        scope: Namespaced
+    sideEffects: None
+    timeoutSeconds: {{ .Values.webhook.timeoutSeconds }}
   # Changes nothing. It is asked only about values that the schema would refuse for their type, and says what to set.
   - name: explain-types.sluice.dev
     admissionReviewVersions: [v1]

@@ -16,6 +16,7 @@ from sluice.api.base import (
     Status,
     cel,
     rules,
+    unwritten,
 )
 from sluice.api.broker_config import OWNED_MESSAGE, RETENTION_DEFAULTS, owned_rule
 from sluice.api.certificates import KeysStatus
@@ -232,6 +233,11 @@ class MessagingClusterSpec(Model):
         default_factory=list,
         max_length=1000,
         description="Other namespaces whose objects may refer to this cluster; `*` means all.",
+    )
+    deletion_protection: bool = Field(
+        default=False,
+        description="Whether Kubernetes refuses to delete this MessagingCluster and its namespace. To delete them, set it to `false` first.",
+        json_schema_extra=unwritten(),
     )
     tenants: list[Tenant] = Field(
         default_factory=list,

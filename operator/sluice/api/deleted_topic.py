@@ -57,6 +57,7 @@ class DeletedTopicSpec(Model):
         description="Kafka's id of the topic. Sluice never deletes a topic of the same name that has another id.",
     )
     deleted_at: Timestamp = Field(description="When the Topic was deleted.")
+    deleted_by: str | None = Field(default=None, description="User who deleted the Topic, if that was recorded.")
     window: Duration | None = Field(
         default=None,
         description="Time from `status.stoppedAt` until the topic is deleted. The cluster's owner can change it. If it"

@@ -16,6 +16,7 @@ from sluice.api.base import (
     Model,
     Region,
     Status,
+    Timestamp,
     cel,
     rules,
     worded,
@@ -212,6 +213,13 @@ class TopicSpec(Model):
     )
 
 
+class DeletionRequest(Model):
+    """The last request to delete a Topic."""
+
+    by: str = Field(description="User who sent the request.")
+    at: Timestamp = Field(description="When the request came.")
+
+
 class TopicStatus(Status):
     """Observed state of a topic."""
 
@@ -239,6 +247,9 @@ class TopicStatus(Status):
     )
     deletion_window: str | None = Field(
         default=None, description="Time for which the topic is kept, and can be restored, if this object is deleted."
+    )
+    deletion: DeletionRequest | None = Field(
+        default=None, description="The last request to delete this object, for the audit log."
     )
     floors: list[Floor] = Field(
         default_factory=list,

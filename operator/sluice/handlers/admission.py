@@ -65,7 +65,7 @@ def judged(
     if dryrun and refusals:
         alone = edge.refusals(seen, before, alone=True)
         if warnings is not None:
-            warnings += [refusal for refusal in refusals if refusal not in alone]
+            warnings += [f"{refusal}. A real apply is refused" for refusal in refusals if refusal not in alone]
         refusals = alone
     if refusals:
         raise kopf.AdmissionError("; ".join(refusals), code=INVALID)

@@ -15,6 +15,7 @@ import kopf
 
 from sluice.api.objects import KINDS
 from sluice.handlers.admission import INVALID
+from sluice.handlers.deletions import note_deletion
 from sluice.handlers.kinds import validate
 from sluice.plan.mistyped import times_without_zone, without_quotes
 
@@ -24,6 +25,8 @@ JUDGED: Final = frozenset(f"validate-{kind.plural}" for kind in KINDS.values())
 """Paths of the validating webhooks. Those that change objects are answered by kopf."""
 EXPLAINED: Final = "explain-types"
 """Path of a mutating webhook that changes nothing. Only those are asked before the schema refuses a value."""
+DELETIONS: Final = "note-deletions"
+"""Path of the validating webhook that hears of deletions."""
 _FAILED: Final = 500
 _LARGEST_REVIEW: Final = 8 * 1024 * 1024
 """Bytes. A review has the object, of up to 3 MiB, and what it was before."""
@@ -70,6 +73,9 @@ def answering(memo: Any, others: Answer) -> Answer:
             return await _judged(memo, review)
         if webhook == EXPLAINED:
             return _explained(review)
+        if webhook == DELETIONS:
+            warnings = await note_deletion(memo, review["request"])
+            return _answer(review, {"uid": review["request"]["uid"], "allowed": True, "warnings": warnings})
         return await others(review, webhook=webhook, **kwargs)
 
     return answer

@@ -16,6 +16,8 @@ from sluice.handlers import wakeups
 from sluice.plan.admission import ClusterView, judge
 from sluice.plan.ownership import name_in_kafka
 from sluice.plan.tenant.admission import accepted_names, effects
+from sluice.plan.text import count
+from sluice.plan.window.admission import too_long_for_disks
 from sluice.plan.window.windows import Windows, readable_ones
 
 MANAGED_BY: Final = "app.kubernetes.io/managed-by"
@@ -87,11 +89,25 @@ class Edge:
         spec = body.get("spec") or {}
         return accepted_names(body, [self._named(body, part)[1] for part in (spec, spec.get("target"))])
 
+    def window_warnings(self, body: Mapping[str, Any], old: Mapping[str, Any] | None) -> list[str]:
+        """Warnings for an object that is admitted: deletion windows for which a disk may have no room."""
+        return list(too_long_for_disks(body, old, self._named(body, body.get("spec"))[1], datetime.now(UTC)))
+
+    def deletion_warnings(self, cluster: Key) -> list[str]:
+        """The warning for whoever deletes a cluster that objects refer to."""
+        numbers = {kind: len(self._index.of_cluster(cluster, kind)) for kind in KINDS}
+        users = ", ".join(count(number, kind) for kind, number in numbers.items() if number)
+        consequence = (
+            "Without the cluster, deleting them changes nothing in Kafka: a User keeps its access, and a topic its"
+            " records. Apply the cluster again before you delete them"
+        )
+        return [f"{cluster} is still used by {users}. {consequence}"] if users else []
+
     def _view(self, body: Mapping[str, Any]) -> ClusterView:
         spec = body.get("spec") or {}
         if body["kind"] == "MessagingCluster":
             topics, deleted = (self._index.of_cluster(key_of(body), kind) for kind in ("Topic", "DeletedTopic"))
-            return ClusterView(topics=topics, windows=readable_ones(deleted), now=datetime.now(UTC))
+            return ClusterView(topics=topics, windows=readable_ones(deleted))
         key, cluster = self._named(body, spec)
         if key is None:
             return ClusterView()
@@ -104,9 +120,7 @@ class Edge:
             except InvalidSpecError:
                 continue
         windows = Windows(self._index.claiming(key, "DeletedTopic", [name_in_kafka(body)]))
-        return ClusterView(
-            cluster, neighbours, windows=windows.of(key, name_in_kafka(body), None), now=datetime.now(UTC)
-        )
+        return ClusterView(cluster, neighbours, windows=windows.of(key, name_in_kafka(body), None))
 
     def _named(self, body: Mapping[str, Any], part: Any) -> tuple[Key | None, Cluster | None]:
         """Key of the cluster that a part of a spec refers to, and the cluster if it is there, and can be read."""

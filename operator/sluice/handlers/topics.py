@@ -1,4 +1,4 @@
-"""The kopf handler that records who restores a topic."""
+"""The kopf handlers that record who restores a topic, and who consents to a shorter retention."""
 
 from __future__ import annotations
 
@@ -10,12 +10,21 @@ import kopf
 from sluice.api.base import GROUP, VERSION
 from sluice.api.deleted_topic import RESTORE_ANNOTATION, RESTORED_BY
 from sluice.handlers.admission import annotations_of, keep_annotation
+from sluice.plan.topic.requesters import CONSENTED_BY, record_consents
 
 
 @kopf.on.mutate(GROUP, VERSION, "topics", id="guard-topics", operations=["CREATE", "UPDATE"])
 async def guard(body: kopf.Body, patch: kopf.Patch, **kwargs: Any) -> None:
     """Record who restores. The API server asks only when one of the two annotations changes, and insists."""
     restorer(body, kwargs["old"], kwargs["userinfo"], patch)
+
+
+@kopf.on.mutate(GROUP, VERSION, "topics", id="note-consents", operations=["CREATE", "UPDATE"])
+@kopf.on.mutate(GROUP, VERSION, "messagingclusters", id="note-consents", operations=["CREATE", "UPDATE"])
+async def note_consents(body: kopf.Body, patch: kopf.Patch, **kwargs: Any) -> None:
+    """Record who consents. While no operator answers, a consent is accepted without its user."""
+    users = record_consents(body, kwargs["old"], kwargs["userinfo"].get("username", ""))
+    keep_annotation(body, patch, CONSENTED_BY, users)
 
 
 def restorer(

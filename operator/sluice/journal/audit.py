@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import json
 import logging
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import AsyncGenerator, Callable, Iterable, Sequence
+from contextlib import aclosing
 from dataclasses import replace
 from typing import Any, Final
 
@@ -93,7 +94,7 @@ class Audit:
         return replace(about, fact=Fact.FACTS_LOST, plan_hash="", distinct=distinct, detail={"message": message})
 
     async def _append(self, topic_id: str, records: Sequence[AuditRecord]) -> int:
-        return await self._topic.append(topic_id, [(r.job.encode(), r.to_json().encode()) for r in records])
+        return await self._topic.append_many(topic_id, [(r.job.encode(), r.to_json().encode()) for r in records])
 
     async def read(self) -> list[dict[str, Any]]:
         """All facts, in the order in which they were first written, each once; what isn't one is left out.
@@ -101,7 +102,17 @@ class Audit:
         Raises:
             KafkaUnreachableError: it can't be read now.
         """
-        return once(value for _, value in await self._topic.read())
+        return [fact async for fact in self.stream()]
+
+    async def stream(self, job: str | None = None) -> AsyncGenerator[dict[str, Any]]:
+        """As `read`, fact by fact, and only of ``job`` (namespace/name) if that is given. It keeps only their ids."""
+        ids: set[str] = set()
+        async with aclosing(self._topic.records()) as records:
+            async for key, value in records:
+                for fact in once([value]) if job is None or key == job.encode() else ():
+                    if fact["id"] not in ids:
+                        ids.add(fact["id"])
+                        yield fact
 
     async def of_kinds(self, kinds: Iterable[Fact]) -> list[dict[str, Any]]:
         """Facts of some kinds. Raises as `read`."""

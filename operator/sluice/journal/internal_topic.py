@@ -161,7 +161,7 @@ class InternalTopic:
         now = int(time.time() * 1000)
         return await self._send(topic_id, [write_batch([Record(0, now, content_of(*one))]) for one in records])
 
-    async def append_many(self, topic_id: str, records: Sequence[tuple[bytes, bytes | None]]) -> None:
+    async def append_many(self, topic_id: str, records: Sequence[tuple[bytes, bytes | None]]) -> int:
         """As `append`, with many records in each request. A record without a value removes its key."""
         now = int(time.time() * 1000)
         batches: list[list[Record]] = []
@@ -173,7 +173,7 @@ class InternalTopic:
                 room = _BATCH_BYTES
             batches[-1].append(Record(0, now, content))
             room -= len(content)
-        await self._send(topic_id, [write_batch(batch) for batch in batches])
+        return await self._send(topic_id, [write_batch(batch) for batch in batches])
 
     async def _send(self, topic_id: str, batches: Sequence[memoryview]) -> int:
         try:

@@ -55,8 +55,6 @@ class ClusterView:
     """Bodies of the Topics that refer to it, if the object is a MessagingCluster."""
     windows: Sequence[DeletedTopic] = ()
     """DeletedTopics of its name in Kafka, if the object is a Topic."""
-    now: datetime.datetime | None = None
-    """The time, for what depends on forecasts."""
 
 
 def judge(body: Mapping[str, Any], old_body: Mapping[str, Any] | None, view: ClusterView) -> list[str]:
@@ -81,12 +79,10 @@ def judge(body: Mapping[str, Any], old_body: Mapping[str, Any] | None, view: Clu
         refusals += [*_shrinking_refused(old_body, spec), *own_namespace_refused(body, old_body, spec)]
         refusals += sorted(known_conflicts(body) - known_conflicts(old_body))
         refusals += classes.refused_in_cluster(old_body, spec, view.topics)
-        refusals += window_admission.refused_in_cluster(old_body, spec, view.now) if view.now else ()
         refusals += window_admission.needed_classes(old_body, spec, view.windows)
     elif isinstance(spec, TopicSpec):
         refusals += _topic_refused(body, old_body, spec, view)
-        if view.now is not None:
-            refusals += window_admission.refused_in_topic(old_body, body, spec, view.cluster, view.windows, view.now)
+        refusals += window_admission.refused_in_topic(old_body, body, view.windows)
     elif isinstance(spec, ReplayJobSpec) and not unknown:  # which may give the rest another meaning
         ranges = [part.source.range for part in spec.parts if part.source_ is not None]
         internal = redrive.internal_source(spec) if old_body is None and ranges else None

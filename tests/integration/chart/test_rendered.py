@@ -171,6 +171,7 @@ class TestRendered:
         paths = {
             webhook["rules"][0]["resources"][0]: webhook["clientConfig"]["service"]["path"]
             for webhook in validating["webhooks"]
+            if webhook["name"] != "note-deletions.sluice.dev"
         }
         assert paths == {kind.plural: f"/validate-{kind.plural}" for kind in KINDS.values()}
         called = [w["clientConfig"]["service"]["path"] for w in mutating["webhooks"]]
@@ -182,6 +183,7 @@ class TestRendered:
             "/guard-users",
             "/guard-messagingclusters",
             "/guard-erasures",
+            "/note-consents",
             "/explain-types",
         ]
         for webhook in validating["webhooks"] + mutating["webhooks"]:

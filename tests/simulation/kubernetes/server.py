@@ -292,8 +292,11 @@ class ApiServer:
         # The namespace's controller deletes collections, and such a request has no name.
         key = Key(old.key.kind, old.key.namespace, "") if user == NAMESPACE_CONTROLLER else old.key
         request = ApiRequest("delete", self.kinds[key.kind], key, _describe_user(user), {"propagationPolicy": policy})
-        if any(self._admission.find_webhooks(which, request, None, old) for which in ("Mutating", "Validating")):
-            raise NotImplementedError("the double's controllers ask no webhook before they delete")
+        asked = (self._admission.find_webhooks(which, request, None, old) for which in ("Mutating", "Validating"))
+        if any(one.get("failurePolicy") != "Ignore" for webhooks in asked for one in webhooks):
+            raise NotImplementedError(
+                "the double's controllers ask no webhook before they delete, and this one insists"
+            )
         try:
             self._admission.check_policies(request, None, old)
         except ApiError as error:

@@ -31,6 +31,8 @@ class Edge:
     def tenant_warnings(self, body: Any, old: Any) -> list[str]:
         return []
 
+    window_warnings = tenant_warnings
+
 
 async def others(review: Any, **asked: Any) -> Any:
     """Stands for kopf."""
@@ -77,7 +79,7 @@ async def test_a_class_that_was_applied_a_moment_ago_counts_before_the_watch_tel
 
 async def test_a_dry_run_is_only_warned_of_other_objects() -> None:
     response = await answer(Edge("it collides"), dryRun=True)
-    assert response == {"uid": "1", "allowed": True, "warnings": ["it collides"]}
+    assert response == {"uid": "1", "allowed": True, "warnings": ["it collides. A real apply is refused"]}
 
 
 async def test_an_object_that_could_not_be_judged_is_refused_without_its_contents() -> None:

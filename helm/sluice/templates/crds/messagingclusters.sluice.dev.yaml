@@ -3125,6 +3125,10 @@ spec:
                   type: string
                 maxItems: 1000
                 type: array
+              deletionProtection:
+                description: Whether Kubernetes refuses to delete this MessagingCluster and its namespace. To delete them,
+                  set it to `false` first.
+                type: boolean
               tenants:
                 description: Namespaces whose objects may use only names in Kafka with certain prefixes. Other allowed namespaces
                   may use any name that has no tenant's prefix. The cluster's own namespace may use all names.

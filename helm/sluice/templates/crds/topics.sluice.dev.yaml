@@ -530,6 +530,20 @@ spec:
               deletionWindow:
                 type: string
                 description: Time for which the topic is kept, and can be restored, if this object is deleted.
+              deletion:
+                description: The last request to delete this object, for the audit log.
+                properties:
+                  by:
+                    description: User who sent the request.
+                    type: string
+                  at:
+                    description: When the request came.
+                    format: date-time
+                    type: string
+                required:
+                - by
+                - at
+                type: object
               floors:
                 description: Minimum retention times (`atLeast`) that the topic's present and former retention classes have
                   promised. Until these times have passed, Sluice neither deletes the topic nor shortens its retention.

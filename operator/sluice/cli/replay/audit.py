@@ -1,4 +1,4 @@
-"""``sluice audit`` and ``sluice replay report``: what was done about replays, by whom, and when.
+"""``sluice audit`` and ``sluice replay report``: who did what to records, offsets and keys, and when.
 
 The audit is a topic, and is read as every topic is: with the credentials of somebody who may, from where brokers can be
 reached. Without those, a report is made of what Kubernetes has: the object's status, and Events while there are any.
@@ -9,7 +9,8 @@ from __future__ import annotations
 import asyncio
 import json
 import sys
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
+from contextlib import aclosing
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
@@ -40,6 +41,8 @@ from sluice.plan.times import stamp
 
 Fact = Mapping[str, Any]
 
+_PAGE: Final = 500
+"""Rows of a table, which is laid out as a whole."""
 _CONFIG_KEY: Final = "librdkafka.json"
 _FROM_OUTSIDE: Final = (
     f". From outside of the cluster, save {_CONFIG_KEY} of the User's Secret, set its bootstrap.servers to a listener"
@@ -76,18 +79,28 @@ def run_audit(job: str | None, reader: Reader, as_json: bool, namespace: str | N
             err=True,
         )
         return 1
-    facts = asyncio.run(_facts(reader, namespace, context))
-    if job is not None:
-        wanted = job if "/" in job else f"{namespace or current_namespace(context)}/{job}"
-        facts = [fact for fact in facts if fact.get("job") == wanted]
-    if as_json:
-        for fact in facts:
-            sys.stdout.write(json.dumps(fact, sort_keys=True) + "\n")
-    elif facts:
-        show(facts_table(facts))
-    else:
+    wanted = job if job is None or "/" in job else f"{namespace or current_namespace(context)}/{job}"
+    printed = asyncio.run(_print(_facts(reader, wanted, namespace, context), as_json=as_json))
+    if not printed and not as_json:
         typer.echo("the audit log has no entry for that" if job else "the audit log is empty", err=True)
-    return 0 if facts else 1
+    return 0 if printed else 1
+
+
+async def _print(facts: AsyncIterator[Fact], *, as_json: bool) -> int:
+    """Print facts as they come, a table in pages; returns their number."""
+    number, page = 0, list[Fact]()
+    async for fact in facts:
+        number += 1
+        if as_json:
+            sys.stdout.write(json.dumps(fact, sort_keys=True) + "\n")
+            continue
+        page.append(fact)
+        if len(page) == _PAGE:
+            show(facts_table(page))
+            page = []
+    if page:
+        show(facts_table(page))
+    return number
 
 
 def run_report(name: str, reader: Reader, namespace: str | None, context: str | None) -> int:
@@ -123,7 +136,7 @@ def connection(text: str) -> ConnectionSettings:
 
 def facts_table(found: Iterable[Fact]) -> Table:
     """A row for each fact."""
-    table = Table("TIME", "JOB", "FACT", "PLAN", "WHAT", box=None)
+    table = Table("TIME", "OBJECT", "FACT", "PLAN", "WHAT", box=None)
     for fact in found:
         entry = entry_of(fact)
         cells = (entry.at, fact.get("job"), entry.what, fact.get("planHash") or "-", entry.text)
@@ -200,8 +213,7 @@ def timeline(job: ReplayJob, events: Sequence[Mapping[str, Any]]) -> list[Entry]
 async def _report(name: str, reader: Reader, namespace: str, context: str | None) -> int:
     async with kubernetes(context) as kube:
         if reader.named:
-            wanted = f"{namespace}/{name}"
-            facts = [fact for fact in await _facts(reader, namespace, context) if fact.get("job") == wanted]
+            facts = [fact async for fact in _facts(reader, f"{namespace}/{name}", namespace, context)]
             body = await kube.get(API_VERSION, "ReplayJob", namespace, name)
             job: ReplayJob | None = parse(body) if body else None
             entries = sorted((entry_of(fact) for fact in facts), key=lambda entry: entry.at)
@@ -224,13 +236,19 @@ async def _report(name: str, reader: Reader, namespace: str, context: str | None
     return 0
 
 
-async def _facts(reader: Reader, namespace: str | None, context: str | None) -> list[dict[str, Any]]:
+async def _facts(reader: Reader, job: str | None, namespace: str | None, context: str | None) -> AsyncIterator[Fact]:
     try:
         if reader.config is not None:
             text = reader.config.read_text(encoding="utf-8")
         else:
             text = await _config_of(reader.user or "", namespace, context)
-        return await _read(connection(text))
+        admin = KafkaAdmin(connection(text))
+        try:
+            async with aclosing(Audit(admin, lambda: None).stream(job)) as facts:
+                async for fact in facts:
+                    yield fact
+        finally:
+            await admin.close()
     except (KafkaError, ValueError, OSError) as error:
         typer.echo(unreadable(reader, error), err=True)
         raise typer.Exit(1) from error
@@ -256,14 +274,6 @@ async def _config_of(user: str, namespace: str | None, context: str | None) -> s
     if _CONFIG_KEY not in data:
         raise ValueError(f"User {of}/{name} has no Secret with {_CONFIG_KEY} yet")
     return data[_CONFIG_KEY]
-
-
-async def _read(settings: ConnectionSettings) -> list[dict[str, Any]]:
-    admin = KafkaAdmin(settings)
-    try:
-        return await Audit(admin, lambda: None).read()
-    finally:
-        await admin.close()
 
 
 async def _events(kube: Kube, job: ReplayJob) -> list[dict[str, Any]]:

@@ -57,7 +57,7 @@ def register(app: typer.Typer) -> None:
 
 def audit(
     job: Annotated[
-        str | None, typer.Argument(metavar="JOB", help="Show only this job: NAME, or NAMESPACE/NAME.")
+        str | None, typer.Argument(metavar="OBJECT", help="Show only this object: NAME, or NAMESPACE/NAME.")
     ] = None,
     user: AuditUser = None,
     config: AuditConfig = None,
@@ -65,7 +65,7 @@ def audit(
     namespace: Namespace = None,
     context: Context = None,
 ) -> None:
-    """Show who did what with replays, from the cluster's audit log. This command has to reach the brokers."""
+    """Show who replayed, deleted, held or erased records, and who rotated keys. It has to reach the brokers."""
     from sluice.cli.replay.audit import Reader, run_audit
 
     raise typer.Exit(run_audit(job, Reader(user, config), as_json, namespace, context))

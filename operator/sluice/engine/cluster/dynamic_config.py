@@ -9,12 +9,13 @@ from sluice.api.objects import Cluster
 from sluice.engine.runtime.holds import all_overrides
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.topic.apply import add_defaults, ever_written
+from sluice.journal.audit_entries import AuditEntry, Fact
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.cluster import broker_config
 from sluice.plan.problem import Problem
 from sluice.plan.replicas import throttles
-from sluice.plan.topic import default_retention
+from sluice.plan.topic import default_retention, requesters
 from sluice.plan.topic.default_retention import DEFAULTS, Verdict
 
 
@@ -46,6 +47,11 @@ async def configure(context: Context, cluster: Cluster, admin: KafkaAdmin, broke
         # Said outright, whatever a node's own file may say, or no longer say after its next restart.
         changes = broker_config.dynamic_changes({**wanted, **verdict.held}, present)
     problems = [verdict.problem] if verdict.problem is not None else []
+    if verdict.cuts:
+        consents = requesters.own_consents(context.index.get(cluster.key))
+        detail = requesters.shortening_detail("the cluster's default retention", verdict.cuts, consents)
+        entry = AuditEntry(Fact.RETENTION_SHORTENED, detail, f"{cluster.generation} {verdict.cuts}")
+        await context.audit.try_write([(cluster, entry)], cluster, admin)
     for part in broker_config.in_turn(changes, config):
         try:
             await admin.alter_broker_configs(part)

@@ -1,4 +1,4 @@
-"""The admission policy by which the API server refuses to delete clusters and namespaces with held topics.
+"""The admission policy by which the API server refuses to delete clusters and namespaces that are held or protected.
 
 Deletions are refused while no operator runs, and no request waits for the operator.
 """
@@ -13,7 +13,7 @@ from sluice.engine.runtime.bulk import readable, referred
 from sluice.engine.runtime.index import Body
 from sluice.engine.runtime.reconciler import Context
 from sluice.manifests.hold_policy import API_VERSION, KIND, hold_policy
-from sluice.plan.hold.doors import closed, refusals
+from sluice.plan.hold.doors import closed, protected, refusals
 from sluice.plan.hold.release import end
 from sluice.plan.read_only import says_read_only
 
@@ -21,19 +21,20 @@ _SUFFIX: Final = "-held"
 
 
 class Doors:
-    """Keeps the policy as the holds of all clusters want it."""
+    """Keeps the policy as all holds and clusters want it."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
         self._writing = asyncio.Lock()
 
     async def keep(self) -> None:
-        """Write the policy if it differs, or delete it if nothing is held."""
+        """Write the policy if it differs, or delete it if nothing is held or protected."""
         settings, kube = self._context.settings, self._context.kube
         name = f"{settings.webhook_configuration or settings.lease}{_SUFFIX}"  # as the chart's binding names it
         async with self._writing:  # holds of another cluster may have changed since they were read
-            if things := closed(one for one in self._context.index.list("RetentionHold") if not self._is_stuck(one)):
-                await kube.ensure(hold_policy(name, refusals(things)))
+            held = closed(one for one in self._context.index.list("RetentionHold") if not self._is_stuck(one))
+            if messages := protected(self._context.index.list("MessagingCluster")) | refusals(held):
+                await kube.ensure(hold_policy(name, messages))
             elif await kube.get(API_VERSION, KIND, None, name) is not None:
                 await kube.delete(API_VERSION, KIND, None, name)
 

@@ -27,6 +27,7 @@ from sluice.engine.runtime.index import Change
 from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError
+from sluice.plan.hold.doors import POLICY, protection_of
 from sluice.plan.hold.held_topics import names_of
 from sluice.plan.hold.release import end
 from sluice.plan.hold.steps import Hold, Memory, Observed, Step, next_step
@@ -77,8 +78,10 @@ class RetentionHoldReconciler:
         """Clusters in which rules for everybody would bind Sluice, too, and the words for it."""
         context.index.subscribe(self._learned)
 
-    def _learned(self, key: Key, change: Change, _: object, body: Mapping[str, Any] | None) -> None:
+    def _learned(self, key: Key, change: Change, old: Mapping[str, Any] | None, body: Mapping[str, Any] | None) -> None:
         """Look at the holds of a topic whose object has changed: they wait for it, or say what it does after them."""
+        if key.kind == "MessagingCluster" and protection_of(old) != protection_of(body):
+            self._context.enqueue(POLICY)
         if key.kind in ("Topic", "DeletedTopic") and body is not None and change is not Change.NONE:
             for held in self._context.index.of_cluster(referred(body), self.kind):
                 if name_in_kafka(body) in (held["spec"].get("topics") or ()):

@@ -23,6 +23,7 @@ from sluice.engine.runtime.rewording import Rewordings, only_rewords
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from sluice.kube.errors import ForbiddenError, KubeError
 from sluice.observability.logs import reconcile_id
+from sluice.plan.hold.doors import POLICY, protection_of
 
 _LOG = logging.getLogger(__name__)
 
@@ -95,6 +96,8 @@ class Workers:
         """Have a look at every object that is known, within ``spread`` seconds; keys of a lane stay together."""
         if self._leads:
             keys = [key for kind in self._reconcilers for key in self.context.index.keys(kind)]
+            if any(protection_of(one) is not None for one in self.context.index.list("MessagingCluster")):
+                keys.append(POLICY)
             begun = asyncio.get_running_loop().time()
             due_at: Mapping[Lane, float] = defaultdict(lambda: begun + self._chance.uniform(0.0, spread))
             in_pieces(keys, lambda key: self._enqueue_at(key, due_at[self._lane(key)]))

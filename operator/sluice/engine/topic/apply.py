@@ -17,6 +17,7 @@ from sluice.engine.runtime.errors import ChangedError
 from sluice.engine.runtime.finalizers import hold
 from sluice.engine.runtime.holds import all_held, all_overrides, held_in_kafka
 from sluice.engine.runtime.reconciler import Context
+from sluice.engine.topic.audit import shortening_entry
 from sluice.engine.topic.configs import alter
 from sluice.engine.topic.creation import create
 from sluice.engine.topic.propagation import await_brokers
@@ -191,6 +192,9 @@ async def apply(
     # `create` confirms what it creates, and adds the finalizer, with its own write.
     there = [topic for topic, plan in todo if not plan.create]
     errors = await confirm(context, [topic for topic, plan in todo if plan.irreversible])
+    cut = [(topic, plan) for topic, plan in todo if plan.cuts and topic.key not in errors]
+    entries = [(topic, shortening_entry(context.index, cluster, topic, plan)) for topic, plan in cut]
+    await context.audit.try_write(entries, cluster, admin)
     held = [topic for topic in there if topic.spec.deletion_policy is DeletionPolicy.DELETE]
     for topic, answer in zip(held, await each(held, lambda topic: hold(context, topic)), strict=True):
         if isinstance(answer, Exception):

@@ -17,6 +17,7 @@ from sluice.engine.runtime.errors import ClusterRefusesNamespaceError, WaitingEr
 from sluice.engine.runtime.finalizers import namespace_stays
 from sluice.engine.runtime.holds import all_held, held_in_kafka
 from sluice.engine.runtime.reconciler import Context
+from sluice.engine.topic.audit import deletion_entry
 from sluice.engine.topic.window_opening import open_empty_window, open_windows, remember_floors
 from sluice.engine.topic.windows import with_restored
 from sluice.kafka.admin.client import KafkaAdmin
@@ -93,6 +94,14 @@ async def _delete(context: Context, cluster: Cluster, topics: Sequence[Topic]) -
         name = kafka_name(topic)
         logger.warning("%s: topic %s (id %s) is deleted: deletionPolicy is Delete", topic.key, name, ids[name])
     deleted = await admin.delete_topics(ids) if ids else {}
+    gone = {topic.key: ids[name] for topic in ours if deleted.get(name := kafka_name(topic)) is None}
+    before = [one for one in doomed if kafka_name(one) not in described.found and one.key not in errors]
+    entries = [
+        (topic, deletion_entry(context.index, topic, topic_id, was_gone=topic.key not in gone))
+        for topic in (*(one for one in ours if one.key in gone), *before)
+        if (topic_id := gone.get(topic.key) or topic.status.topic_id)
+    ]
+    await context.audit.try_write(entries, cluster, admin)
     for topic in waiting:
         if await namespace_stays(context, topic.namespace):
             errors[topic.key] = _tell_held(context, topic, holds[kafka_name(topic)])

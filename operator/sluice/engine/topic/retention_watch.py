@@ -21,6 +21,7 @@ from sluice.api.retention_status import RetentionWatch
 from sluice.engine.runtime.bulk import confirm
 from sluice.engine.runtime.holds import all_held, held_in_kafka
 from sluice.engine.runtime.reconciler import Context
+from sluice.engine.topic.audit import trimming_entry
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError, KafkaRefusedError
 from sluice.kafka.partition_ends import by_topic, read_ends, read_older
@@ -93,10 +94,14 @@ class Watch:
         self._context = context
         self._last: dict[Key, RetentionWatch] = {}
         self._folders: dict[Key, tuple[datetime, Sequence[LogDir]]] = {}
+        self._audited: dict[tuple[Key, bool], str] = {}
+        """The last entries that were tried: an audit log that refuses them isn't asked every minute."""
 
     def forget(self, key: Key) -> None:
         """The Topic is gone."""
         self._last.pop(key, None)
+        for is_loss in (False, True):
+            self._audited.pop((key, is_loss), None)
 
     async def look(
         self, admin: KafkaAdmin, cluster: Cluster, plans: Sequence[tuple[Topic, TopicPlan, TopicDescription | None]]
@@ -156,6 +161,7 @@ class Watch:
                 "Sluice can't delete records, so Kafka keeps them for the class's `keep` plus untilConsumedBy.atMost:"
                 f" {error.message}"
             )
+        entries = []
         for name, backlog in backlogs.items():
             look = looks[name]
             deleted = {place: offset for place, offset in due.get(name, {}).items() if place not in errors}
@@ -164,6 +170,12 @@ class Watch:
             look.seen |= {"needed": judged.needed, "due_at": judged.due_at, "lost": judged.lost}
             if deleted:
                 logger.debug("%s: deleted records before %s", look.topic.key, deleted)
+                is_loss = judged.verdict.news
+                entry = trimming_entry(name, look.retention, deleted, now, unconsumed=is_loss)
+                if self._audited.get((look.topic.key, is_loss)) != entry.distinct:
+                    self._audited[look.topic.key, is_loss] = entry.distinct
+                    entries.append((look.topic, entry))
+        await self._context.audit.try_write(entries, cluster, admin)
 
     async def _backlogs(self, admin: KafkaAdmin, cluster: Cluster, looks: Looks, now: datetime) -> dict[str, Backlog]:
         """Backlogs of the topics of which all that matters can be read; the others get their condition."""

@@ -8,7 +8,7 @@ from typing import Final
 
 from sluice.api.objects import Key, Topic
 from sluice.api.reasons import Reason
-from sluice.api.topic import RETENTION_KEYS, DeletionPolicy, TopicOrigin, TopicStatus
+from sluice.api.topic import RETENTION_KEYS, DeletionPolicy, DeletionRequest, TopicOrigin, TopicStatus
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.bulk import each
 from sluice.engine.runtime.errors import ChangedError, UserError, WaitingError
@@ -88,6 +88,9 @@ async def report(
             config_keys=managed_keys(topic.spec, topic.status.config_keys, plan.refused),
             ignored_config=sorted(plan.ignored),
         )
+    # Admission may have recorded a deletion since the Topic was read.
+    deletion = ((context.index.get(topic.key) or {}).get("status") or {}).get("deletion")
+    written = written.model_copy(update={"deletion": deletion and DeletionRequest.model_validate(deletion)})
     await conditions.write_status(context, topic, written)
     _tell(context, topic, plan, written)
     _tell_retention(context, topic, watched, written)

@@ -26,6 +26,7 @@ from sluice.plan.tenant.limits import Tenancy
 from sluice.plan.topic.changes import is_reserved, kafka_name
 from sluice.plan.topic.deletion import InKafka, not_the_tenants, why_kept
 from sluice.plan.topic.origin import is_open, origin_of
+from sluice.plan.topic.requesters import deleter_of
 from sluice.plan.window.floors import floors_of
 from sluice.plan.window.opening import KIND, deleted_topic, name_for, window_of
 from sluice.plan.window.windows import Windows, inherited, open_one
@@ -181,6 +182,8 @@ async def _create(
     stored = (context.index.get(topic.key) or {}).get("spec") or topic.spec.manifest()
     now = context.clock().replace(microsecond=0)
     body = deleted_topic(topic, stored, cluster, floors, now, cluster_spec=spec, retained=retained)
+    if (by := deleter_of(context.index.get(topic.key))) is not None:
+        body["spec"]["deletedBy"] = by
     if not retained:
         body["metadata"]["finalizers"] = [finalizer_of(KIND)]
     try:

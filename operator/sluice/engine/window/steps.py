@@ -31,6 +31,7 @@ from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.ownership import allows_namespace
 from sluice.plan.settings.overrides import Overrides
 from sluice.plan.times import stamp
+from sluice.plan.topic.requesters import NOT_RECORDED
 from sluice.plan.topic.retention_watch import about_to_be_held
 from sluice.plan.window import backups, keeping, text
 from sluice.plan.window.windows import is_open, open_one, own_retention, restores
@@ -146,8 +147,9 @@ class Look:
 
     async def _tell_opened(self, window: DeletedTopic, until: str) -> None:
         spec = window.spec
-        message = f"the Topic was deleted at {stamp(spec.deleted_at)}; topic {spec.topic_name} stays{until}"
-        await self.journal.tell(window, Fact.WINDOW_OPENED, message)
+        deleted = f"{spec.deleted_by or NOT_RECORDED} deleted the Topic at {stamp(spec.deleted_at)}"
+        message = f"{deleted}; topic {spec.topic_name} stays{until}"
+        await self.journal.tell(window, Fact.WINDOW_OPENED, message, spec.deleted_by)
 
     def _holder(self, window: DeletedTopic) -> Key | None:
         """A hold that keeps the topic, or that is so new that it doesn't yet."""
@@ -174,7 +176,8 @@ class Look:
         """Clean up after a topic that no longer exists: its rule would stop the producers of the next one."""
         name, until = window.spec.topic_name, window.status.until
         if until is not None and until <= self.now:
-            await self.journal.tell(window, Fact.TOPIC_DELETED, f"topic {name} was deleted after its deletion window")
+            message = f"topic {name} was deleted after its deletion window"
+            await self.journal.tell(window, Fact.TOPIC_DELETED, message, window.spec.deleted_by)
         else:
             message = (
                 f"topic {name} (id {window.spec.topic_id}) can't be restored, because somebody deleted it in Kafka"

@@ -72,7 +72,7 @@ def forecast(measured: Sequence[Measured]) -> Forecast:
 
 
 def judge(broker: int, measured: Sequence[Measured], before: BrokerStorage | None) -> BrokerStorage:
-    """A disk's entry in the status: as before, unless the disk has crossed a threshold or its size has changed.
+    """A disk's entry in the status: as before, unless its room, its size or, by far, its forecast has changed.
 
     Args:
         broker: id of the disk's broker.
@@ -82,8 +82,8 @@ def judge(broker: int, measured: Sequence[Measured], before: BrokerStorage | Non
     now, ahead = measured[-1], forecast(measured)
     room = _room(now, ahead, before.room if before is not None else Room.ENOUGH)
     if before is not None and before.room is room and before.size == written(now.size):
-        overdue = before.full_at is not None and before.full_at < _minute(now.at)
-        if not overdue:
+        left = datetime.fromisoformat(before.full_at) - now.at if before.full_at else None
+        if left is None or not _is_outdated(left, ahead):
             return before
     return BrokerStorage(
         broker=broker,
@@ -95,13 +95,23 @@ def judge(broker: int, measured: Sequence[Measured], before: BrokerStorage | Non
 
 
 def warning(disk: BrokerStorage) -> str:
-    """The warning about a nearly full disk, with the remedy."""
+    """The warning about a disk that may run out of room, with the remedy."""
     when = (
-        f" at its present growth it will be full at {disk.full_at}, and the broker stops then;" if disk.full_at else ""
+        f" at its recent growth it will be full at {disk.full_at}, and the broker stops then;" if disk.full_at else ""
     )
     return (
-        f"the disk of broker {disk.broker} is nearly full ({disk.used} of {disk.size} used);{when} raise "
+        f"the disk of broker {disk.broker} may run out of room ({disk.used} of {disk.size} used);{when} raise "
         "storage.size of its pool, or shorten the retention of topics"
+    )
+
+
+def _is_outdated(left: timedelta, ahead: Forecast) -> bool:
+    """Whether the time ``left`` by an earlier forecast is over, or is off by more than a factor of two."""
+    left += timedelta(minutes=1)  # the status has whole minutes
+    return (
+        left <= timedelta(0)
+        or ahead.lasts > 2 * left
+        or (ahead.full_at is not None and 2 * ahead.lasts + timedelta(minutes=2) < left)
     )
 
 

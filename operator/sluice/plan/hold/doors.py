@@ -1,11 +1,30 @@
-"""Kubernetes objects that may not be deleted while topics are held."""
+"""Kubernetes objects that may not be deleted while topics are held, or while a cluster has ``deletionProtection``."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import Any
+from typing import Any, Final
 
 from sluice.api.objects import Key, clusters_of, key_of
+
+POLICY: Final = Key("RetentionHold", "", "")
+"""No object has this key. The reconciler of holds only writes the admission policy for it."""
+
+
+def protection_of(body: Mapping[str, Any] | None) -> bool | None:
+    """``spec.deletionProtection`` of a cluster; None if it isn't set."""
+    value: bool | None = ((body or {}).get("spec") or {}).get("deletionProtection")
+    return value
+
+
+def protected(clusters: Iterable[Mapping[str, Any]]) -> dict[Key, str]:
+    """Protected MessagingClusters and their namespaces, each with the message for whoever deletes it."""
+    keys = sorted(key_of(one) for one in clusters if protection_of(one) and "deletionTimestamp" not in one["metadata"])
+    return {
+        thing: f"{_name(thing)} can't be deleted, because {key} has spec.deletionProtection. Set it to false first"
+        for key in keys
+        for thing in (key, Key("Namespace", "", key.namespace))
+    }
 
 
 def closed(holds: Iterable[Mapping[str, Any]]) -> dict[Key, Key]:

@@ -1,4 +1,4 @@
-"""Refusals about deletion windows: a name that is in one, and a window for which disks have no room."""
+"""Admission of deletion windows: it refuses a name that is in one, and warns if disks may have no room."""
 
 from __future__ import annotations
 
@@ -9,42 +9,35 @@ from typing import Any
 from sluice.api.cluster import MessagingClusterSpec
 from sluice.api.duration import milliseconds
 from sluice.api.objects import Cluster, DeletedTopic
-from sluice.api.topic import TopicSpec
 from sluice.plan.window.floors import after
 from sluice.plan.window.windows import is_open, is_original, open_one, restores, taken
 
 Body = Mapping[str, Any]
 
 
-def refused_in_topic(
-    old: Body | None,
-    body: Body,
-    spec: TopicSpec,
-    cluster: Cluster | None,
-    windows: Iterable[DeletedTopic],
-    now: datetime,
-) -> Iterator[str]:
+def refused_in_topic(old: Body | None, body: Body, windows: Iterable[DeletedTopic]) -> Iterator[str]:
     """Sentences against a Topic; ``windows`` are the DeletedTopics of its name in Kafka."""
     namespace, annotations = body["metadata"]["namespace"], body["metadata"].get("annotations") or {}
-    if old is None and (window := open_one(windows)) is not None:
-        if not restores(window, namespace, annotations):
-            yield taken(window, namespace)
-    elif cluster is not None:
-        before = ((old or {}).get("spec") or {}).get("deletionWindow")
-        disks = (disk.manifest() for disk in cluster.status.storage)
-        yield from _too_long("spec.deletionWindow", spec.deletion_window, before, disks, now)
+    if old is None and (window := open_one(windows)) is not None and not restores(window, namespace, annotations):
+        yield taken(window, namespace)
 
 
-def refused_in_cluster(old: Body | None, spec: MessagingClusterSpec, now: datetime) -> Iterator[str]:
-    """Sentences against windows of classes that are new or longer."""
-    if old is None or spec.retention is None:
-        return
-    disks = (old.get("status") or {}).get("storage") or ()
-    classes = (old["spec"].get("retention") or {}).get("classes") or ()
-    before = {one.get("name"): one.get("deletionWindow") for one in classes}
-    for of in spec.retention.classes:
-        what = f"deletionWindow of retention class {of.name}"
-        yield from _too_long(what, of.deletion_window, before.get(of.name), disks, now)
+def too_long_for_disks(body: Body, old: Body | None, cluster: Cluster | None, now: datetime) -> Iterator[str]:
+    """Warnings about windows that are new or longer. A refusal would leave people with no window at all."""
+    if body["kind"] == "Topic" and cluster is not None:
+        disks = [disk.manifest() for disk in cluster.status.storage]
+    else:
+        disks = ((old or {}).get("status") or {}).get("storage") or [] if body["kind"] == "MessagingCluster" else []
+    before = _windows(old) if disks else {}
+    for what, window in _windows(body).items() if disks else ():
+        yield from _too_long(what, window, before.get(what), disks, now)
+
+
+def _windows(body: Body | None) -> dict[str, str | None]:
+    spec = (body or {}).get("spec") or {}
+    classes = (spec.get("retention") or {}).get("classes") or ()
+    of_classes = {f"deletionWindow of retention class {one['name']}": one.get("deletionWindow") for one in classes}
+    return {"spec.deletionWindow": spec.get("deletionWindow"), **of_classes}
 
 
 def needed_classes(old: Body | None, spec: MessagingClusterSpec, windows: Iterable[DeletedTopic]) -> Iterator[str]:
@@ -66,7 +59,7 @@ def _too_long(what: str, window: str | None, before: str | None, disks: Iterable
     first = min(((disk["fullAt"], disk["broker"]) for disk in disks if disk.get("fullAt")), default=None)
     if first is not None and datetime.fromisoformat(first[0]) < after(now, window):
         yield (
-            f"{what} is {window}, but at its present growth the disk of broker {first[1]} is full at {first[0]}, and a"
-            " deleted topic keeps its room for the whole window. Raise storage.size of the broker's pool first, or set"
+            f"{what} is {window}, but at its recent growth the disk of broker {first[1]} is full at {first[0]}, and a"
+            " deleted topic keeps its room for the whole window. Raise storage.size of the broker's pool, or set"
             " a shorter window"
         )

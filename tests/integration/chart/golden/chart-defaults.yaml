@@ -934,6 +934,39 @@ webhooks:
     scope: Namespaced
   sideEffects: None
   timeoutSeconds: 10
+- name: note-consents.sluice.dev
+  admissionReviewVersions:
+  - v1
+  clientConfig:
+    service:
+      name: sluice-webhook
+      namespace: chart
+      path: /note-consents
+      port: 443
+  failurePolicy: Ignore
+  matchConditions:
+  - name: may-change-a-consent
+    expression: '(has(object.spec) && (oldObject == null || !has(oldObject.spec) || object.spec != oldObject.spec) && ((has(object.spec.allowShorterRetention)
+      && size(object.spec.allowShorterRetention) > 0) || (has(object.spec.retention) && has(object.spec.retention.classes))
+      || (has(object.metadata.annotations) && ''sluice.dev/consented-by'' in object.metadata.annotations))) || (has(object.metadata.annotations)
+      ? object.metadata.annotations[?''sluice.dev/consented-by''].orValue('''') : '''') != (oldObject != null && has(oldObject.metadata.annotations)
+      ? oldObject.metadata.annotations[?''sluice.dev/consented-by''].orValue('''') : '''')'
+  matchPolicy: Equivalent
+  reinvocationPolicy: Never
+  rules:
+  - apiGroups:
+    - sluice.dev
+    apiVersions:
+    - v1alpha1
+    operations:
+    - CREATE
+    - UPDATE
+    resources:
+    - messagingclusters
+    - topics
+    scope: Namespaced
+  sideEffects: None
+  timeoutSeconds: 5
 - name: explain-types.sluice.dev
   admissionReviewVersions:
   - v1
@@ -1257,6 +1290,33 @@ webhooks:
     - erasures
     scope: Namespaced
   sideEffects: None
+  timeoutSeconds: 5
+- name: note-deletions.sluice.dev
+  admissionReviewVersions:
+  - v1
+  clientConfig:
+    service:
+      name: sluice-webhook
+      namespace: chart
+      path: /note-deletions
+      port: 443
+  failurePolicy: Ignore
+  matchConditions:
+  - name: begins-a-deletion
+    expression: '!has(oldObject.metadata.deletionTimestamp) && (oldObject.kind == ''MessagingCluster'' || has(oldObject.metadata.finalizers))'
+  matchPolicy: Equivalent
+  rules:
+  - apiGroups:
+    - sluice.dev
+    apiVersions:
+    - v1alpha1
+    operations:
+    - DELETE
+    resources:
+    - messagingclusters
+    - topics
+    scope: Namespaced
+  sideEffects: NoneOnDryRun
   timeoutSeconds: 5
 ---
 apiVersion: v1

@@ -1313,6 +1313,46 @@ webhooks:
     scope: Namespaced
   sideEffects: None
   timeoutSeconds: 10
+- name: note-consents.sluice.dev
+  admissionReviewVersions:
+  - v1
+  clientConfig:
+    service:
+      name: sluice-webhook
+      namespace: chart
+      path: /note-consents
+      port: 443
+  failurePolicy: Ignore
+  matchConditions:
+  - name: may-change-a-consent
+    expression: '(has(object.spec) && (oldObject == null || !has(oldObject.spec) || object.spec != oldObject.spec) && ((has(object.spec.allowShorterRetention)
+      && size(object.spec.allowShorterRetention) > 0) || (has(object.spec.retention) && has(object.spec.retention.classes))
+      || (has(object.metadata.annotations) && ''sluice.dev/consented-by'' in object.metadata.annotations))) || (has(object.metadata.annotations)
+      ? object.metadata.annotations[?''sluice.dev/consented-by''].orValue('''') : '''') != (oldObject != null && has(oldObject.metadata.annotations)
+      ? oldObject.metadata.annotations[?''sluice.dev/consented-by''].orValue('''') : '''')'
+  matchPolicy: Equivalent
+  namespaceSelector:
+    matchExpressions:
+    - key: kubernetes.io/metadata.name
+      operator: In
+      values:
+      - chart-a
+      - chart-b
+  reinvocationPolicy: Never
+  rules:
+  - apiGroups:
+    - sluice.dev
+    apiVersions:
+    - v1alpha1
+    operations:
+    - CREATE
+    - UPDATE
+    resources:
+    - messagingclusters
+    - topics
+    scope: Namespaced
+  sideEffects: None
+  timeoutSeconds: 5
 - name: explain-types.sluice.dev
   admissionReviewVersions:
   - v1
@@ -2173,6 +2213,40 @@ webhooks:
     - erasures
     scope: Namespaced
   sideEffects: None
+  timeoutSeconds: 5
+- name: note-deletions.sluice.dev
+  admissionReviewVersions:
+  - v1
+  clientConfig:
+    service:
+      name: sluice-webhook
+      namespace: chart
+      path: /note-deletions
+      port: 443
+  failurePolicy: Ignore
+  matchConditions:
+  - name: begins-a-deletion
+    expression: '!has(oldObject.metadata.deletionTimestamp) && (oldObject.kind == ''MessagingCluster'' || has(oldObject.metadata.finalizers))'
+  matchPolicy: Equivalent
+  namespaceSelector:
+    matchExpressions:
+    - key: kubernetes.io/metadata.name
+      operator: In
+      values:
+      - chart-a
+      - chart-b
+  rules:
+  - apiGroups:
+    - sluice.dev
+    apiVersions:
+    - v1alpha1
+    operations:
+    - DELETE
+    resources:
+    - messagingclusters
+    - topics
+    scope: Namespaced
+  sideEffects: NoneOnDryRun
   timeoutSeconds: 5
 ---
 apiVersion: v1

@@ -9,6 +9,7 @@ import pytest
 from sluice.engine.cluster.dynamic_config import Configured, configure
 from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.plan.kafka_types import TopicPartition
+from tests.unit.engine.audit_fakes import collect_entries
 from tests.unit.engine.kafka_fakes import CLUSTER, World, refusal
 
 WEEK, DAY = "604800000", "86400000"
@@ -33,7 +34,8 @@ async def look(world: World, config: dict[str, str], **spec: Any) -> Configured:
     return await configure(world.context, cluster, world.kafka, 3)  # type: ignore[arg-type]
 
 
-async def test_a_shorter_default_waits_for_its_consent_and_nothing_else_waits_for_it(world: World) -> None:
+async def test_a_shorter_default_waits_for_its_consent_and_nothing_else_waits_for_it(world: World, monkeypatch) -> None:
+    audited = collect_entries(monkeypatch)
     config = {"log.retention.hours": "24", "log.cleaner.threads": "2"}
     for _ in range(2):
         (problem,) = (await look(world, config)).problems
@@ -48,6 +50,7 @@ async def test_a_shorter_default_waits_for_its_consent_and_nothing_else_waits_fo
     assert (reason, "log.retention.hours 168 → 24" in message) == ("RetentionShortened", True)
     await look(world, config, allowShorterRetention=allowed)
     assert len(world.events) == 1
+    assert [entry.detail["changes"] for entry in audited] == [["log.retention.hours 168 → 24"]]
     (problem,) = (await look(world, {"log.retention.hours": "1"}, allowShorterRetention=allowed)).problems
     assert world.kafka.defaults["log.retention.ms"] == DAY
 

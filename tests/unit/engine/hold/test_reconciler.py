@@ -177,6 +177,25 @@ async def test_a_deleted_hold_waits_for_the_end_of_read_only_unless_its_namespac
         assert (key in world.kube.objects, policy(world)) == (False, "compact,delete")
 
 
+async def test_a_protected_cluster_and_its_namespace_stay_closed_after_a_hold_and_open_with_the_field(
+    world: World,
+) -> None:
+    spec = world.kube.objects[CLUSTER]["spec"]
+    world.put("MessagingCluster", CLUSTER.name, spec | {"deletionProtection": True}, namespace="kafka")
+    await world.reconcile(*world.woken)
+    protected = closed(world)
+    assert [line.split()[0] for line in protected.splitlines()] == ["MessagingCluster", "Namespace"]
+    key = held(world)
+    await world.settle(key)
+    release(world, key)
+    await world.settle(key)
+    assert closed(world) == protected
+    world.woken.clear()
+    world.put("MessagingCluster", CLUSTER.name, spec, namespace="kafka")
+    await world.reconcile(*world.woken)
+    assert closed(world) == ""
+
+
 # The operator dies
 
 

@@ -326,3 +326,17 @@ async def test_topics_without_the_field_cost_no_look_at_their_records() -> None:
     assert stage.kafka.asked["broker configs"] == 1
     await stage.look(1)
     assert stage.kafka.asked["broker configs"] == 2
+
+
+async def test_trimming_is_in_the_audit_log_once_a_day_and_again_when_it_takes_unconsumed_records(stage, audited):
+    for offset in (1, 2):
+        stage.commit(billing=offset)
+        await stage.look()
+    stage.disk(80)
+    await stage.look()
+    await stage.look()
+    trimmed = [entry.detail for entry in audited if entry.fact == "RecordsTrimmed"]
+    assert [(one["before"], "not consumed" in one["message"]) for one in trimmed] == [
+        ({"0": 1}, False),
+        ({"0": 4}, True),
+    ]

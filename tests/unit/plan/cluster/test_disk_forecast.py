@@ -84,8 +84,15 @@ def test_a_forecast_that_did_not_come_true_is_made_anew() -> None:
     assert again.full_at > "2026-12-19"
 
 
+def test_the_forecast_of_a_burst_is_withdrawn_when_the_growth_has_stopped() -> None:
+    before = judge(1, watched(10, lambda ago: 70 - 60 * ago), None)
+    assert (before.room, before.full_at is None) == (Room.LOW, False)
+    assert judge(1, watched(10, lambda ago: 70 - 60 * ago), before) == before
+    assert judge(1, watched(15, lambda _: 70.0), before).full_at is None
+
+
 def test_a_warning_says_what_comes_and_what_to_do() -> None:
     told = warning(judge(1, watched(360, lambda ago: 50 - ago), None))
-    assert "the disk of broker 1 is nearly full (50Gi of 100Gi used)" in told
+    assert "the disk of broker 1 may run out of room (50Gi of 100Gi used)" in told
     assert "it will be full at 2026-12-19T14:0" in told
     assert "raise storage.size of its pool" in told

@@ -11,6 +11,7 @@ from sluice.api.deleted_topic import RESTORE_ANNOTATION, RESTORED_BY
 from sluice.api.objects import parse
 from sluice.handlers.topics import restorer
 from sluice.plan.admission import ClusterView, judge
+from sluice.plan.window.admission import too_long_for_disks
 from sluice.plan.window.floors import after
 
 NOW = datetime(2026, 12, 1, tzinfo=UTC)
@@ -29,20 +30,22 @@ def cluster(window: str, keep: str = "7d") -> dict[str, Any]:
     return {**body("MessagingCluster", spec), "status": {"storage": [FILLING]}}
 
 
-def test_a_class_gets_no_window_that_ends_after_a_disk_is_full() -> None:
-    (said,) = judge(cluster("30d"), cluster("1d"), ClusterView(now=NOW))
-    assert "class standard is 30d, but at its present growth the disk of broker 2 is full at 2026-12-03" in said
+def test_a_class_with_a_window_that_ends_after_a_disk_is_full_gets_a_warning() -> None:
+    assert judge(cluster("30d"), cluster("1d"), ClusterView()) == []
+    (said,) = too_long_for_disks(cluster("30d"), cluster("1d"), None, NOW)
+    assert "class standard is 30d, but at its recent growth the disk of broker 2 is full at 2026-12-03" in said
 
 
 @pytest.mark.parametrize("window", ["30d", "10d"], ids=["as it was", "shorter"])
-def test_a_window_that_is_not_lengthened_is_never_refused(window: str) -> None:
-    assert judge(cluster(window, keep="8d"), cluster("30d"), ClusterView(now=NOW)) == []
+def test_a_window_that_is_not_lengthened_gets_no_warning(window: str) -> None:
+    assert not list(too_long_for_disks(cluster(window, keep="8d"), cluster("30d"), None, NOW))
 
 
-@pytest.mark.parametrize(("window", "refusals"), [("47h", 0), ("49h", 1), ("9999999d", 1)])
-def test_a_topic_gets_no_window_that_ends_after_a_disk_is_full(window: str, refusals: int) -> None:
+@pytest.mark.parametrize(("window", "warnings"), [("47h", 0), ("49h", 1), ("9999999d", 1)])
+def test_a_topic_with_a_window_that_ends_after_a_disk_is_full_gets_a_warning(window: str, warnings: int) -> None:
     topic = body("Topic", {"clusterRef": REF, "deletionPolicy": "Delete", "deletionWindow": window}, "shop")
-    assert len(judge(topic, None, ClusterView(parse(cluster("1d")), now=NOW))) == refusals
+    assert judge(topic, None, ClusterView(parse(cluster("1d")))) == []
+    assert len(list(too_long_for_disks(topic, None, parse(cluster("1d")), NOW))) == warnings
 
 
 @pytest.mark.parametrize(
@@ -61,7 +64,7 @@ def test_a_name_in_its_window_is_for_the_restore_alone(namespace: str, restore: 
     annotations = {RESTORE_ANNOTATION: restore} if restore else {}
     topic = body("Topic", {"clusterRef": REF, "deletionPolicy": "Delete", "deletionWindow": "30d"}, namespace)
     topic["metadata"] |= {"name": "orders", "annotations": annotations}
-    found = judge(topic, None, ClusterView(parse(cluster("1d")), windows=[window], now=NOW))
+    found = judge(topic, None, ClusterView(parse(cluster("1d")), windows=[window]))
     assert [said in one for one in found if said] == ([True] if said else found)
 
 

@@ -1,0 +1,50 @@
+"""Entries of the audit log on what destroys the records of a topic. None of these acts depends on its entry."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from datetime import datetime
+
+from sluice.api.objects import Cluster, Topic
+from sluice.api.retention import AppliedRetention
+from sluice.engine.runtime.index import Index
+from sluice.journal.audit_entries import AuditEntry, Fact
+from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.text import some
+from sluice.plan.topic import requesters
+from sluice.plan.topic.changes import TopicPlan, kafka_name
+
+
+def deletion_entry(index: Index, topic: Topic, topic_id: str, *, was_gone: bool) -> AuditEntry:
+    """A topic is deleted. If it ``was_gone``, an operator may have died between the deletion and its entry."""
+    name, by = kafka_name(topic), requesters.deleter_of(index.get(topic.key))
+    outcome = "was gone already" if was_gone else "was deleted with all its records"
+    message = f"{by or requesters.NOT_RECORDED} deleted the Topic, and topic {name} {outcome}"
+    detail = {"topics": [name], "topicId": topic_id, "message": message, **({"by": by} if by else {})}
+    return AuditEntry(Fact.TOPIC_DELETED, detail, topic_id)
+
+
+def shortening_entry(index: Index, cluster: Cluster, topic: Topic, plan: TopicPlan) -> AuditEntry:
+    """A topic is about to keep less, by the consent of its Topic or of its class."""
+    name, had, wanted = kafka_name(topic), topic.status.retention, plan.retention
+    consents = requesters.own_consents(index.get(topic.key), plan.cuts)
+    if had and wanted and had.class_ == wanted.class_ and had.keep != wanted.keep:
+        consents |= requesters.class_consents(index.get(cluster.key), wanted.class_)
+    detail = requesters.shortening_detail(f"the retention of topic {name}", plan.cuts, consents)
+    distinct = f"{topic.generation} {cluster.generation} {plan.cuts}"
+    return AuditEntry(Fact.RETENTION_SHORTENED, {"topics": [name], **detail}, distinct)
+
+
+def trimming_entry(
+    name: str, retention: AppliedRetention, before: Mapping[TopicPartition, int], now: datetime, *, unconsumed: bool
+) -> AuditEntry:
+    """Sluice has deleted records. It does so every minute, so an entry stands for a day, or for an hour of losses."""
+    groups = some(retention.until_consumed_by.groups if retention.until_consumed_by else [])
+    message = (
+        f"Sluice deleted records of topic {name} that are older than {retention.keep} (retention class"
+        f" {retention.class_}), by spec.retention.untilConsumedBy for {groups}."
+        f" {'Some were not consumed' if unconsumed else 'All were consumed'}"
+    )
+    offsets = {str(place.partition): offset for place, offset in sorted(before.items())}
+    distinct = now.strftime("%Y-%m-%d %H" if unconsumed else "%Y-%m-%d")
+    return AuditEntry(Fact.RECORDS_TRIMMED, {"topics": [name], "before": offsets, "message": message}, distinct)

@@ -1,0 +1,79 @@
+"""The users who deleted a Topic, or consented to a shorter retention, as admission has recorded them."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable, Mapping
+from datetime import datetime, timedelta
+from typing import Any, Final
+
+from sluice.api.base import GROUP
+
+Body = Mapping[str, Any]
+
+CONSENTED_BY: Final = f"{GROUP}/consented-by"
+"""On a Topic or a MessagingCluster: JSON with the user of each consent, by its key and value."""
+NOT_RECORDED: Final = "somebody (not recorded)"
+_SAME_REQUEST: Final = timedelta(minutes=1)
+
+
+def deleter_of(body: Body | None) -> str | None:
+    """The user who deleted a Topic. An earlier request, which another webhook has refused, doesn't count."""
+    request = ((body or {}).get("status") or {}).get("deletion")
+    deleted_at = (body or {}).get("metadata", {}).get("deletionTimestamp")
+    if not request or not deleted_at:
+        return None
+    apart = abs(datetime.fromisoformat(deleted_at) - datetime.fromisoformat(request["at"]))
+    return str(request["by"]) if apart <= _SAME_REQUEST else None
+
+
+def record_consents(body: Body, old: Body | None, user: str) -> str | None:
+    """`CONSENTED_BY` after a write by this user, whatever the object itself says."""
+    had, known = _consents(old), consenters(old)
+    users = {one: by for one in _consents(body) if (by := known.get(one) if one in had else user)}
+    return json.dumps(users, sort_keys=True, separators=(",", ":")) if users else None
+
+
+def consenters(body: Body | None) -> dict[str, str | None]:
+    """The consents of an object, each with its user if that is recorded."""
+    try:
+        known = json.loads((((body or {}).get("metadata") or {}).get("annotations") or {}).get(CONSENTED_BY, "{}"))
+    except ValueError:  # it was edited while no operator answered
+        known = None
+    users = known if isinstance(known, dict) else {}
+    return {one: by if isinstance(by := users.get(one), str) else None for one in _consents(body)}
+
+
+def own_consents(body: Body | None, cuts: Iterable[str] | None = None) -> dict[str, str | None]:
+    """Those in ``spec.allowShorterRetention``; with ``cuts``, those for them. A cut begins with its key."""
+    keys = None if cuts is None else {cut.partition(" ")[0] for cut in cuts}
+    own = {one: by for one, by in consenters(body).items() if " " not in one.partition(":")[0]}
+    return {one: by for one, by in own.items() if keys is None or one.partition(":")[0] in keys}
+
+
+def class_consents(cluster: Body | None, name: str | None) -> dict[str, str | None]:
+    """The ``allowShorterKeep`` of a retention class."""
+    return {one: by for one, by in consenters(cluster).items() if one.startswith(f"allowShorterKeep of {name}:")}
+
+
+def shortening_detail(what: str, cuts: Iterable[str], consents: Mapping[str, str | None]) -> dict[str, Any]:
+    """The fields of the audit log's entry on a shorter retention."""
+    users, changes = sorted({by for by in consents.values() if by}), list(cuts)
+    given = "; ".join(f"{by or NOT_RECORDED} consented to {one}" for one, by in sorted(consents.items()))
+    message = ". ".join(filter(None, (f"Sluice shortens {what}: {', '.join(changes)}", given)))
+    return {"changes": changes, "message": message, **({"by": ", ".join(users)} if users else {})}
+
+
+def _consents(body: Body | None) -> list[str]:
+    """Admission sees objects before the schema does, so any part may have any type."""
+    spec = _mapping((body or {}).get("spec"))
+    classes = _mapping(spec.get("retention")).get("classes")
+    return [f"{key}: {value}" for key, value in _mapping(spec.get("allowShorterRetention")).items()] + [
+        f"allowShorterKeep of {of.get('name')}: {of['allowShorterKeep']}"
+        for of in map(_mapping, classes if isinstance(classes, list) else ())
+        if of.get("allowShorterKeep")
+    ]
+
+
+def _mapping(part: object) -> Body:
+    return part if isinstance(part, Mapping) else {}

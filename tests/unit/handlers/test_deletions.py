@@ -1,0 +1,49 @@
+"""Admission records who deletes a Topic and who consents, and the audit log believes no more than that."""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime, timedelta
+from types import SimpleNamespace
+from unittest.mock import AsyncMock
+
+import pytest
+
+from sluice.handlers.deletions import note_deletion
+from sluice.plan.times import stamp
+from sluice.plan.topic.requesters import CONSENTED_BY, consenters, deleter_of, record_consents
+
+
+def topic(consent=None, recorded=None):
+    annotations = {CONSENTED_BY: recorded} if recorded else {}
+    metadata = {"name": "orders", "namespace": "shop", "uid": "u", "annotations": annotations}
+    return {"kind": "Topic", "metadata": metadata, "spec": {"allowShorterRetention": consent or {}}}
+
+
+async def statuses_written(body, **request):
+    patch = AsyncMock()
+    memo = SimpleNamespace(operator=SimpleNamespace(own=SimpleNamespace(patch=patch)))
+    assert await note_deletion(memo, {"oldObject": body, "userInfo": {"username": "ann"}, **request}) == []
+    return [call.args[4]["status"] for call in patch.await_args_list]
+
+
+async def test_a_deletion_is_recorded_once_and_counts_only_for_that_request():
+    [status] = await statuses_written(topic())
+    body = topic() | {"status": status}
+    assert await statuses_written(body) == []
+    for later, user in ((timedelta(0), "ann"), (timedelta(hours=1), None)):
+        body["metadata"]["deletionTimestamp"] = stamp(datetime.now(UTC) + later)
+        assert deleter_of(body) == user
+
+
+@pytest.mark.parametrize("request_", [{"dryRun": True}, {"options": {"preconditions": {"resourceVersion": "7"}}}])
+async def test_a_dry_run_and_a_deletion_of_one_version_change_nothing(request_):
+    assert await statuses_written(topic(), **request_) == []
+
+
+def test_a_consent_keeps_its_user_and_nobody_consents_in_anothers_name():
+    day, hour = {"retention.ms": "86400000"}, {"retention.ms": "3600000"}
+    by_ann = topic(day, record_consents(topic(day, '{"retention.ms: 86400000":"bob"}'), None, "ann"))
+    assert consenters(by_ann) == {"retention.ms: 86400000": "ann"}
+    assert consenters(topic(day, record_consents(topic(day), by_ann, "eve"))) == consenters(by_ann)
+    assert consenters(topic(hour, record_consents(topic(hour), by_ann, "eve"))) == {"retention.ms: 3600000": "eve"}
+    assert consenters(topic(hour, by_ann["metadata"]["annotations"][CONSENTED_BY])) == {"retention.ms: 3600000": None}
