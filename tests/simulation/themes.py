@@ -1,9 +1,11 @@
 """The subjects that run together. A subject comes after those that it uses."""
 
 from tests.simulation.subjects.cluster import ExternalCluster
+from tests.simulation.subjects.consumers import Consumers
 from tests.simulation.subjects.faults import Faults
 from tests.simulation.subjects.gitops import GitOps
 from tests.simulation.subjects.kept_records import KeptRecords
+from tests.simulation.subjects.lag import Lag
 from tests.simulation.subjects.retention import Retention
 from tests.simulation.subjects.topics import Topics
 
@@ -12,4 +14,5 @@ COMMON = (ExternalCluster, Faults, GitOps, Topics)
 THEMES = {
     "topics": COMMON,
     "retention": (*COMMON, Retention, KeptRecords),
+    "lag": (ExternalCluster, Faults, GitOps, Consumers, Lag),
 }

@@ -5,6 +5,7 @@ attributes, and read ``readings`` and ``resets``.
 """
 
 from dataclasses import dataclass, field
+from itertools import islice
 from typing import NamedTuple
 
 from sluice.api.objects import Key
@@ -91,8 +92,9 @@ class Consumers(Subject):
         self.applications = {}
 
     def begin(self):
-        self.add(INVOICES, ORDERS)
-        self.add(SHIPPING, ORDERS, CUSTOMERS)
+        if hasattr(self.simulation, "topics"):
+            self.add(INVOICES, ORDERS)
+            self.add(SHIPPING, ORDERS, CUSTOMERS)
 
     def add(self, name, *topics, **settings):
         """An application that doesn't run yet. The acts below are drawn for it too."""
@@ -228,16 +230,19 @@ class Consumers(Subject):
 
     def _read(self, application, seconds):
         """Read what the speed allows, the records that have waited longest first."""
-        kafka, waiting = self.simulation.kafka, []
+        kafka, now, waiting, allowed = self.simulation.kafka, self.simulation.now, [], None
+        if application.speed is not None:
+            application.credit += application.speed * seconds
+            allowed = int(application.credit)
+            application.credit -= allowed
         for place, position in application.positions.items():
             log = kafka.find_partition(*place)
             if log.leader is not None:
                 self._seek(application, log, position)
                 records = list_unread(log, application.positions[place], committed=application.read_committed)
-                waiting += [Reading(self.simulation.now, place, log.topic.id, record) for record in records]
-        if application.speed is not None:
-            allowed, application.credit = divmod(application.credit + application.speed * seconds, 1)
-            waiting = sorted(waiting, key=lambda reading: reading.record.appended)[: int(allowed)]
+                waiting += [Reading(now, place, log.topic.id, record) for record in islice(records, allowed)]
+        if allowed is not None:
+            waiting = sorted(waiting, key=lambda reading: reading.record.appended)[:allowed]
         for reading in waiting:
             application.positions[reading.place] = reading.record.offset + 1
             application.uncommitted.add(reading.place)
@@ -258,10 +263,10 @@ class Consumers(Subject):
 def list_unread(log, position, *, committed=True):
     """The records of a partition that a consumer at a position can get now."""
     end = log.stable_end if committed else log.end
-    return [
+    return (
         record
         for batch in log.batches[log.index_of(position) :]
         if not batch.control and not (committed and batch.aborted)
         for record in batch.records
         if max(position, log.start) <= record.offset < end
-    ]
+    )
