@@ -105,7 +105,7 @@ def entries(monkeypatch):
         appended.extend(json.loads(value) for _, value in records)
         return 1
 
-    monkeypatch.setattr(InternalTopic, "append", append)
+    monkeypatch.setattr(InternalTopic, "append_many", append)
     return appended
 
 
@@ -131,7 +131,7 @@ def failures(context, cause):
 
 
 async def test_the_warning_outlives_a_write_that_fails_after_the_repair(monkeypatch):
-    monkeypatch.setattr(InternalTopic, "append", AsyncMock(side_effect=KafkaUnreachableError("no leader")))
+    monkeypatch.setattr(InternalTopic, "append_many", AsyncMock(side_effect=KafkaUnreachableError("no leader")))
     context = make_context(FakeKube())
     with pytest.raises(KafkaUnreachableError):
         await hold(context, Admin(retention_ms="1000"))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -65,7 +66,7 @@ def written(monkeypatch: pytest.MonkeyPatch) -> list[dict[str, Any]]:
         found.extend(json.loads(value) for _, value in records)
         return len(found) - len(records)
 
-    monkeypatch.setattr(InternalTopic, "append", append)
+    monkeypatch.setattr(InternalTopic, "append_many", append)
     return found
 
 
@@ -136,3 +137,16 @@ async def test_nobody_else_may_write_it_or_take_it_away() -> None:
     }
     await keep_others_out(admin, [TOPIC])
     assert admin.did == ["denied"]
+
+
+async def test_the_stream_has_each_fact_of_one_object_once_before_the_log_is_read_to_its_end(monkeypatch) -> None:
+    read = []
+
+    async def records(_):
+        for one in (fact(), fact(at="2"), replace(fact(), job="ns/other", uid="other"), fact(Fact.COMPLETED)):
+            read.append(one)
+            yield one.job.encode(), one.to_json().encode()
+
+    monkeypatch.setattr(InternalTopic, "records", records)
+    stream = Audit(Admin(), lambda: None).stream("ns/job")
+    assert [(one["fact"], len(read)) async for one in stream] == [("Started", 1), ("Completed", 4)]
