@@ -74,7 +74,7 @@ class TokenSubjects:
         wanted = [prepared.claim.in_kafka] if prepared.claim and not prepared.refused else []
         issued = await logins.issued()
         asked = tokens.revocation_asked(user, issued.revoke if issued else None)
-        if asked and (revoked := sorted({*held, *wanted})):
+        if asked and (revoked := tokens.to_revoke(user, asked, held, wanted)):
             cutoff = await revoke_tokens(context, self._admin, user, revoked, asked)
             prepared = replace(prepared, state=replace(prepared.state, cutoffs=[*prepared.state.cutoffs, cutoff]))
         undecided = isinstance(claim, Problem)  # the cluster's status may be lost: clients go on meanwhile

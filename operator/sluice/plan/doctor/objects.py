@@ -14,6 +14,7 @@ from sluice.api.reasons import Reason
 from sluice.api.storage_status import BrokerStorage, Room
 from sluice.plan.cluster.disk_forecast import warning
 from sluice.plan.doctor.finding import Finding, Gravity, moment
+from sluice.plan.user.orphans import WITHOUT_USER
 from sluice.plan.user.restarts import TROUBLE
 
 Body = Mapping[str, Any]
@@ -217,6 +218,7 @@ def of_object(body: Body, now: datetime) -> Iterator[Finding]:
             yield from _unready(key, promise, now)
     if key.kind == "MessagingCluster" and ready["status"] == "True":
         yield from _postponed(body, key, ready)
+        yield from _without_user(key, ready)
         yield from _relocated(body, key, ready, conditions.get("Reconciling"), now)
     yield from _filling(body, key)
     yield from _safeguards(key, conditions, now)
@@ -355,6 +357,14 @@ def _filling(body: Body, key: Key) -> Iterator[Finding]:
                 "nothing yet; a broker whose disk is full stops",
                 command("kubectl -n {namespace} edit {plural}.sluice.dev {name}", key),
             )
+
+
+def _without_user(key: Key, ready: Body) -> Iterator[Finding]:
+    """Principals that a cluster's condition names because they have no User."""
+    _, found, rest = ready.get("message", "").partition(WITHOUT_USER)
+    if found:
+        blocks = "nothing, but neither revoke nor spec.tenants reach these principals"
+        yield Finding(Gravity.WARNING, key, "PrincipalWithoutUser", found + rest, blocks, command(_DESCRIBE, key))
 
 
 def _postponed(body: Body, key: Key, ready: Body) -> Iterator[Finding]:

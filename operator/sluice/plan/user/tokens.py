@@ -128,9 +128,14 @@ def refusal(cluster: Cluster, user: User, claim: Claim, state: SubjectState) -> 
 
 
 def revocation_asked(user: User, answered: str | None) -> str | None:
-    """Value of a request to revoke that wasn't applied to tokens yet. ``answered``: the one in the User's Secret."""
+    """Value of a request to revoke that no login has answered yet. ``answered``: the one in the User's Secret."""
     value = request_of(user, REVOKE_ANNOTATION)
-    return value if value and value not in (user.status.revoke, user.status.tokens_revoke, answered) else None
+    return value if value and value not in (user.status.revoke, answered) else None
+
+
+def to_revoke(user: User, asked: str, held: Collection[str], wanted: Collection[str]) -> list[str]:
+    """Subjects whose tokens a request still has to end: those that the User has, once, and one that it is to get."""
+    return sorted({*held, *wanted}.difference(held if asked == user.status.tokens_revoke else ()))
 
 
 def revoked_until(now: datetime) -> int:

@@ -12,6 +12,7 @@ from sluice.api.objects import Key, parse
 from sluice.engine.user.credentials import DELETED_USER
 from sluice.engine.user.orphans import Orphans
 from sluice.manifests.metadata import encode
+from sluice.plan.doctor.objects import of_object
 from sluice.plan.user.token_acls import holder_acl
 from tests.unit.engine.kafka_fakes import CLUSTER
 from tests.unit.engine.user.login_fakes import SCRAM, LoginsWorld
@@ -86,6 +87,9 @@ async def test_logins_of_a_user_that_is_merely_missing_stay_and_are_named():
     world.context.index.remove(world.key, world.kube.objects.pop(world.key)["metadata"]["uid"])
     (note,) = await world.sweep(3)
     assert "without a User for billing" in note
+    ready = {"type": "Ready", "status": "True", "reason": "Ready", "message": f"3 nodes run. {note}"}
+    findings = of_object({**world.kube.objects[CLUSTER], "status": {"conditions": [ready]}}, world.now)
+    assert [finding.what for finding in findings] == [note]
     assert world.kafka.lets_in(first)
     assert [reason for _, reason, _ in world.events] == ["PrincipalWithoutUser"]
 

@@ -130,9 +130,12 @@ def test_the_status_brings_a_revocation_back_to_an_empty_kafka() -> None:
 
 def test_a_request_revokes_once_whichever_record_of_it_is_left() -> None:
     asking = {"sluice.dev/revoke": "1"}
-    assert tokens.revocation_asked(user(OIDC, {"revoke": "0"}, annotations=asking), "0") == "1"
-    for status, secret in (({"revoke": "1"}, None), ({"tokensRevoke": "1"}, None), ({}, "1")):
+    assert tokens.revocation_asked(user(OIDC, annotations=asking), None) == "1"
+    for status, secret in (({"revoke": "1"}, None), ({}, "1")):
         assert tokens.revocation_asked(user(OIDC, status, annotations=asking), secret) is None
+    assert tokens.to_revoke(user(OIDC, {"tokensRevoke": "0"}), "1", ["old"], ["new"]) == ["new", "old"]
+    assert tokens.to_revoke(user(OIDC, {"tokensRevoke": "1"}), "1", ["old"], ["old"]) == []
+    assert tokens.to_revoke(user(OIDC, {"tokensRevoke": "1"}), "1", ["old"], ["new"]) == ["new"]
 
 
 def test_acls_tell_the_state_of_their_own_subject_only() -> None:
