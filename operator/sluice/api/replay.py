@@ -272,7 +272,9 @@ class ReplayJobSpec(Model):
     @property
     def sources(self) -> list[str]:
         """Names of the topics that a Copy or a Redrive reads; none until `source.deadLettersOf` is looked up."""
-        return [part.source.topic for part in self.parts if part.source.topic_ is not None]
+        if self.source.topics is not None:
+            return sorted(one.topic for one in self.source.topics)
+        return [] if self.source.topic_ is None else [self.source.topic_]
 
     @property
     def targets(self) -> list[str]:

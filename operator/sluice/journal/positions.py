@@ -19,6 +19,7 @@ from sluice.plan.replay.position.hold import Hold
 from sluice.plan.replay.position.owner import Owner
 from sluice.plan.replay.progress import Committed
 from sluice.worker.assignment import Limits, transactional_id
+from sluice.worker.concurrent_tasks import paced
 from sluice.worker.errors import DeniedError, DoubtError, RefusedError, ReplayError
 from sluice.worker.protocol.cluster import TRANSACTION, ReplayCluster
 from sluice.worker.protocol.hanging_transactions import end_everywhere
@@ -44,7 +45,7 @@ async def read_positions(
         KafkaUnreachableError: they can't be read now, or aren't stable.
     """
     offsets = await read_places(admin, group, require_stable=require_stable)
-    return {place: _committed(at) for place, at in offsets.items() if is_ours(at.metadata)}
+    return {place: _committed(at) async for place, at in paced(offsets.items()) if is_ours(at.metadata)}
 
 
 def _committed(at: OffsetAndMetadata) -> Committed:
@@ -101,7 +102,7 @@ async def commit_starts(
             present = await read_positions(admin, run)
             missing = {
                 place: Position(start, NOTHING, by.get(place, frozenset()))
-                for place, start in starts.items()
+                async for place, start in paced(starts.items())
                 if place not in present or present[place].offset < start
             }
             if missing:

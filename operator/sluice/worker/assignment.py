@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 import json
 from collections.abc import Mapping
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Any, Final
 
@@ -171,7 +171,7 @@ class Assignment:
         Rules and the like are in it only if there are some: a worker of an earlier release reads it if it can do all
         of it.
         """
-        value = asdict(self) | {
+        value = asdict(replace(self, slices=())) | {
             "format": FORMAT,
             "routes": [route.as_json() for route in self.routes],
             "slices": [s.row() for s in self.slices],

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Coroutine, Sequence
+from collections.abc import AsyncIterator, Coroutine, Iterable, Sequence
 from typing import Any, TypeVar
 
 T = TypeVar("T")
@@ -28,3 +28,11 @@ async def _grouped(work: Sequence[Coroutine[Any, Any, T]]) -> list[T]:
         while isinstance(error, BaseExceptionGroup):
             error = error.exceptions[0]
         raise error from None
+
+
+async def paced(items: Iterable[T], at_once: int = 200) -> AsyncIterator[T]:
+    """The items, for a loop that never waits: after every ``at_once`` of them other tasks get their turn."""
+    for number, item in enumerate(items, 1):
+        yield item
+        if number % at_once == 0:
+            await asyncio.sleep(0)

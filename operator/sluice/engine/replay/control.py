@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Coroutine, Mapping
+from dataclasses import replace
 from datetime import datetime, timedelta
 from typing import Any, Final
 
@@ -67,8 +68,8 @@ class ReplayControl:
         task = asyncio.ensure_future(work)
         try:
             while not (await asyncio.wait({task}, timeout=_ASKED_SECONDS))[0]:
-                now: ReplayJob | None = self._context.index.resource(job.key)
-                if now is not None and self._is_to_stop(job, now):
+                body = self._context.index.get(job.key)  # not parsed: its plan may have thousands of partitions
+                if body and self._is_to_stop(job, replace(job, annotations=body["metadata"].get("annotations") or {})):
                     return Outcome(requeue_after=0.0)
             return task.result()
         finally:

@@ -96,10 +96,9 @@ class ReplayJobReconciler:
         except InvalidSpecError as error:
             return await steer(self._context, self._control, self._stop_for_cluster, key, error)
         with about(sides(job)[0].told if job is not None and across(job.spec) else None):
-            return await self._act(key)
+            return await self._act(key, job)
 
-    async def _act(self, key: Key) -> Outcome:
-        job: ReplayJob | None = self._context.index.resource(key)
+    async def _act(self, key: Key, job: ReplayJob | None) -> Outcome:
         if job is None:
             self._forget(key)
             return Outcome()

@@ -7,6 +7,7 @@ the next one goes on from what ledger and positions say.
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Mapping
 from dataclasses import replace
 
@@ -43,7 +44,7 @@ class ReplaySharing:
         positions = await positions_of(admin, job)
         if any(p.place not in positions for p in entry.plan.partitions):
             return entry  # which ends it
-        if (plan := reassigned(entry.plan, job.spec.parallelism, positions)) is not None:
+        if (plan := await asyncio.to_thread(reassigned, entry.plan, job.spec.parallelism, positions)) is not None:
             entry = replace(entry, plan=plan)
             await ledger.write(entry)
         if not (taken := to_hand_over(entry.plan, positions)):

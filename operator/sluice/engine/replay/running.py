@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import logging
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
@@ -26,7 +27,7 @@ from sluice.engine.replay.repartition import ReplaySharing
 from sluice.engine.replay.status import ReplayReport
 from sluice.engine.replay.workers import ReplayWorkers
 from sluice.engine.runtime.errors import WaitingError
-from sluice.engine.runtime.finalizers import fresh, hold
+from sluice.engine.runtime.finalizers import hold, require_unchanged
 from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.journal.ledger import Ledger, LedgerEntry, LedgerState
 from sluice.journal.positions import commit_starts
@@ -100,13 +101,14 @@ class RunningReplays:
     async def run(self, job: ReplayJob, kafkas: Kafkas, ledger: Ledger, entry: LedgerEntry) -> Outcome:
         """Have workers copy what is left. Their objects and rights may be there already, all or some."""
         await hold(self._context, job)
-        await fresh(self._context, job)
+        await require_unchanged(self._context, job)
         await self._workers.prepare(job)
         if job.status.start_time is None:  # also if another object has begun the replay
             await self._trail.started(job, entry.plan.hash)
         if entry.state is LedgerState.PLANNED:
             before = await retire(self._context, kafkas.target, job, entry.plan)
-            await commit_starts(kafkas.target, self._context.fence, run_of(job), starts(job, entry.plan), before)
+            by_shard = await asyncio.to_thread(starts, job, entry.plan)
+            await commit_starts(kafkas.target, self._context.fence, run_of(job), by_shard, before)
             entry = replace(entry, state=LedgerState.STARTED, consents=None)
         if entry.consents != (approved := consents(job.spec)):
             entry = replace(entry, consents=approved)
@@ -121,7 +123,10 @@ class RunningReplays:
                 entry = replace(entry, plan=entry.plan.model_copy(update={"warnings": warnings}))
                 self._report.tell(job, Reason.RUNNING, note, "Warning")
         limits = {topic: await batch_limit(kafkas.target, topic) for topic in written_topics(job.spec)}
-        work = assignment(job, entry.plan, routes, limits, entry.schemas, entry.leader_epochs).to_json()
+        assigned = await asyncio.to_thread(
+            assignment, job, entry.plan, routes, limits, entry.schemas, entry.leader_epochs
+        )
+        work = await asyncio.to_thread(assigned.to_json)
         await self._workers.pace(job)
         job = await self._report.started(job, entry.plan)
         now = self._context.clock()
@@ -178,7 +183,7 @@ class RunningReplays:
             except (KafkaError, WaitingError) as error:  # it stays suspended while the source is unreachable
                 logger.warning("%s: can't renew the credentials of its workers now: %s", job.key, error)
             return outcome
-        measured, sample = progress(plan, positions, running.sample, now)
+        measured, sample = await asyncio.to_thread(progress, plan, positions, running.sample, now)
         holds = [position.hold for position in positions.values()]
         outage = self._workers.outages.known(job, measured, running.moved)
         measured = measured.model_copy(update={"holding": holding(job.spec.pace, holds), "outage": outage})

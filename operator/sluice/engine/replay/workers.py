@@ -21,7 +21,7 @@ from sluice.engine.replay.jobs import find, remove
 from sluice.engine.replay.outages import Outages
 from sluice.engine.replay.status import ReplayReport
 from sluice.engine.runtime.errors import WaitingError
-from sluice.engine.runtime.finalizers import fresh
+from sluice.engine.runtime.finalizers import require_unchanged
 from sluice.engine.runtime.reconciler import Context
 from sluice.manifests.replay_job import (
     PACE_FILE,
@@ -68,7 +68,7 @@ class ReplayWorkers:
 
     async def start(self, job: ReplayJob, plan: ReplayPlan, assignment: str) -> None:
         """Start workers that carry out ``assignment``, and nothing else."""
-        await fresh(self._context, job)
+        await require_unchanged(self._context, job)
         await self._place(job, plan.epoch, assignment)
         await self._context.kube.create_if_absent(workers_of(job, plan, self._context.settings, sha256(assignment)))
         shards = shard_count(plan)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from typing import Any, Final, TypeVar
 
 from sluice.api.base import API_VERSION
@@ -11,6 +11,7 @@ from sluice.api.objects import InvalidSpecError, Key, Resource
 from sluice.engine.runtime.errors import ChangedError, NotLeaderError
 from sluice.engine.runtime.finalizers import fresh
 from sluice.engine.runtime.reconciler import Context
+from sluice.worker.concurrent_tasks import paced as paced
 
 AnyResource = Resource[Any, Any]
 ResourceT = TypeVar("ResourceT", bound=AnyResource)
@@ -47,14 +48,6 @@ async def each(items: Iterable[T], call: Callable[[T], Awaitable[R]], limit: int
                 return error
 
     return await asyncio.gather(*(one(item) for item in items))
-
-
-async def paced(items: Iterable[T], at_once: int = 200) -> AsyncIterator[T]:
-    """The items, for a loop that never waits: after every ``at_once`` of them other tasks get their turn."""
-    for number, item in enumerate(items, 1):
-        yield item
-        if number % at_once == 0:
-            await asyncio.sleep(0)
 
 
 async def confirm(context: Context, resources: Sequence[AnyResource]) -> dict[Key, Exception]:

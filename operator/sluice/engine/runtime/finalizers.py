@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import enum
+from collections.abc import Mapping
 from typing import Any
 
 from sluice.api.base import API_VERSION, GROUP
@@ -45,16 +46,22 @@ async def fresh(context: Context, resource: AnyResource) -> AnyResource:
         ChangedError: it is gone, is another one of the same name, or its spec or deletion differs from what was known.
         InvalidSpecError: its spec can't be read.
     """
+    # With the same generation, it is the spec that the caller has read.
+    return parse(await require_unchanged(context, resource), to_stop=True)
+
+
+async def require_unchanged(context: Context, resource: AnyResource) -> Mapping[str, Any]:
+    """As `fresh`, but the body isn't parsed, which takes long for a plan of thousands of partitions."""
     key = resource.key
     body = await context.kube.get(API_VERSION, key.kind, key.namespace, key.name)
     if body is None or body["metadata"]["uid"] != resource.uid:
         context.index.remove(key, resource.uid)
         raise ChangedError(str(key))
     context.index.put(body)
-    current = parse(body, to_stop=True)  # with the same generation, it is the spec that the caller has read
-    if current.generation != resource.generation or current.deleting != resource.deleting:
+    metadata = body["metadata"]
+    if metadata.get("generation", 1) != resource.generation or ("deletionTimestamp" in metadata) != resource.deleting:
         raise ChangedError(str(key))
-    return current
+    return body
 
 
 class Duty(enum.Enum):

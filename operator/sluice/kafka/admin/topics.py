@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Final
@@ -36,6 +37,8 @@ _PREFERRED: Final = 0
 _UNCLEAN: Final = 1
 Results = dict[str, KafkaError | None]
 """Outcome of each thing in a batch, by name: None is success."""
+_PARTITIONS_A_STEP: Final = 2_000
+"""After describing so many, other tasks get their turn."""
 
 
 class TopicAdmin(Channel):
@@ -54,6 +57,7 @@ class TopicAdmin(Channel):
         requests = [None] if names is None else chunks(names)
         responses = [await self.read(describe_topics_request(chunk), "topics") for chunk in requests]
         answers: Answers[str, TopicDescription] = Answers()
+        partitions = 0
         for response in responses:
             for described in response.topics:
                 error = code_name(described.error_code) if described.error_code else None
@@ -62,6 +66,9 @@ class TopicAdmin(Channel):
                 # A topic whose leader is being elected is described all the same.
                 if error in (None, "LEADER_NOT_AVAILABLE"):
                     answers.found[described.name] = _topic(described)
+                    if (partitions := partitions + len(described.partitions)) >= _PARTITIONS_A_STEP:
+                        partitions = 0
+                        await asyncio.sleep(0)
                 else:
                     answers.errors[described.name] = from_code(described.error_code, f"topic {described.name}")
         return answers

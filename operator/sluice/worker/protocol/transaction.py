@@ -36,6 +36,7 @@ from sluice.plan.replay.position.counts import (
     transaction_of,
 )
 from sluice.plan.replay.position.owner import Owner
+from sluice.worker.concurrent_tasks import paced
 from sluice.worker.errors import DoubtError, FencedError, PositionLostError
 from sluice.worker.protocol.cluster import GROUP, TRANSACTION, ReplayCluster, Response, raise_for
 from sluice.worker.records.leader_epochs import UNKNOWN
@@ -199,12 +200,12 @@ class Transactions:
             coordinator=GROUP,
             codes=_offset_fetch_codes,
         )
+        topics = response.groups[0].topics if response.groups else response.topics
         positions = {
             TopicPartition(topic.name, p.partition_index): Position.committed(
                 p.committed_offset, p.metadata, p.committed_leader_epoch
             )
-            for topic in (response.groups[0].topics if response.groups else response.topics)
-            for p in topic.partitions
+            async for topic, p in paced((topic, p) for topic in topics for p in topic.partitions)
             if is_ours(p.metadata)
         }
         missing = [
@@ -253,7 +254,9 @@ class Transactions:
         if not self.implicit and not self._offsets_added:
             await self._add_offsets()
             self._offsets_added = True
-        places = {at: OffsetAndMetadata(p.offset, p.metadata, p.leader_epoch) for at, p in positions.items()}
+        places = {
+            at: OffsetAndMetadata(p.offset, p.metadata, p.leader_epoch) async for at, p in paced(positions.items())
+        }
         for part in in_parts(places):
             await self._commit_offsets(part)
 

@@ -13,11 +13,12 @@ memory; all others are compared with it one at a time.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import aclosing
 from dataclasses import dataclass, replace
+from typing import Final, TypeVar
 
-from sluice.api.objects import Key, ReplayJob
+from sluice.api.objects import Key, ReplayJob, parse
 from sluice.api.replay import ENDED, Ordering
 from sluice.api.replay_plan import Place, ReplayPlan
 from sluice.engine.replay.identity import key_of, positions_of
@@ -39,6 +40,10 @@ from sluice.plan.replay.planning.waiting_start import WaitingStart
 from sluice.plan.replay.position.counts import NOTHING
 from sluice.plan.replay.progress import Committed
 from sluice.plan.replay.repartition import withdrawn
+
+_LARGE_PLAN: Final = 500
+"""Partitions."""
+T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -82,12 +87,21 @@ async def _warn_of_repeats(context: Context, admin: KafkaAdmin, job: ReplayJob, 
         async for one in entries:
             if isinstance(one, UnreadableEntry):
                 repeats.add_unreadable(one.key)
-            elif common(repeats.wanted, stretches(one.entry.plan)):
+            elif await _compute(one.entry.plan, _overlaps, repeats, one.entry.plan):
                 own = same_run(key, one.entry.key)
                 earlier = (await _how_far(context, admin, one, job, own)).earlier
                 # Earlier specs of this ReplayJob copy no more: what they have left is taken before anything begins.
-                repeats.add(replace(earlier, open=False) if own else earlier)
+                await _compute(earlier.plan, repeats.add, replace(earlier, open=False) if own else earlier)
     return repeats.warnings()
+
+
+def _overlaps(repeats: Repeats, plan: ReplayPlan) -> bool:
+    return common(repeats.wanted, stretches(plan)) > 0
+
+
+async def _compute(plan: ReplayPlan, call: Callable[..., T], *args: object) -> T:
+    """Call a function of an earlier plan: in a thread if the plan is large, and at once for thousands of small ones."""
+    return await asyncio.to_thread(call, *args) if len(plan.partitions) > _LARGE_PLAN else call(*args)
 
 
 async def read_redrives(context: Context, admin: KafkaAdmin, job: ReplayJob, start: WaitingStart) -> None:
@@ -170,7 +184,8 @@ def _rivals(job: ReplayJob, plan: ReplayPlan, found: Sequence[_Found]) -> list[_
 
 async def _look(context: Context, admin: KafkaAdmin, job: ReplayJob, *plans: ReplayPlan) -> list[_Found]:
     """Other specs of the ReplayJob that ask for the same range, or whose range doesn't end before these plans begin."""
-    key, own, like = key_of(job), likeness_of(job), judged_otherwise(job.namespace, job.name, job.spec)
+    key, own = key_of(job), likeness_of(job)
+    like = await _compute(plans[0], judged_otherwise, job.namespace, job.name, job.spec)
     wanted = await asyncio.to_thread(by_partition, (stretch for plan in plans for stretch in stretches(plan)))
     ledger, runs = Ledger(admin, context.fence), []
     async with aclosing(ledger.written_to(target_ids(plans[0]), lambda other: same_run(key, other))) as entries:
@@ -203,7 +218,8 @@ async def _how_far(context: Context, admin: KafkaAdmin, known: Known, job: Repla
         committed = await read_positions(admin, run_name(entry.key), require_stable=own)
         places = _places(entry.plan, committed, across(job.spec))
         copied = {place: committed[at].offset for place, at in places.items()}
-        counts = sum((committed[at].counts for at in places.values()), NOTHING) if going else counts
+        if going:
+            counts = await _compute(entry.plan, sum, (committed[at].counts for at in places.values()), NOTHING)
         going = going and (own or _is_there(context, entry))
     earlier = Earlier(
         key=entry.key,
@@ -224,8 +240,10 @@ async def _how_far(context: Context, admin: KafkaAdmin, known: Known, job: Repla
 def _is_there(context: Context, entry: LedgerEntry) -> bool:
     """Whether the object of a replay is there, and has not ended."""
     namespace, name, *_ = entry.key.split("/")
-    job: ReplayJob | None = context.index.resource(Key("ReplayJob", namespace, name))
-    return job is not None and key_of(job) == entry.key and job.status.phase not in ENDED
+    body = context.index.get(Key("ReplayJob", namespace, name))
+    if body is None or (body.get("status") or {}).get("phase") in ENDED:
+        return False
+    return key_of(parse({**body, "status": {}})) == entry.key  # without its plan, which may be large
 
 
 def _places(plan: ReplayPlan, committed: Collection[TopicPartition], elsewhere: bool) -> dict[Place, TopicPartition]:

@@ -43,7 +43,7 @@ class Hold:
     def read(cls, note: str) -> Hold | None:
         """Read a note; None: nothing is waited for, or not for anything that this release knows."""
         why, _, detail = note.partition(":")
-        return cls(Why(why), detail) if why in set(Why) else None
+        return cls(Why(why), detail) if why and why in set(Why) else None
 
     @property
     def number(self) -> int:
