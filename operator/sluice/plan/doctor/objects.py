@@ -134,6 +134,8 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
     Reason.HOLD_BROKEN: Advice(Gravity.CRITICAL, "nothing else, but records that were to be kept are lost"),
     Reason.UNCONSUMED_AT_RISK: Advice(Gravity.WARNING, "nothing yet, but unconsumed records may be deleted soon"),
     Reason.UNCONSUMED_DELETED: Advice(Gravity.ERROR, "the group: it has missed records"),
+    Reason.OPEN_TRANSACTION: Advice(Gravity.WARNING, "consumers with read_committed, until the transaction ends"),
+    Reason.DEAD_LETTERS_DELETED: Advice(Gravity.WARNING, "a Redrive of the dead letters that Kafka has deleted"),
     Reason.TIERED_STORAGE: Advice(Gravity.WARNING, "the class's atMost: tiered storage may keep records for longer"),
     Reason.FUTURE_RECORDS: Advice(
         Gravity.WARNING, "records dated far ahead: Kafka keeps the records after them too long"

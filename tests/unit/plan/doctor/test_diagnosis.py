@@ -158,6 +158,8 @@ class TestObjects:
             "Approved",
             "GlassBroken",
             "FactsLost",
+            "StartNotSet",
+            "TopicsNotListed",
             "NotRecorded",
         }
         assert {reason.value for reason in Reason} - {reason.value for reason in ADVICE} == silent | events_only
