@@ -1,0 +1,1 @@
+"""The simulation of the whole operator, and replays at scale."""
