@@ -1,0 +1,265 @@
+"""Kubernetes' Job controller and the kubelets of its pods. A pod runs the product's worker in this event loop.
+
+The worker reads plan, pace and credentials from the pod's volumes, as its command names them. Exit codes, the Job's
+``podFailurePolicy``, ``backoffLimit`` and ``suspend`` work as in Kubernetes. Not modelled: the delay with which a
+kubelet shows a changed ConfigMap or Secret, and scheduling.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import base64
+import contextlib
+import itertools
+import json
+from collections import Counter
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from functools import partial
+from pathlib import PurePosixPath
+from types import SimpleNamespace
+from unittest.mock import patch
+
+from sluice.worker import process
+from sluice.worker.assignment import Assignment
+from sluice.worker.errors import ExitCode, ReplayError
+
+_INDEX = "batch.kubernetes.io/job-completion-index"
+_JOB_NAME = "batch.kubernetes.io/job-name"
+_KILLED = 137
+_START_SECONDS = 1.0
+_FIRST_BACKOFF, _LONGEST_BACKOFF = 10.0, 600.0
+
+
+class MountedVolumes:
+    """The files of a pod. A volume whose object is gone keeps what it had last."""
+
+    def __init__(self, server, pod):
+        self._server, self._namespace = server, pod["metadata"]["namespace"]
+        volumes = {volume["name"]: volume for volume in pod["spec"]["volumes"]}
+        self._sources, self._data = {}, {}
+        for mount in pod["spec"]["containers"][0]["volumeMounts"]:
+            volume = volumes[mount["name"]]
+            if "configMap" in volume:
+                self._sources[mount["mountPath"]] = ("ConfigMap", volume["configMap"]["name"])
+            elif "secret" in volume:
+                self._sources[mount["mountPath"]] = ("Secret", volume["secret"]["secretName"])
+
+    def mount(self):
+        """Whether all volumes could be mounted."""
+        return all(self._load(folder) is not None for folder in self._sources)
+
+    def read(self, path):
+        folder = str(path.parent)
+        text = (self._load(folder) or {}).get(path.name) if folder in self._sources else None
+        if text is None:
+            raise FileNotFoundError(path)
+        return base64.b64decode(text) if self._sources[folder][0] == "Secret" else text.encode()
+
+    def _load(self, folder):
+        kind, name = self._sources[folder]
+        if (body := self._server.peek(kind, self._namespace, name)) is not None:
+            self._data[folder] = body.get("data") or {}
+        return self._data.get(folder)
+
+
+@dataclass(frozen=True)
+class MountedPath:
+    """As much of a Path as the worker uses."""
+
+    volumes: MountedVolumes
+    path: PurePosixPath
+
+    def __truediv__(self, name):
+        return MountedPath(self.volumes, self.path / name)
+
+    def __str__(self):
+        return str(self.path)
+
+    def read_bytes(self):
+        return self.volumes.read(self.path)
+
+    def read_text(self):
+        return self.read_bytes().decode()
+
+
+@dataclass
+class WorkerContainer:
+    """A pod's process, from the pod's creation on."""
+
+    namespace: str
+    name: str
+    job_uid: str
+    task: asyncio.Task | None = None
+    worker: process.Worker | None = None
+    is_stopping: bool = False
+
+
+class JobController:
+    """Runs all Jobs while ``run`` does. ``crashes`` has the exceptions that a worker didn't expect."""
+
+    def __init__(self, loop, server, now):
+        self.containers = {}
+        self.crashes = []
+        self._loop, self._server, self._now = loop, server, now
+        self._changed = asyncio.Event()
+        self._numbers = itertools.count(1)
+        self._failures = Counter()
+        self._not_before = {}
+
+    async def run(self):
+        stop_watching = self._server.watch(lambda *_: self._changed.set(), kinds=("Job", "Pod"))
+        try:
+            # A worker that freezes the collector would keep this history in memory for ever.
+            with patch.object(process, "gc", SimpleNamespace(freeze=lambda: None)):
+                while True:
+                    await self._changed.wait()
+                    self._changed.clear()
+                    self._stop_deleted_pods()
+                    for job in self._server.peek_all("Job"):
+                        self._sync_job(job)
+        finally:
+            stop_watching()
+            for container in self.containers.values():
+                container.task.cancel()
+
+    def kill(self, name):
+        """End a pod's process at once, as the kernel does for lack of memory."""
+        self.containers[name].task.cancel()
+
+    def evict(self, name):
+        """Drain a pod's machine: the worker is asked to stop, and no try is used up."""
+        container = self.containers[name]
+        if self._server.peek("Pod", container.namespace, name):
+            disrupted = {"type": "DisruptionTarget", "status": "True", "reason": "EvictionByEvictionAPI"}
+            self._server.merge("Pod", container.namespace, name, {"status": {"conditions": [disrupted]}})
+        self._stop(container)
+
+    def _stop_deleted_pods(self):
+        for container in self.containers.values():
+            pod = self._server.peek("Pod", container.namespace, container.name)
+            if pod is None or "deletionTimestamp" in pod["metadata"]:
+                self._stop(container)
+
+    def _stop(self, container):
+        if container.is_stopping:
+            return
+        container.is_stopping = True
+        if container.worker is None:
+            container.task.cancel()
+        else:
+            container.worker.stop()
+            self._loop.call_later(process.STOP_SECONDS, container.task.cancel)
+
+    def _sync_job(self, job):
+        meta, spec = job["metadata"], job["spec"]
+        pods = [pod for pod in self._server.peek_all("Pod", meta["namespace"]) if _is_owned(pod, meta["uid"])]
+        active = [pod for pod in pods if pod["status"]["phase"] in ("Pending", "Running")]
+        if spec.get("suspend") or "deletionTimestamp" in meta or (job.get("status") or {}).get("conditions"):
+            for pod in active:
+                self._server.delete("Pod", meta["namespace"], pod["metadata"]["name"])
+            return
+        succeeded = {_get_index(pod) for pod in pods if pod["status"]["phase"] == "Succeeded"}
+        if len(succeeded) == spec["completions"]:
+            self._end_job(job, "Complete", "CompletionsReached", "Reached expected number of succeeded pods")
+        elif self._loop.time() >= self._not_before.get(meta["uid"], 0):
+            stopping = any(one.job_uid == meta["uid"] and one.is_stopping for one in self.containers.values())
+            for index in sorted(set(range(spec["completions"])) - succeeded - set(map(_get_index, active))):
+                if not stopping:
+                    self._create_pod(job, index)
+
+    def _end_job(self, job, type_, reason, message):
+        condition = {"type": type_, "status": "True", "reason": reason, "message": message}
+        meta = job["metadata"]
+        self._server.merge("Job", meta["namespace"], meta["name"], {"status": {"conditions": [condition]}})
+
+    def _create_pod(self, job, index):
+        meta, template = job["metadata"], job["spec"]["template"]
+        name = f"{meta['name']}-{index}-{next(self._numbers)}"
+        owner = {"apiVersion": "batch/v1", "kind": "Job", "name": meta["name"], "uid": meta["uid"], "controller": True}
+        metadata = {
+            "namespace": meta["namespace"],
+            "name": name,
+            "labels": {**template["metadata"]["labels"], _JOB_NAME: meta["name"]},
+            "annotations": {_INDEX: str(index)},
+            "ownerReferences": [owner],
+        }
+        body = {"kind": "Pod", "metadata": metadata, "spec": template["spec"], "status": {"phase": "Pending"}}
+        container = self.containers[name] = WorkerContainer(meta["namespace"], name, meta["uid"])
+        container.task = asyncio.create_task(self._run_worker(container, self._server.put(body)), name=name)
+        container.task.add_done_callback(partial(self._end_pod, container, meta["name"]))
+
+    async def _run_worker(self, container, pod):
+        """The exit code and the error's text."""
+        volumes = MountedVolumes(self._server, pod)
+        await asyncio.sleep(_START_SECONDS)
+        while not volumes.mount():  # noqa: ASYNC110 - as a kubelet retries
+            await asyncio.sleep(_FIRST_BACKOFF)
+        with contextlib.suppress(KeyError):
+            running = {"phase": "Running", "startTime": self._make_timestamp()}
+            self._server.merge("Pod", container.namespace, container.name, {"status": running})
+        options = dict(itertools.pairwise(pod["spec"]["containers"][0]["command"]))
+        plan, credentials, pace = (
+            MountedPath(volumes, PurePosixPath(options[name])) for name in ("--plan", "--credentials", "--pace")
+        )
+        try:
+            assignment = Assignment.read(plan, options.get("--plan-sha256"))
+            container.worker = process.Worker(assignment, credentials, _get_index(pod), pace)
+            counts = await container.worker.run()
+        except ReplayError as error:
+            return error.code, str(error)
+        return (ExitCode.STOPPED if counts is None else ExitCode.DONE), ""
+
+    def _end_pod(self, container, job_name, task):
+        del self.containers[container.name]
+        self._changed.set()
+        if task.cancelled():
+            ended = {"exitCode": int(ExitCode.STOPPED) if container.is_stopping else _KILLED}
+        elif task.exception() is not None:
+            self.crashes.append(task.exception())
+            ended = {"exitCode": int(ExitCode.UNEXPECTED)}
+        else:
+            code, error = task.result()
+            ended = {"exitCode": int(code), "message": json.dumps({"code": code.name, "error": error})}
+        if self._server.peek("Pod", container.namespace, container.name) is None:
+            return
+        state = {"terminated": {**ended, "finishedAt": self._make_timestamp()}}
+        status = {"phase": "Failed" if ended["exitCode"] else "Succeeded"}
+        status["containerStatuses"] = [{"name": "worker", "state": state}]
+        self._server.merge("Pod", container.namespace, container.name, {"status": status})
+        job = self._server.peek("Job", container.namespace, job_name)
+        if ended["exitCode"] and job is not None and job["metadata"]["uid"] == container.job_uid:
+            self._count_failure(job, self._server.peek("Pod", container.namespace, container.name), ended["exitCode"])
+
+    def _count_failure(self, job, pod, exit_code):
+        uid, loop = job["metadata"]["uid"], self._loop
+        action = _find_action(job["spec"]["podFailurePolicy"]["rules"], pod, exit_code)
+        self._failures[uid, action] += 1
+        if action == "FailJob":
+            self._end_job(job, "Failed", "PodFailurePolicy", f"Container worker failed with exit code {exit_code}")
+        elif self._failures[uid, "Count"] > job["spec"]["backoffLimit"]:
+            self._end_job(job, "Failed", "BackoffLimitExceeded", "Job has reached the specified backoff limit")
+        else:
+            failures = self._failures[uid, "Count"] + self._failures[uid, "Ignore"]
+            self._not_before[uid] = loop.time() + min(_LONGEST_BACKOFF, _FIRST_BACKOFF * 2 ** (failures - 1))
+            loop.call_at(self._not_before[uid] + 0.001, self._changed.set)
+
+    def _make_timestamp(self):
+        return datetime.fromtimestamp(self._now(), UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+
+
+def _find_action(rules, pod, exit_code):
+    conditions = {one["type"] for one in pod["status"].get("conditions", ())}
+    for rule in rules:
+        by_condition = any(one["type"] in conditions for one in rule.get("onPodConditions", ()))
+        if by_condition or exit_code in rule.get("onExitCodes", {}).get("values", ()):
+            return rule["action"]
+    return "Count"
+
+
+def _get_index(pod):
+    return int(pod["metadata"]["annotations"][_INDEX])
+
+
+def _is_owned(pod, uid):
+    return any(owner["uid"] == uid for owner in pod["metadata"].get("ownerReferences", ()))

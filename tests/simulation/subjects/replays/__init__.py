@@ -1,0 +1,1 @@
+"""Replays with the product's workers: copies, Redrives and Rewinds, and what the manual promises of each."""

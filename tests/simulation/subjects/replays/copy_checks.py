@@ -1,0 +1,206 @@
+"""The promises of a copy, held against the records in its target."""
+
+import math
+import re
+from dataclasses import dataclass
+from datetime import datetime
+from typing import NamedTuple
+
+from tests.simulation.kafka import Record
+from tests.simulation.subject import to_seconds
+from tests.simulation.subjects.replays.workers import Attempt
+
+
+@dataclass(eq=False)
+class SourceRecord:
+    """``stable``: since when consumers can read it; None: its transaction is open, or was aborted."""
+
+    topic_id: str
+    partition: int
+    record: Record
+    amount: int | None
+    stable: float | None
+
+    def __str__(self):
+        return f"offset {self.record.offset} of partition {self.partition}"
+
+
+class TargetRecord(NamedTuple):
+    """``source`` and ``attempt`` are None for a record that an application wrote."""
+
+    partition: int
+    record: Record
+    source: SourceRecord | None
+    attempt: Attempt | None
+
+
+def is_selected(spec, source):
+    select = spec.get("select", {})
+    has_key = "key" not in select or source.record.key.decode() in select["key"]["exact"]
+    return has_key and ("value" not in select or (source.amount or 0) > 1)
+
+
+def is_in_range(spec, source, frozen):
+    """Whether a record is in the range of a plan that is made at the time ``frozen``."""
+    chosen, record = spec["source"]["range"], source.record
+    start, end = chosen.get("from", {}), chosen.get("to", {})
+    since = frozen - to_seconds(start["ago"]) if "ago" in start else _read_time(start, -math.inf)
+    return (
+        source.partition in chosen.get("partitions", [source.partition])
+        and start.get("offset", 0) <= record.offset < end.get("offset", math.inf)
+        and since <= record.timestamp / 1000 < _read_time(end, math.inf)
+    )
+
+
+def _read_time(bound, default):
+    return datetime.fromisoformat(bound["time"]).timestamp() if "time" in bound else default
+
+
+def _describe_records(spec):
+    """The parts of a spec that make it the same replay, however single records are judged."""
+    select = spec.get("select", {})
+    cel = select.get("value", {}).get("cel")
+    rules = spec.get("provenance"), spec.get("skipPresent"), spec.get("ordering") == "SkipSuperseded"
+    return spec["source"]["range"], select.get("key"), cel, rules
+
+
+class CopyLog:
+    """One target, and the attempts to copy into it. Kafka removes none of its records."""
+
+    def __init__(self, simulation, sources, kafka, topic):
+        self.kafka = kafka
+        self.attempts = []
+        self._simulation, self._sources, self._topic = simulation, sources, topic
+        self._goals = {}
+        self._records = []
+        self._ends = {}
+
+    def add(self, attempt, goal):
+        """``goal``: the attempt whose advice it follows."""
+        self.attempts.append(attempt)
+        self._goals[attempt] = goal or attempt
+
+    def check(self, source_topic):
+        if not self.attempts:
+            return
+        for number, partition in enumerate(self.kafka.topics[self._topic].partitions):
+            for record in partition.records():
+                if record.offset >= self._ends.get(number, 0):
+                    self._ends[number] = record.offset + 1
+                    source = self._sources.get(record.value)
+                    new = TargetRecord(number, record, source, source and self.attempts[-1])
+                    if source:
+                        self._check_copy(new)
+                    self._records.append(new)
+        last = self.attempts[-1]
+        if not last.is_judged and (last.phase in ("Completed", "AlreadyCompleted") or "is complete" in last.message):
+            last.is_judged = True
+            self._check_whole(last, source_topic)
+
+    def _violate(self, check, attempt, details):
+        self._simulation.violate(check, f"{details}; {attempt.key.name} says: {attempt.words}")
+
+    def _list_freezes(self, attempt):
+        """The times between which the range may have been frozen: it stays that of the first spec that began."""
+        same = _describe_records(attempt.spec)
+        freezes = []
+        for one in self.attempts[: self.attempts.index(attempt) + 1]:
+            if one.run == attempt.run and _describe_records(one.spec) == same:
+                freezes.append((one.applied, one.planned or self._simulation.now))
+                if one.has_begun and self._has_same_source(one, attempt):
+                    break
+        return freezes
+
+    def _has_same_source(self, one, other):
+        ids = [attempt.status.get("plan", {}).get("sourceTopicId") for attempt in (one, other)]
+        return None in ids or ids[0] == ids[1]
+
+    def _check_copy(self, copy):
+        source, attempt, record = copy.source, copy.attempt, copy.record
+        original = source.record
+        headers = tuple(one for one in record.headers if not one[0].startswith("sluice-replay-"))
+        kept = original.key, original.timestamp, tuple(original.headers), source.partition
+        if (record.key, record.timestamp, headers, copy.partition) != kept:
+            self._violate("a copy keeps key, timestamp, headers and partition", attempt, f"{original} became {record}")
+        is_asked = any(
+            original.appended <= planned and is_in_range(attempt.spec, source, applied - 1)
+            for applied, planned in self._list_freezes(attempt)
+        )
+        is_aborted = not any(one.value == original.value for one in self._list_readable(source))
+        if not (is_asked and is_selected(attempt.spec, source)) or (
+            is_aborted and source.stable is None and self._is_kept(source)
+        ):
+            self._violate("a replay copies only what its frozen range and its selection have", attempt, source)
+        for earlier in self._records:
+            if earlier.partition == copy.partition:
+                self._check_pair(earlier, copy)
+
+    def _list_readable(self, source):
+        topics = self._simulation.kafka.topics.values()
+        return [
+            one
+            for topic in topics
+            if topic.id == source.topic_id
+            for one in topic.partitions[source.partition].records()
+        ]
+
+    def _is_kept(self, source):
+        topics = [topic for topic in self._simulation.kafka.topics.values() if topic.id == source.topic_id]
+        return any(topic.partitions[source.partition].start <= source.record.offset for topic in topics)
+
+    def _check_pair(self, earlier, copy):
+        source, attempt = copy.source, copy.attempt
+        ordering = attempt.spec.get("ordering", "Refuse")
+        is_same_run = (
+            earlier.source and earlier.attempt.run == attempt.run and earlier.source.topic_id == source.topic_id
+        )
+        if earlier.source is source:
+            is_told = any(re.search("twice|again", one.words) for one in self.attempts if one.run == attempt.run)
+            if (is_same_run and "skipPresent" not in attempt.spec) or not (
+                is_told or attempt.spec.get("runId") or earlier.attempt.spec.get("runId")
+            ):
+                self._violate("no record is copied twice without a word", attempt, source)
+            return
+        is_older = copy.record.timestamp < earlier.record.timestamp
+        is_behind = is_same_run and source.record.offset < earlier.source.record.offset
+        fills_gaps = "skipPresent" in attempt.spec
+        if ordering == "Refuse" and is_behind and ((is_older and not fills_gaps) or earlier.attempt is attempt):
+            self._violate("a replay keeps the order of a partition", attempt, f"{source} follows {earlier.source}")
+        is_guarded = ordering == "SkipSuperseded" or (ordering == "Refuse" and self._topic.endswith("latest"))
+        began = min(applied for applied, _ in self._list_freezes(attempt))
+        is_newer_value = earlier.record.key == copy.record.key and is_older and earlier.record.appended < began
+        if is_guarded and is_newer_value and (is_behind or not is_same_run):
+            self._violate(
+                "no old value replaces a newer one without consent", attempt, f"{source} follows {earlier.record}"
+            )
+
+    def _check_whole(self, attempt, source_topic):
+        if attempt.status.get("plan", {}).get("sourceTopicId", source_topic.id) != source_topic.id:
+            return
+        goal = self._goals[attempt]
+        kept = [self._sources[one.value] for partition in source_topic.partitions for one in partition.records()]
+        absent = [one for one in kept if is_selected(goal.spec, one) and not self._is_accounted_for(attempt, one)]
+        missing = min(
+            (
+                [one for one in absent if (one.stable or math.inf) < applied and is_in_range(goal.spec, one, planned)]
+                for applied, planned in self._list_freezes(goal)
+            ),
+            key=len,
+        )
+        if missing:
+            check = "a completed replay has copied all that was asked for, or says what is missing"
+            check = check if goal is attempt else "whoever follows the advice gets all that was asked for"
+            self._violate(check, attempt, f"{len(missing)} are missing, such as {missing[0]}")
+
+    def _is_accounted_for(self, attempt, source):
+        """Whether the run has copied a record, or one of its specs has a reason to leave it out."""
+        specs = [one.spec for one in self.attempts if one.run == attempt.run]
+        for one in self._records:
+            if one.source is source and (
+                one.attempt.run == attempt.run or any("skipPresent" in spec for spec in specs)
+            ):
+                return True
+            is_newer = one.record.key == source.record.key and one.record.timestamp >= source.record.timestamp
+            if is_newer and one.partition == source.partition and attempt.spec.get("ordering") == "SkipSuperseded":
+                return True
+        return False

@@ -1,0 +1,98 @@
+"""Consumers that write dead letters as Spring and share groups do, and users who send these back, week after week."""
+
+import itertools
+import struct
+from collections import Counter
+
+from tests.simulation.kafka import NewRecord
+from tests.simulation.subject import Subject, action
+
+FORMATS = {"spring": "Spring", "pointers": "ShareGroup", "copies": "ShareGroup"}
+_HEADERS = (("tenant", b"acme"),)
+
+
+def write_letter(kind, topic, record):
+    """The dead letter of a record of partition 0. Its timestamp is the time of the failure."""
+    if kind == "spring":
+        origin = {
+            "topic": topic.encode(),
+            "partition": struct.pack(">i", 0),
+            "offset": struct.pack(">q", record.offset),
+            "timestamp": struct.pack(">q", record.timestamp),
+        }
+        headers = (*record.headers, *((f"kafka_dlt-original-{name}", value) for name, value in origin.items()))
+        return NewRecord(record.key, record.value, headers)
+    origin = {"topic": topic, "partition": 0, "offset": record.offset, "group": "workers"}
+    headers = tuple((f"__dlq.errors.{name}", str(value).encode()) for name, value in origin.items())
+    return NewRecord(record.key, record.value, headers) if kind == "copies" else NewRecord(None, None, headers)
+
+
+class Redrives(Subject):
+    """Each kind of dead letters has a topic of tasks and a dead-letter topic. A record's value is its number."""
+
+    name = "redrives"
+
+    def prepare(self):
+        self._numbers = itertools.count(1)
+        self._attempts = {kind: [] for kind in FORMATS}
+        self._originals, self._failed_at = {}, {}
+        for kind in FORMATS:
+            for topic in (f"tasks-{kind}", f"tasks-{kind}-dlq"):
+                self.simulation.kafka.create_topic(topic, 1, {"retention.ms": "-1"})
+
+    def begin(self):
+        for kind in FORMATS:
+            self.fail(kind=kind, key="a", then=0.01)
+
+    @action(3, kind=FORMATS, key=("a", "b"))
+    def fail(self, kind, key):
+        kafka, topic = self.simulation.kafka, f"tasks-{kind}"
+        new = NewRecord(key.encode(), str(next(self._numbers)).encode(), _HEADERS, int(self.simulation.now - 60) * 1000)
+        (record,) = kafka.produce(topic, 0, new)
+        kafka.produce(f"{topic}-dlq", 0, write_letter(kind, topic, record))
+        self._originals[kind, record.value], self._failed_at[kind, record.value] = record, self.simulation.now
+
+    @action(5, kind=FORMATS, which=("all", "waiting", "key a"))
+    def redrive(self, kind, which):
+        workers, attempts, topic = self.simulation.workers, self._attempts[kind], f"tasks-{kind}"
+        if attempts and not workers.remove(attempts[-1]):
+            return
+        spec = {
+            "mode": "Redrive",
+            "source": {"topic": f"{topic}-dlq", "range": {"from": {"at": "Waiting"}} if which == "waiting" else {}},
+            "redrive": {"format": FORMATS[kind], "topics": [{"origin": topic}]},
+            "provenance": "Headers",
+            "ordering": "AcceptReordering",
+            **({"select": {"key": {"exact": ["a"]}}} if which == "key a" else {}),
+        }
+        if attempt := workers.create(f"{kind}-{len(attempts)}", spec):
+            attempts.append(attempt)
+            self.simulation.wait(4)
+
+    def check(self):
+        for kind, attempts in self._attempts.items():
+            if attempts and (attempt := attempts[-1]).phase == "Completed" and not attempt.is_judged:
+                attempt.is_judged = True
+                self._check_redrive(kind, attempt)
+
+    def _check_redrive(self, kind, attempt):
+        violate = self.simulation.violate
+        records = self.simulation.kafka.topics[f"tasks-{kind}"].partitions[0].records()
+        back = [one for one in records if one.offset != self._originals[kind, one.value].offset]
+        sent = Counter(one.value for one in back if one.appended >= attempt.applied)
+        before = {one.value for one in back if one.appended < attempt.applied}
+        for one in back:
+            original = self._originals[kind, one.value]
+            headers = tuple(header for header in one.headers if not header[0].startswith("sluice-replay-"))
+            if (one.key, headers, one.timestamp) != (original.key, _HEADERS, original.timestamp):
+                violate("a record comes back with its key, headers and timestamp", f"{original} became {one}")
+        is_waiting = bool(attempt.spec["source"]["range"])
+        for (its_kind, value), original in self._originals.items():
+            is_selected = its_kind == kind and ("select" not in attempt.spec or original.key == b"a")
+            is_due = (
+                is_selected and self._failed_at[kind, value] < attempt.applied and not (is_waiting and value in before)
+            )
+            if (is_due and not sent[value]) or sent[value] > is_selected:
+                violate("a Redrive sends each record that it selects once", f"{original}: {attempt.words}")
+        if before & set(sent) and "twice" not in attempt.words:
+            violate("no dead letter is sent again without a word", attempt.words)

@@ -1,0 +1,91 @@
+"""The pods of replays, and the ReplayJobs that users have created."""
+
+from dataclasses import dataclass, field
+
+from sluice.api.objects import Key
+from tests.simulation.jobs import JobController
+from tests.simulation.processes import Process
+from tests.simulation.subject import Subject, action
+from tests.simulation.subjects.cluster import CLUSTER_REF
+
+ENDED = ("Completed", "AlreadyCompleted", "Refused", "Failed", "Cancelled", "Undone")
+
+
+@dataclass(eq=False)
+class Attempt:
+    """One ReplayJob object. Its range was frozen between ``applied`` and ``planned``, or for an earlier one."""
+
+    key: Key
+    uid: str
+    spec: dict
+    applied: float
+    planned: float | None = None
+    has_begun: bool = False
+    is_judged: bool = False
+    before: dict = field(default_factory=dict)
+    """The group's offsets before a Rewind."""
+    status: dict = field(default_factory=dict)
+
+    @property
+    def phase(self):
+        return self.status.get("phase")
+
+    @property
+    def message(self):
+        return next((one["message"] for one in self.status.get("conditions", ()) if one["type"] == "Ready"), "")
+
+    @property
+    def words(self):
+        """The condition, and the warnings of the plan."""
+        plan = self.status.get("plan") or self.status.get("rewind") or {}
+        return "; ".join([self.message, *plan.get("warnings", ())])
+
+    @property
+    def run(self):
+        return self.key.name, self.spec.get("runId")
+
+
+class ReplayWorkers(Subject):
+    name = "workers"
+
+    def prepare(self):
+        simulation = self.simulation
+        self.controller = JobController(simulation.loop, simulation.kubernetes, lambda: simulation.now)
+        self._attempts = {}
+        Process(simulation.loop).start(self.controller.run())
+        simulation.kubernetes.watch(self._note_status, {"ReplayJob"})
+
+    def create(self, name, spec):
+        """Create a ReplayJob that no GitOps tool knows; returns its Attempt, or None if it is refused."""
+        key, applied = Key("ReplayJob", "shop", name), self.simulation.now
+        body = self.simulation.apply(*key, {"clusterRef": CLUSTER_REF, **spec})
+        if body is None:
+            return None
+        del self.simulation.manifests[key]
+        attempt = self._attempts[body["metadata"]["uid"]] = Attempt(key, body["metadata"]["uid"], spec, applied)
+        return attempt
+
+    def remove(self, attempt):
+        """Delete a ReplayJob, and wait a while as kubectl does; whether it is gone, with its pods."""
+        for _ in range(4):
+            if self.simulation.get(attempt.key) is not None:
+                self.simulation.delete(attempt.key)
+            elif not any(name.startswith(f"{attempt.key.name}-") for name in self.controller.containers):
+                return True
+            self.simulation.wait(2)
+        return False
+
+    @action(3, how=("kill", "evict"), when=lambda workers, how: workers.controller.containers)
+    def end_pod(self, how):
+        getattr(self.controller, how)(next(iter(self.controller.containers)))
+
+    def check(self):
+        for error in self.controller.crashes:
+            self.simulation.violate("a worker meets no error that it didn't foresee", repr(error))
+
+    def _note_status(self, _, body):
+        if attempt := self._attempts.get(body["metadata"]["uid"]):
+            attempt.status = body.get("status") or {}
+            attempt.has_begun |= attempt.phase in ("Running", "Completed")
+            if attempt.planned is None and (attempt.status.get("plan") or attempt.phase in ENDED):
+                attempt.planned = self.simulation.now
