@@ -1,4 +1,4 @@
-"""How fast a group consumes, and how fast its records arrive.
+"""The rate at which a group consumes, and the rate at which its records arrive.
 
 A committed offset is the consumer's position only at the moment of the commit: in between, the lag of the fastest
 consumer grows. So each partition is measured from commit to commit, and by the clock only once a commit is overdue.

@@ -125,7 +125,7 @@ def begun_now(
     committed: Collection[TopicPartition],
     before: Begun,
 ) -> Begun:
-    """What the next scan has to know. A new partition stays new until the group has offsets in all new ones."""
+    """The state for the next scan. A new partition stays new until the group has offsets in all new ones."""
     standing, known = {place.topic for place in committed}, _known_partitions(names, topics, before, committed)
     waiting = {place.topic for place in added_partitions(names, topics, before, committed) if place not in committed}
     ids = {name: id_ for name, id_ in before.topic_ids.items() if name in names}
