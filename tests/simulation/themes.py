@@ -6,18 +6,12 @@ from tests.simulation.subjects.faults import Faults
 from tests.simulation.subjects.gitops import GitOps
 from tests.simulation.subjects.kept_records import KeptRecords
 from tests.simulation.subjects.lag import Lag
-from tests.simulation.subjects.replays.copies import Copies
-from tests.simulation.subjects.replays.redrives import Redrives
-from tests.simulation.subjects.replays.rewinds import Rewinds
-from tests.simulation.subjects.replays.workers import ReplayWorkers
 from tests.simulation.subjects.retention import Retention
 from tests.simulation.subjects.topics import Topics
 
 COMMON = (ExternalCluster, Faults, GitOps, Topics)
 
 THEMES = {
-    "replays": (ExternalCluster, Faults, ReplayWorkers, Copies),
-    "redrives": (ExternalCluster, Faults, ReplayWorkers, Redrives, Rewinds),
     "topics": COMMON,
     "retention": (*COMMON, Retention, KeptRecords),
     "lag": (ExternalCluster, Faults, GitOps, Consumers, Lag),
