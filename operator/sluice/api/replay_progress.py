@@ -31,7 +31,8 @@ class ReplayProgress(Model):
         description="Records that `ordering: SkipSuperseded` left out, because the target has newer records with their keys.",
     )
     present: int = Field(
-        default=0, description="Records that `skipPresent` left out, because the target has them already."
+        default=0,
+        description="Records that `skipPresent` left out, because the target has them already. In a Redrive: dead letters of share groups that stand for the same record as a later one.",
     )
     invalid: int = Field(default=0, description="Records that are invalid, and were left out (`validation`).")
     exhausted: int = Field(
@@ -45,6 +46,10 @@ class ReplayProgress(Model):
     unresolvable: int = Field(
         default=0,
         description="Dead letters of share groups that weren't sent back, because the records that they point to no longer exist.",
+    )
+    copies: int = Field(
+        default=0,
+        description="Of `records`: dead letters of share groups that were sent without the original's headers and timestamp. The original no longer exists, and Kafka's copy has only key and value.",
     )
     expired: int = Field(
         default=0,

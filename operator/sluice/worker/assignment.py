@@ -137,6 +137,8 @@ class Assignment:
     """Whether to go on behind records that the source has deleted before they were copied."""
     leader_epochs: tuple[int, ...] = ()
     """Of each slice: its leader's when the range was frozen, than which no record of it has a later one."""
+    codecs: dict[str, int] = field(default_factory=dict, hash=False)
+    """By name, the codecs of written topics that have a ``compression.type`` of their own."""
 
     def owner(self, shard: int) -> Owner | None:
         """Owner of the positions that ``shard`` may resume from; None before the first reassignment."""
@@ -179,7 +181,7 @@ class Assignment:
         del value["rules"]
         if (rules := self.rules.as_json()) is not None:
             value["rules"] = rules
-        for optional in ("partitioning", "redrive", "sharing", "left", "skip_expired", "leader_epochs"):
+        for optional in ("partitioning", "redrive", "sharing", "left", "skip_expired", "leader_epochs", "codecs"):
             if not value[optional]:
                 del value[optional]
         return json.dumps(value, sort_keys=True, separators=(",", ":"))

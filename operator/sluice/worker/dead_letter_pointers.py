@@ -1,4 +1,4 @@
-"""Dead letters that only point to a record: what they point to is read, some at a time, before they are judged."""
+"""Dead letters of share groups: what they point to is read, some at a time, before they are judged."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ import numpy as np
 
 from sluice.plan.kafka_types import TopicPartition
 from sluice.worker.assignment import Limits
-from sluice.worker.partition import Follow
+from sluice.worker.partition import PartitionCopy
 from sluice.worker.protocol.cluster import ReplayCluster
 from sluice.worker.protocol.offsets import first_time
 from sluice.worker.records.arrays import Ints, Mask
@@ -21,8 +21,10 @@ from sluice.worker.records.columns import Columns
 from sluice.worker.records.rows import row
 from sluice.worker.scanning import Reading, Watch, read_through
 from sluice.worker.selection.dead_letter_origin import Origin
-from sluice.worker.selection.fetched_batches import Selection
-from sluice.worker.selection.redriving import Redriving
+from sluice.worker.selection.fetched_batches import Follow, Selection
+from sluice.worker.selection.key_table import Room
+from sluice.worker.selection.originals import Originals
+from sluice.worker.selection.record_rules import NO_RULES
 
 _TOGETHER: Final = 64
 """Pointers that are followed at once."""
@@ -38,10 +40,10 @@ class _Pointers:
     """Follows the pointers of one partition's dead letters; ``cluster`` has the topics that are pointed to."""
 
     def __init__(
-        self, redriving: Redriving, selection: Selection, cluster: ReplayCluster, limits: Limits, watch: Watch
+        self, originals: Originals, selection: Selection, cluster: ReplayCluster, limits: Limits, watch: Watch
     ) -> None:
-        self._redriving = redriving
-        self._selection = selection
+        self._originals = originals
+        self._selection = replace(selection, rules=NO_RULES, routing=None)  # rules judge what is pointed to
         self._cluster = cluster
         self._limits = replace(limits, fetch_bytes=_FETCH_BYTES)
         self._watch = watch
@@ -51,7 +53,7 @@ class _Pointers:
 
         Raises as `read_through`, and `Selection.opened`.
         """
-        originals = self._redriving.found
+        originals = self._originals.found
         originals.clear()
         waiting: list[Origin] = []
         for offset, origin in self._pointers(data, position, aborted):
@@ -69,8 +71,7 @@ class _Pointers:
     ) -> Iterator[tuple[int, Origin]]:
         for batches, at, _ in self._selection.groups(data, position, aborted, frozenset()):
             for columns, wanted in self._selection.opened_in_parts(batches, at) if batches else ():
-                chosen = np.nonzero(wanted)[0]
-                for index, origin in self._redriving.pointers(columns, chosen):
+                for index, origin in self._originals.find_origins(columns, wanted):
                     yield int(columns.offsets[index]), origin
 
     async def _read(self, origins: Sequence[Origin]) -> None:
@@ -79,9 +80,9 @@ class _Pointers:
         for topic, partition, offset in origins:
             if offset is not None and partition < self._cluster.sizes[topic]:
                 offsets[TopicPartition(topic, partition)].add(offset)
-        for place in offsets.keys() - self._redriving.begins_ms.keys():
+        for place in offsets.keys() - self._originals.begins_ms.keys():
             if (time := await first_time(self._cluster, place)) is not None:
-                self._redriving.begins_ms[place] = time
+                self._originals.begins_ms[place] = time
         runs = {place: _runs(sorted(some)) for place, some in offsets.items()}
         while turn := [self._reading(place, left.pop(0)) for place, left in runs.items() if left]:
             await read_through(self._cluster, turn, self._limits, self._watch)
@@ -89,20 +90,37 @@ class _Pointers:
     def _reading(self, place: TopicPartition, run: Ints) -> Reading:
         selection = Selection(int(run[-1]) + 1, None, None, _ANY_SIZE, str(place))
         take = partial(self._take, place, run)
-        return Reading(self._redriving.origin_ids[place.topic], place, int(run[0]), selection, take)
+        return Reading(self._originals.topic_ids[place.topic], place, int(run[0]), selection, take)
 
     def _take(self, place: TopicPartition, run: Ints, columns: Columns, there: Mask) -> None:
         for index in np.nonzero(there & np.isin(columns.offsets, run))[0].tolist():
             origin = Origin(place.topic, place.partition, int(columns.offsets[index]))
-            self._redriving.found[origin] = row(columns, index)
+            self._originals.found[origin] = row(columns, index)
 
 
 def follower(selection: Selection, cluster: ReplayCluster, limits: Limits, watch: Watch) -> Follow | None:
     """Function that follows a partition's pointers; None unless its dead letters may be pointers."""
     by = selection.routing
-    if not isinstance(by, Redriving) or not by.origin_ids:
+    if by is None or by.originals is None:
         return None
-    return _Pointers(by, selection, cluster, limits, watch).follow
+    return _Pointers(by.originals, selection, cluster, limits, watch).follow
+
+
+async def learn_pointers(
+    partitions: Sequence[PartitionCopy], cluster: ReplayCluster, limits: Limits, watch: Watch
+) -> None:
+    """Read what is left of the range once before it is sent, for dead letters that stand for the same record.
+
+    Raises as `read_through`, and `Room.take`.
+    """
+    room, readings = Room(), []
+    for p in partitions:
+        if p.selection.routing is not None and (originals := p.selection.routing.originals) is not None:
+            originals.start_learning(room.take)
+            readings.append(
+                Reading(p.route.source_id, p.source, p.position, p.selection, originals.learn, follow=p.follow)
+            )
+    await read_through(cluster, readings, limits, watch)
 
 
 def _runs(offsets: Sequence[int]) -> list[Ints]:

@@ -15,17 +15,13 @@ from sluice.plan.replay.position.owner import Owner
 from sluice.worker.assignment import TopicRoute
 from sluice.worker.pace.original_rhythm import EventClock, Rhythm
 from sluice.worker.protocol.transaction import Identity, Position
-from sluice.worker.records.batch import AbortedTransaction, max_timestamp
-from sluice.worker.selection.fetched_batches import Selection
+from sluice.worker.records.batch import max_timestamp
+from sluice.worker.selection.fetched_batches import Follow, Selection
 from sluice.worker.selection.selected_batches import Piece
 from sluice.worker.target_partitions import TargetPartition
 
 if TYPE_CHECKING:
     from sluice.worker.selection.deduplication import Deduplicator
-
-
-Follow = Callable[[memoryview, int, Sequence[AbortedTransaction]], Awaitable[int]]
-"""Reads what a Fetch response's records point to, and says up to which offset they can be judged then."""
 
 
 @dataclass(slots=True)

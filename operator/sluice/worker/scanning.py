@@ -6,7 +6,7 @@ import asyncio
 import time
 from collections import defaultdict
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 from sluice.plan.kafka_types import TopicPartition, kafka_uuid
@@ -26,7 +26,7 @@ from sluice.worker.protocol.fetch_produce import (
 from sluice.worker.protocol.offsets import EARLIEST, offset_at
 from sluice.worker.records.arrays import Mask
 from sluice.worker.records.columns import Columns
-from sluice.worker.selection.fetched_batches import Selection
+from sluice.worker.selection.fetched_batches import Follow, Selection
 
 _OFFSET_OUT_OF_RANGE: Final = 1
 _MAX_WAIT_MS: Final = 10_000
@@ -46,7 +46,7 @@ class Watch:
 class Reading:
     """A partition that is read from ``position`` to the end of ``selection``; ``take`` is given what is in it.
 
-    Records of the producers ``without`` are passed over.
+    Records of the producers ``without`` are passed over. ``follow`` as in `PartitionCopy`.
     """
 
     topic_id: str
@@ -55,6 +55,7 @@ class Reading:
     selection: Selection
     take: Callable[[Columns, Mask], None]
     without: frozenset[int] = frozenset()
+    follow: Follow | None = None
 
     @property
     def done(self) -> bool:
@@ -104,10 +105,13 @@ async def _read_from(
                 await _step_over(cluster, reading)
             else:
                 raise_for(part.error, f"fetching {reading.place}")
-                groups = reading.selection.groups(part.records, before, part.aborted, reading.without)
+                selection = reading.selection
+                if reading.follow is not None:
+                    selection = replace(selection, end=await reading.follow(part.records, before, part.aborted))
+                groups = selection.groups(part.records, before, part.aborted, reading.without)
                 for batches, position, following in groups:
                     if batches:
-                        for columns, there in reading.selection.opened_in_parts(batches, position):
+                        for columns, there in selection.opened_in_parts(batches, position):
                             reading.take(columns, there)
                             await asyncio.sleep(0)
                     reading.position = following

@@ -55,7 +55,14 @@ class Knowledge:
 
     async def _learn_ranges(self, source: ReplayCluster, partitions: Sequence[PartitionCopy], watch: Watch) -> None:
         readings = [
-            Reading(p.route.source_id, p.source, p.position, p.selection, self._deduplicators[p.source].learn_range)
+            Reading(
+                p.route.source_id,
+                p.source,
+                p.position,
+                p.selection,
+                self._deduplicators[p.source].learn_range,
+                follow=p.follow,
+            )
             for p in partitions
             if not self._deduplicators[p.source].indexed
         ]

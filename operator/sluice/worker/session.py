@@ -182,6 +182,11 @@ class Session:
             # What was committed before is in the target now, and its producers are known from the positions.
             await self._seen_keys.learn(self._source_cluster, self._target_cluster, self.partitions, self._watch())
             self._moved = time.monotonic()
+        if any(p.follow is not None for p in self.partitions):
+            from sluice.worker.dead_letter_pointers import learn_pointers
+
+            await learn_pointers(self.partitions, self._source_cluster, self._limits, self._watch())
+            self._moved = time.monotonic()
 
     def _let_look(self, made: PartitionCopy) -> None:
         """Give a partition what it needs to look into the target, or at what dead letters point to."""

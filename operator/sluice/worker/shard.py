@@ -80,10 +80,11 @@ class Shard:
         deduplicator = self._seen_keys.of(source, rules) if self._seen_keys is not None else None
         if deduplicator is not None and deduplicator.looks_at_target:
             deduplicator.own |= position.producers
+        destinations, codecs = self._destinations.of(s), self._assignment.codecs
         return PartitionCopy(
             route=route,
             source=source,
-            destinations=self._destinations.of(s),
+            destinations=destinations,
             committed_as=committed_as,
             selection=Selection(
                 end=s.end,
@@ -97,6 +98,7 @@ class Shard:
                 routing=routing(self._assignment, s),
                 grain_ms=self._grain_ms,
                 epochs=LeaderEpochs(position.offset, position.leader_epoch, self._epochs.get(s, UNKNOWN)),
+                codecs=[codecs.get(one.place.topic) for one in destinations] if codecs else (),
             ),
             position=position.offset,
             counts=position.counts,

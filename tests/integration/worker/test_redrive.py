@@ -290,6 +290,7 @@ async def test_share_groups_pointers_bring_back_what_is_still_there_whatever_is_
     pointed = [(n % 2, n // 2) for n in range(0, count, 3)]
     letters: list[Any] = [(None, None, pointer(orders, *place)) for place in pointed]
     letters += [(None, None, pointer(orders, 7, 0)), (b"k", b"copied", pointer(orders, 1, 3))]
+    letters.insert(0, (None, None, pointer(orders, *pointed[21])))  # another group has failed at it, too
     await asyncio.to_thread(write, guarded, dlq, letters)
     key = await redrive(here, "again", dlq, {"format": "ShareGroup", "topics": [{"origin": orders}]})
     await started(here, key)
@@ -303,6 +304,7 @@ async def test_share_groups_pointers_bring_back_what_is_still_there_whatever_is_
     status = await until(here, key, "Completed")
     lost = [place for place in pointed if place[0] == 0 and place[1] in gone]
     assert status["progress"]["unresolvable"] == len(lost) + 1, status
+    assert (status["progress"]["present"], status["progress"]["copies"]) == (1, 1)
     after = records(await asyncio.to_thread(read_back, guarded, orders))
     for partition in (0, 1):
         kept = before[partition][10:] if partition == 0 else before[partition]
@@ -338,3 +340,20 @@ async def test_pointers_into_a_topic_that_was_created_again_bring_nothing_back(
     progress = (await done(here, key, tmp_path, guarded))["progress"]
     assert (progress["records"], progress["unresolvable"]) == (0, 1)
     assert "the topic was deleted and created again since" in progress["invalidRecords"][0]["reason"]
+
+
+async def test_the_latest_original_of_each_key_reaches_a_target_that_stores_it_uncompressed(
+    here: World, guarded: KafkaCluster, tmp_path: Path
+) -> None:
+    (dlq, orders), again = await make(here, dlq=1, orders=1), f"{here.namespace}.again"
+    config = (*KEEP, ("compression.type", "uncompressed"), ("max.message.bytes", "20000"))
+    assert await here.admin.create_topics([NewTopic(again, 1, 1, config)]) == {again: None}
+    client = producer(guarded, **{"compression.type": "zstd"})
+    for number in range(100):
+        client.produce(orders, b"%d" % number + bytes(1000), b"%d" % (number % 50), timestamp=JANUARY_2013)
+    assert client.flush(30) == 0
+    await asyncio.to_thread(write, guarded, dlq, [(None, None, pointer(orders, 0, n)) for n in range(100)])
+    to = {"format": "ShareGroup", "topics": [{"origin": orders, "target": again}]}
+    await done(here, await redrive(here, "latest", dlq, to, select={"latestPerKey": True}), tmp_path, guarded)
+    (sent,) = records(await asyncio.to_thread(read_back, guarded, again)).values()
+    assert [one[1] for one in sent] == [b"%d" % number + bytes(1000) for number in range(50, 100)]

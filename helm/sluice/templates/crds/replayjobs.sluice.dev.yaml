@@ -2152,7 +2152,8 @@ spec:
                     format: int64
                   present:
                     default: 0
-                    description: Records that `skipPresent` left out, because the target has them already.
+                    description: 'Records that `skipPresent` left out, because the target has them already. In a Redrive:
+                      dead letters of share groups that stand for the same record as a later one.'
                     type: integer
                     format: int64
                   invalid:
@@ -2174,6 +2175,12 @@ spec:
                     default: 0
                     description: Dead letters of share groups that weren't sent back, because the records that they point
                       to no longer exist.
+                    type: integer
+                    format: int64
+                  copies:
+                    default: 0
+                    description: 'Of `records`: dead letters of share groups that were sent without the original''s headers
+                      and timestamp. The original no longer exists, and Kafka''s copy has only key and value.'
                     type: integer
                     format: int64
                   expired:

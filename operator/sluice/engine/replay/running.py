@@ -22,7 +22,7 @@ from sluice.engine.replay.credentials.grant import WorkerCredentials
 from sluice.engine.replay.identity import positions_of, run_of
 from sluice.engine.replay.outcomes import Endings
 from sluice.engine.replay.planning.continuation import retire
-from sluice.engine.replay.planning.observation import batch_limit
+from sluice.engine.replay.planning.observation import batch_limit, read_codecs
 from sluice.engine.replay.repartition import ReplaySharing
 from sluice.engine.replay.status import ReplayReport
 from sluice.engine.replay.workers import ReplayWorkers
@@ -126,6 +126,7 @@ class RunningReplays:
         assigned = await asyncio.to_thread(
             assignment, job, entry.plan, routes, limits, entry.schemas, entry.leader_epochs
         )
+        assigned = replace(assigned, codecs=await read_codecs(kafkas.target, job.spec.targets))
         work = await asyncio.to_thread(assigned.to_json)
         await self._workers.pace(job)
         job = await self._report.started(job, entry.plan)

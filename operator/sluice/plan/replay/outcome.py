@@ -17,7 +17,7 @@ def outcome(goal: str, plan: ReplayPlan, measured: ReplayProgress, began: str = 
     """The whole sentence; ``goal`` is where records went, ``began`` a clause on how the replay began."""
     once = "once" if measured.records == 1 else "each once"
     copied = f"{_were(measured.records, 'record')} copied to {goal}{f', {once}' if measured.records else ''}{began}"
-    left_out = list(_left_out(measured))
+    left_out = list(_left_out(plan, measured))
     if not measured.records and not left_out:
         left_out.append(emptiness(plan) or f"{NOTHING}: {_none_of(plan)}")
     written = [repeated(plan, measured.present), short_lived(plan)] if measured.records else []
@@ -25,13 +25,16 @@ def outcome(goal: str, plan: ReplayPlan, measured: ReplayProgress, began: str = 
     return "; ".join([copied, *filter(None, written), *left_out, *filter(None, less)])
 
 
-def _left_out(measured: ReplayProgress) -> Iterator[str]:
+def _left_out(plan: ReplayPlan, measured: ReplayProgress) -> Iterator[str]:
     if count := measured.filtered:
         yield f"{_were(count)} left out, as the spec asks"
     if count := measured.superseded:
         yield f"{_were(count)} left out since the target has newer records of their keys"
     if count := measured.present:
-        yield f"{_were(count)} left out, because the target has them already"
+        why = "a later dead letter stands for the same record" if plan.destinations else "the target has them already"
+        yield f"{_were(count)} left out, because {why}"
+    if count := measured.copies:
+        yield f"{_were(count)} sent with only key and value, because the original no longer exists"
     if count := measured.exhausted:
         yield f"{_were(count)} left out, having reached spec.redrive.maxReplays"
     if count := measured.unroutable:

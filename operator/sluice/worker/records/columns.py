@@ -22,6 +22,7 @@ class Columns:
     ``content``: the place of the key's length, from which on to ``ends`` all goes on as it is unless headers change;
     ``key_sizes`` and ``value_sizes``: -1 for none; ``counts``: of headers, whose number stands at ``count_at`` and they
     at ``headers_at``. ``firsts``: the first record of each batch, and the number of records behind them.
+    ``codec``: that of the batches.
     """
 
     data: bytes
@@ -38,6 +39,7 @@ class Columns:
     headers_at: Ints
     ends: Ints
     firsts: Ints
+    codec: int = 0
 
     def __len__(self) -> int:
         return len(self.offsets)
@@ -67,4 +69,4 @@ def scan(batches: BatchColumns, where: str) -> Columns:
             f"{where}, offset {offset}: the batch isn't the {records} records that its header says"
         ) from None
     firsts = np.concatenate((np.zeros(1, np.int64), np.cumsum(batches.records)))
-    return Columns(data, firsts=firsts, **dict(zip(codec.COLUMNS, columns, strict=True)))
+    return Columns(data, firsts=firsts, codec=batches.codec, **dict(zip(codec.COLUMNS, columns, strict=True)))

@@ -86,6 +86,14 @@ def look_into(codec: int, data: memoryview, look: Callable[[bytes | memoryview],
         _give_back(len(records))
 
 
+def choose_codec(own: int, stored: int | None) -> int:
+    """The codec in which records are sent to a topic whose ``compression.type`` is ``stored``.
+
+    Brokers check ``max.message.bytes`` again after they have recompressed a batch, and don't split it.
+    """
+    return own if stored is None or own == NONE else stored
+
+
 def compress(codec: int, data: bytes | bytearray | memoryview) -> bytes:
     """The records of a batch, compressed so that every Kafka client can read them."""
     match codec:

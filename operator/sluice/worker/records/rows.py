@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import accumulate
 
 import numpy as np
 
 from sluice.worker.records.arrays import Ints
 from sluice.worker.records.columns import Columns
+from sluice.worker.records.headers import Header, read_headers, with_length
+from sluice.worker.records.records import varint
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,6 +28,25 @@ class Row:
     count_at: int
     count: int
     headers_at: int
+    codec: int
+
+    def read_headers(self) -> list[Header]:
+        """Its headers, with places in ``data``. Raises `CorruptBatchError` if they are damaged."""
+        return read_headers(self.data, self.headers_at, len(self.data), self.count)
+
+    def cut_out(self, header: Header) -> bytes:
+        """One of its headers, as it stands in a record."""
+        return with_length(header.name) + self.data[header.size_at : header.end]
+
+    def with_headers(self, headers: Sequence[bytes]) -> Row:
+        """The record with these headers instead of its own."""
+        head = self.data[: self.count_at] + varint(len(headers))
+        return replace(self, data=head + b"".join(headers), count=len(headers), headers_at=len(head))
+
+    @property
+    def key_and_value(self) -> bytes:
+        """Both with their lengths."""
+        return self.data[: self.count_at]
 
 
 def row(columns: Columns, index: int) -> Row:
@@ -42,6 +63,7 @@ def row(columns: Columns, index: int) -> Row:
         count_at=int(columns.count_at[index]) - start,
         count=int(columns.counts[index]),
         headers_at=int(columns.headers_at[index]) - start,
+        codec=columns.codec,
     )
 
 

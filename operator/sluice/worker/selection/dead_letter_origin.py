@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 
 _MOST_DIGITS: Final = 18
 _INT_BYTES: Final = 4
+_LONG_BYTES: Final = 8
 _LARGEST_PARTITION: Final = 2**31 - 1
 
 
@@ -35,6 +36,17 @@ def origin_of(format_: DeadLetterFormat, data: bytes, headers: Sequence[Header])
     if origin is None or not origin.topic or not 0 <= origin.partition <= _LARGEST_PARTITION:
         return None
     return origin
+
+
+def read_original_time(format_: DeadLetterFormat, data: bytes, headers: Sequence[Header]) -> int | None:
+    """The timestamp of the record that failed, if a header has it. The dead letter then has the time of the failure."""
+    if format_ is DeadLetterFormat.SMALL_RYE:
+        return _digits(_first(data, headers[::-1], [b"delayed-retry-original-timestamp"]))
+    if format_ is not DeadLetterFormat.SPRING:
+        return None
+    value = _first(data, headers, [b"kafka_dlt-original-timestamp", b"kafka_original-timestamp"])
+    time = int.from_bytes(value, "big", signed=True) if value and len(value) == _LONG_BYTES else None
+    return time if time is not None and -1 <= time < 10**_MOST_DIGITS else None
 
 
 def format_of(data: bytes, headers: Sequence[Header]) -> DeadLetterFormat | None:

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from typing import TYPE_CHECKING, Final
 
 from sluice.worker.pace.original_rhythm import Grain, no_grain
 from sluice.worker.records.batch import CONTROL, NONE_HELD, TRANSACTIONAL, Batch, seem_small, split
+from sluice.worker.records.compression import choose_codec
 from sluice.worker.records.leader_epochs import LeaderEpochs
 from sluice.worker.records.records import control_type
 from sluice.worker.records.zero_copy import Pipe
@@ -24,6 +25,9 @@ if TYPE_CHECKING:
     from sluice.worker.selection.deduplication import Deduplicator
     from sluice.worker.selection.opened_batches import Opener
 from sluice.worker.records.batch import AbortedTransaction
+
+Follow = Callable[[memoryview, int, Sequence[AbortedTransaction]], Awaitable[int]]
+"""Reads what a Fetch response's records point to, and says up to which offset they can be judged then."""
 
 _ABORT: Final = 0
 _FEW_BATCHES: Final = 8
@@ -102,6 +106,8 @@ class Selection:
     routing: Routing | None = None
     grain_ms: Grain = no_grain
     epochs: LeaderEpochs = field(default_factory=LeaderEpochs, compare=False)
+    codecs: Sequence[int | None] = ()
+    """By target partition, the codec that its topic stores, if it has one; empty if none has."""
 
     def pieces(
         self,
@@ -234,6 +240,7 @@ class Selection:
             and batch.base_offset >= position
             and batch.next_offset <= self.end
             and batch.intact(self.max_batch_bytes)
+            and (not self.codecs or choose_codec(batch.codec, self.codecs[0]) == batch.codec)
             and _fine(batch, self.grain_ms())
             and self._all_in_time(batch)
         )
@@ -281,6 +288,7 @@ class Selection:
             self.deduplicator,
             self.routing,
             self.grain_ms,
+            codecs=self.codecs,
         )
 
     @property

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Final
 
 import numpy as np
@@ -14,12 +14,14 @@ from sluice.worker.records.arrays import Ints, Mask
 from sluice.worker.records.batch_columns import BatchColumns, Expansion, TooMuchError
 from sluice.worker.records.codec import Part
 from sluice.worker.records.columns import Columns, scan
+from sluice.worker.records.compression import choose_codec
 from sluice.worker.records.packing import write
 from sluice.worker.selection.deduplication import Deduplicator, all_of
 from sluice.worker.selection.expression_match import expressions
 from sluice.worker.selection.header_changes import HeaderEdit
 from sluice.worker.selection.key_and_header_match import matcher
 from sluice.worker.selection.new_dead_letters import dead_letters
+from sluice.worker.selection.originals import ERROR_HEADERS
 from sluice.worker.selection.record_rules import RecordRules
 from sluice.worker.selection.routing import Routing, Ways
 from sluice.worker.selection.schema_validation import Wrong, values
@@ -48,6 +50,8 @@ class Opener:
     routing: Routing | None = None
     grain_ms: Grain = no_grain
     expansion: Expansion = field(default_factory=Expansion)
+    codecs: Sequence[int | None] = ()
+    """As in `Selection`."""
 
     def pieces(self, batches: BatchColumns, position: int, following: int) -> Iterator[Piece]:
         """Pieces to write from ``batches``, after which the position is ``following``.
@@ -60,16 +64,19 @@ class Opener:
             InvalidRecordError: a value is invalid, or can't be judged by, and the replay is to fail then.
         """
         try:
-            columns, in_range, selected = self.opened(batches, position)
+            letters = self._scan(batches)
         except TooMuchError:
             first, others = batches.halves()
             between = min(first.next_offset, following)
             yield from self.pieces(first, position, between)
             yield from self.pieces(others, between, following)
             return
+        columns, in_range, selected, nowhere = self._select(letters, batches, position)
         wrong: Wrong = ()
         try:
             sifted = self.deduplicator.sift(columns, selected) if self.deduplicator is not None else all_of(selected)
+            if nowhere is not None:  # routing counts them
+                sifted = replace(sifted, wanted=sifted.wanted | nowhere)
             wanted = sifted.wanted
             # Last: what isn't written anyway needn't be right. What depends on where a record goes, routing judges.
             if self.rules.values is not None and self.rules.values.schema is not None:
@@ -85,10 +92,10 @@ class Opener:
         passed = [_passed(mask, chosen) for mask in (filtered, sifted.superseded, sifted.present)]
         if self.routing is not None and ways is not None:
             left_out, superseded, present = (int(of[-1]) for of in passed)
-            step = Piece(NOTHING, 0, following, left_out, superseded, present)
+            step = Piece(NOTHING, 0, following, left_out, superseded, present + ways.repeated, copies=ways.copies)
             step.exhausted, step.unroutable, step.unresolvable = ways.exhausted, ways.unroutable, ways.unresolvable
             step.samples = ways.samples
-            self._tell(step, columns, [*wrong, *ways.wrong], batches.codec)
+            self._tell(step, letters, [*wrong, *ways.wrong], batches.codec)
             yield from _ending_together(self._shared_out(ways, tails, batches.codec, self.routing), position, step)
             return
         positions = [*columns.offsets[chosen].tolist(), following]
@@ -113,18 +120,34 @@ class Opener:
             InvalidRecordError: an expression says nothing about a record, and the replay is to fail then.
             TooMuchError: as `BatchColumns.unpacked`.
         """
+        columns, in_range, selected, _ = self._select(self._scan(batches), batches, position)
+        return columns, in_range, selected
+
+    def _scan(self, batches: BatchColumns) -> Columns:
         columns = scan(batches, self.where)
         self.expansion.factor = max(1.0, len(columns.data) / max(1, batches.packed_bytes))
-        in_range = self._in_range(columns, position)
+        return columns
+
+    def _select(
+        self, columns: Columns, batches: BatchColumns, position: int
+    ) -> tuple[Columns, Mask, Mask, Mask | None]:
+        """As `opened`, and the pointers that lead nowhere, of which only Kafka's error headers can be judged."""
+        among = in_range = self._in_range(columns, position)
+        nowhere = None
         try:
-            selected = matcher(self.rules).select(columns, in_range)
+            if self.routing is not None and self.routing.originals is not None:
+                columns, nowhere = self.routing.originals.restore(columns, in_range)
+                among = in_range & ~nowhere
+                kafkas = tuple(rule for rule in self.rules.headers if rule.name.startswith(ERROR_HEADERS))
+                nowhere = matcher(RecordRules(headers=kafkas)).select(columns, nowhere)
+            selected = matcher(self.rules).select(columns, among)
             if self.rules.expression is not None:
                 partition = int(self.source.rpartition("/")[2])
                 evaluator = expressions(self.rules.expression, self.rules.read_by)
                 selected = evaluator.select(columns, selected, partition, self.where)
         except CorruptBatchError as error:
             raise self._placed(error, batches) from None
-        return columns, in_range, selected
+        return columns, in_range, selected, nowhere
 
     def _placed(self, error: CorruptBatchError, batches: BatchColumns) -> CorruptBatchError:
         return CorruptBatchError(f"{self.where}, offset {batches.base_offsets[0]} or after: {error}")
@@ -158,6 +181,7 @@ class Opener:
         begun = 0
         for batch, first, end in zip(batches.whole, bounds[:-1], bounds[1:], strict=True):
             stays = end - first == batch.records and batch.intact(self.limit)
+            stays = stays and self._choose_codec(batch.codec) == batch.codec
             stays = stays and (grain_ms is None or batch.span_ms <= grain_ms)
             if stays and end > first:
                 yield from self._encoded(columns, chosen[begun:first], None, batch.codec)
@@ -168,13 +192,20 @@ class Opener:
     def _shared_out(self, ways: Ways, tails: Sequence[Part] | None, codec: int, routing: Routing) -> Iterator[Piece]:
         """Batches of each target partition, with no position yet; records keep their order within a partition."""
         by_destination = np.argsort(ways.destinations, kind="stable")
-        edges = (np.flatnonzero(np.diff(ways.destinations[by_destination])) + 1).tolist()
-        for indexes in np.split(by_destination, edges) if len(by_destination) else ():
+        codecs = (
+            np.full(len(ways.chosen), codec) if ways.codecs is None else np.where(ways.codecs < 0, codec, ways.codecs)
+        )
+        edges = np.flatnonzero(np.diff(ways.destinations[by_destination]) | np.diff(codecs[by_destination])) + 1
+        for indexes in np.split(by_destination, edges.tolist()) if len(by_destination) else ():
             destination = int(ways.destinations[indexes[0]])
+            codec = self._choose_codec(int(codecs[indexes[0]]), destination)
             some = None if tails is None else [part.of(indexes) for part in tails]
             limit = routing.limit(destination) or self.limit
             for view, count in write(ways.columns, ways.chosen[indexes], some, codec, limit, self.where):
                 yield Piece(view, count, 0, destination=destination)
+
+    def _choose_codec(self, codec: int, destination: int = 0) -> int:
+        return choose_codec(codec, self.codecs[destination] if self.codecs else None)
 
     def _tails(self, columns: Columns, chosen: Ints) -> Sequence[Part] | None:
         return HeaderEdit(self.rules, self.source).tails(columns, chosen) if len(chosen) else None
@@ -185,7 +216,7 @@ class Opener:
         for begin, end in _together(columns.timestamps[chosen], self.grain_ms()):
             some = slice(begin, end)
             parts = None if tails is None else [part.of(some) for part in tails]
-            yield from write(columns, chosen[some], parts, codec, self.limit, self.where)
+            yield from write(columns, chosen[some], parts, self._choose_codec(codec), self.limit, self.where)
 
 
 def _together(timestamps: Ints, grain_ms: int | None) -> Iterator[tuple[int, int]]:

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
+from dataclasses import replace
 from enum import IntEnum
 from itertools import accumulate
 from typing import Final, NamedTuple
@@ -10,7 +11,6 @@ from typing import Final, NamedTuple
 import numpy as np
 
 from sluice.api.choices import DeadLetterFormat
-from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.record_text import quoted
 from sluice.plan.replay.position.invalid_samples import MOST_SAMPLES, sample
 from sluice.plan.schema.schema import Finding
@@ -18,10 +18,10 @@ from sluice.worker.errors import InvalidRecordError
 from sluice.worker.records.arrays import Ints
 from sluice.worker.records.columns import Columns
 from sluice.worker.records.headers import read_headers
-from sluice.worker.records.rows import Row, row, together
-from sluice.worker.selection.dead_letter_origin import Origin, format_of, origin_of
+from sluice.worker.selection.dead_letter_origin import Origin, format_of, origin_of, read_original_time
 from sluice.worker.selection.header_changes import replays_of
 from sluice.worker.selection.key_and_header_match import hash_keys
+from sluice.worker.selection.originals import Lack, Originals
 from sluice.worker.selection.record_rules import ValueRule
 from sluice.worker.selection.redrive_rules import RedriveRules
 from sluice.worker.selection.routing import POSITIVE, Ways
@@ -31,10 +31,6 @@ _LONGEST_NAME: Final = 249
 """Characters of a topic's name that are told; whoever wrote the header may have written anything."""
 
 
-_CLOCKS_APART_MS: Final = 60_000
-"""Maximum by which a record's timestamp (producer's clock) may be later than its pointer's (broker's clock)."""
-
-
 class Stays(IntEnum):
     """The reason that a record gets no target partition."""
 
@@ -42,6 +38,7 @@ class Stays(IntEnum):
     UNROUTABLE = -2
     UNRESOLVABLE = -3
     INVALID = -4
+    REPEATED = -5
 
 
 _TOLD: Final = frozenset({Stays.UNROUTABLE, Stays.UNRESOLVABLE})
@@ -49,16 +46,12 @@ _TOLD: Final = frozenset({Stays.UNROUTABLE, Stays.UNRESOLVABLE})
 
 
 class _Letter(NamedTuple):
-    """A dead letter: how often it was replayed, whether it points to a record, and that record, if it is there.
-
-    ``younger``: there is a record, which can't be the one that is meant.
-    """
+    """A dead letter: how often it was replayed, the original's timestamp if a header has it, and what it lacks."""
 
     origin: Origin | None
     replays: int
-    points: bool
-    row: Row | None
-    younger: bool = False
+    time_ms: int | None
+    lack: Lack | None
 
 
 class Redriving:
@@ -73,12 +66,8 @@ class Redriving:
         firsts = [0, *accumulate(way.partitions for way in rules.ways)]
         self.destinations: int = firsts[-1]
         self._ways = {way.origin: (first, way.partitions) for way, first in zip(rules.ways, firsts, strict=False)}
-        self.origin_ids = {way.origin: way.origin_id for way in rules.ways if way.origin_id is not None}
-        """Kafka's ids of the topics that pointers point to."""
-        self.found: dict[Origin, Row] = {}
-        """Existing records that pointers refer to. Must be filled before records with pointers are routed."""
-        self.begins_ms: dict[TopicPartition, int] = {}
-        """Time of the first record of each partition that pointers point to."""
+        origin_ids = {way.origin: way.origin_id for way in rules.ways if way.origin_id is not None}
+        self.originals = Originals(origin_ids) if origin_ids else None
         self._limits = [way.max_batch_bytes for way in rules.ways for _ in range(way.partitions)]
 
     def limit(self, destination: int) -> int:
@@ -104,15 +93,24 @@ class Redriving:
                     self._where, int(offsets[lost[0]]), self._why(letters[lost[0]], columns, int(chosen[lost[0]]))
                 )
             )
-        if any(letter.row is not None for letter in letters):
-            rows = [letter.row or row(columns, index) for letter, index in zip(letters, chosen.tolist(), strict=True)]
-            columns, chosen = together(rows, offsets), np.arange(len(rows))
+        timestamps = columns.timestamps.copy()
+        for index, letter in zip(chosen.tolist(), letters, strict=True):
+            if letter.time_ms is not None:
+                timestamps[index] = letter.time_ms
+        columns = replace(columns, timestamps=timestamps)
         self._by_key(columns, chosen, letters, destinations)
         wrong = self._wrong(columns, chosen, destinations)
         numbers = np.searchsorted(chosen, [index for index, _ in wrong])
         destinations[numbers] = Stays.INVALID
         if self._values is not None:
             samples = sorted([*samples, *self._values.samples(columns, wrong)], key=lambda one: one.offset)
+        codecs = None
+        if self.originals is not None:
+            among = np.zeros(len(columns), np.bool_)
+            among[chosen[destinations >= 0]] = True
+            destinations[self.originals.find_repeated(columns, among)[chosen]] = Stays.REPEATED
+            sent = offsets[destinations >= 0].tolist()
+            codecs = np.array([self.originals.codecs.get(offset, -1) for offset in sent], np.int64)
         goes = destinations >= 0
         counts = {why: int(np.count_nonzero(destinations == why)) for why in Stays}
         return Ways(
@@ -122,45 +120,27 @@ class Redriving:
             exhausted=counts[Stays.EXHAUSTED],
             unroutable=counts[Stays.UNROUTABLE],
             unresolvable=counts[Stays.UNRESOLVABLE],
+            repeated=counts[Stays.REPEATED],
+            copies=sum(letters[index].lack is Lack.ONLY_COPY for index in np.flatnonzero(goes).tolist()),
+            codecs=codecs,
             samples=tuple(samples),
             wrong=[(place, why) for place, (_, why) in zip(places[numbers].tolist(), wrong, strict=True)],
         )
 
-    def pointers(self, columns: Columns, chosen: Ints) -> Iterator[tuple[int, Origin]]:
-        """Those of ``chosen`` that point to a record of a topic that is known, and to which."""
-        for index, letter in zip(chosen.tolist(), self._letters(columns, chosen), strict=True):
-            if letter.points and letter.origin is not None and letter.origin.topic in self.origin_ids:
-                yield index, letter.origin
-
     def _letters(self, columns: Columns, chosen: Ints) -> list[_Letter]:
-        data = columns.data
-        points = (columns.key_sizes < 0) & (columns.value_sizes < 0) & bool(self.origin_ids)
-        wanted = (columns.headers_at, columns.ends, columns.counts, points, columns.timestamps)
-        places = (c[chosen].tolist() for c in wanted)
+        data, lacks = columns.data, self.originals.lacks if self.originals else {}
+        points = (columns.key_sizes < 0) & (columns.value_sizes < 0) & (self.originals is not None)
+        places = (
+            c[chosen].tolist() for c in (columns.headers_at, columns.ends, columns.counts, columns.offsets, points)
+        )
         letters = []
-        for at, end, count, pointing, written_ms in zip(*places, strict=True):
-            younger = False
+        for at, end, count, offset, pointing in zip(*places, strict=True):
             headers = read_headers(data, at, end, count)
-            origin, replays, there = origin_of(self._format, data, headers), replays_of(data, headers), None
-            if pointing:
-                origin = origin if origin is not None and origin.offset is not None else None
-                there = None if origin is None else self.found.get(origin)
-                if there is not None and origin is not None and self._younger(there, origin, written_ms):
-                    there, younger = None, True
-                if there is not None:
-                    headers = read_headers(there.data, there.headers_at, len(there.data), there.count)
-                    replays = max(replays, replays_of(there.data, headers))
-            letters.append(_Letter(origin, replays, pointing, there, younger))
+            origin, time_ms = origin_of(self._format, data, headers), read_original_time(self._format, data, headers)
+            if pointing and origin is not None and origin.offset is None:
+                origin = None
+            letters.append(_Letter(origin, replays_of(data, headers), time_ms, lacks.get(offset)))
         return letters
-
-    def _younger(self, there: Row, origin: Origin, written_ms: int) -> bool:
-        """Whether a record was written after the pointer to it, and with it all that its partition has.
-
-        Records may be dated ahead, but hardly all of them.
-        """
-        latest = written_ms + _CLOCKS_APART_MS
-        begins = self.begins_ms.get(TopicPartition(origin.topic, origin.partition))
-        return there.timestamp > latest and begins is not None and begins > latest
 
     def _destination(self, letter: _Letter) -> int:
         """Index of a record's target partition: the original one, or the topic's first if the original is gone."""
@@ -169,7 +149,7 @@ class Redriving:
             return Stays.EXHAUSTED
         if origin is None or origin.topic not in self._ways:
             return Stays.UNROUTABLE
-        if letter.points and letter.row is None:
+        if letter.lack in (Lack.GONE, Lack.YOUNGER):
             return Stays.UNRESOLVABLE
         first, count = self._ways[origin.topic]
         return first + origin.partition if origin.partition < count else first
@@ -215,7 +195,7 @@ class Redriving:
         if origin.topic not in self._ways:
             return f"it comes from topic {quoted(topic)}, which isn't in spec.redrive.topics"
         pointer = f"it points to offset {origin.offset} of {topic}-{origin.partition}"
-        if letter.younger:
+        if letter.lack is Lack.YOUNGER:
             return f"{pointer}, where there is a newer record: the topic was deleted and created again since then"
         return f"{pointer}, where there is no record (any more)"
 

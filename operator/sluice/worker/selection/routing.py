@@ -12,6 +12,7 @@ from sluice.plan.schema.schema import Finding
 if TYPE_CHECKING:
     from sluice.worker.records.arrays import Ints
     from sluice.worker.records.columns import Columns
+    from sluice.worker.selection.originals import Originals
 
 
 POSITIVE: Final = 0x7FFFFFFF
@@ -22,8 +23,9 @@ POSITIVE: Final = 0x7FFFFFFF
 class Ways:
     """Records (indexes) that are written, and the target partition of each; how many aren't, why, and some of those.
 
-    ``exhausted``, ``unroutable`` and ``unresolvable`` are as in `Counts`. ``wrong``: those of the records that
-    would have been routed whose values aren't what they should be where they go, and why.
+    ``exhausted``, ``unroutable``, ``unresolvable`` and ``copies`` are as in `Counts`. ``repeated``: dead letters whose
+    record a later one stands for. ``wrong``: those of the records that would have been routed whose values aren't what
+    they should be where they go, and why. ``codecs``: of each written record; -1 for that of the source's batch.
     """
 
     columns: Columns
@@ -32,6 +34,9 @@ class Ways:
     exhausted: int = 0
     unroutable: int = 0
     unresolvable: int = 0
+    repeated: int = 0
+    copies: int = 0
+    codecs: Ints | None = None
     samples: tuple[Invalid, ...] = ()
     wrong: Sequence[tuple[int, Finding]] = ()
 
@@ -42,6 +47,10 @@ class Routing(Protocol):
     @property
     def destinations(self) -> int:
         """Number of target partitions."""
+
+    @property
+    def originals(self) -> Originals | None:
+        """The records that those of the source stand for; None if each stands for itself."""
 
     def limit(self, destination: int) -> int | None:
         """The largest batch that a target partition takes, in bytes; None: as the plan says of the target."""
@@ -56,6 +65,7 @@ class ByKey:
 
     destinations: int
     otherwise: int
+    originals: None = None
 
     def limit(self, destination: int) -> int | None:
         """All target partitions are in the target topic."""

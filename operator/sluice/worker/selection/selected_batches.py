@@ -24,7 +24,7 @@ class Letter(NamedTuple):
 class Piece:
     """A batch to be written, or ``NOTHING`` for a mere step; ``next_offset`` is the position after it.
 
-    ``filtered``: records that rules left out on the way to that position; ``superseded`` to ``expired`` as in
+    ``filtered``: records that rules left out on the way to that position; ``superseded`` to ``copies`` as in
     `Counts`. ``letters`` go to the dead-letter topic, in the transaction that commits that position.
 
     ``first_offset``: the position before it, known once it is sent; for error messages. ``held`` as in `Batch`.
@@ -46,6 +46,7 @@ class Piece:
     unroutable: int = 0
     unresolvable: int = 0
     expired: int = 0
+    copies: int = 0
     destination: int = 0
     ends: bool = True
     first_offset: int = 0
@@ -75,6 +76,7 @@ class Piece:
             unroutable=self.unroutable,
             unresolvable=self.unresolvable,
             expired=self.expired,
+            copies=self.copies,
             samples=self.samples,
         )
 
@@ -89,6 +91,7 @@ class Piece:
         self.unroutable += step.unroutable
         self.unresolvable += step.unresolvable
         self.expired += step.expired
+        self.copies += step.copies
         if step.samples:
             self.samples = few(self.samples + step.samples)
         self.letters += step.letters

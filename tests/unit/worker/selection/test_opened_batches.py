@@ -348,3 +348,11 @@ def test_the_codec_of_the_source_stays() -> None:
         (piece,) = pieces_of(bytes(built([(b"k", b"v", [], 1)], 0, codec)), RecordRules(mark="x"))
         (batch,) = split(piece.view, "t")
         assert batch.attributes & CODEC_MASK == codec
+
+
+def test_a_compressed_batch_is_split_for_a_target_that_stores_records_uncompressed() -> None:
+    rows = [(b"k", bytes(1000), [], number) for number in range(30)]
+    selection = Selection(10**6, None, None, 10_000, "t-0", codecs=[0])
+    pieces = list(selection.pieces(memoryview(bytearray(log_bytes([Laid(rows, 1)]))), 0, ()))
+    assert rows_of(pieces) == rows
+    assert all(1000 * piece.records < len(piece.view) <= 10_000 for piece in pieces)

@@ -22,7 +22,15 @@ from sluice.worker.records.records import varint
 from sluice.worker.records.rows import row
 from sluice.worker.selection.dead_letter_origin import Origin, dropped, origin_of
 from sluice.worker.selection.fetched_batches import Selection
-from sluice.worker.selection.record_rules import NO_RULES, DeadLetters, RecordRules, ValueRule
+from sluice.worker.selection.record_rules import (
+    NO_RULES,
+    DeadLetters,
+    ExpressionRule,
+    HeaderRule,
+    Match,
+    RecordRules,
+    ValueRule,
+)
 from sluice.worker.selection.redrive_rules import RedriveRules, Way
 from sluice.worker.selection.redriving import Redriving
 from sluice.worker.selection.selected_batches import Piece
@@ -198,17 +206,18 @@ def test_what_pointers_point_to_is_sent_as_it_is_and_what_is_gone_is_told(
     for batches, position, _ in plain.groups(memoryview(bytearray(log_bytes(log))), 0, (), frozenset()):
         columns, _ = plain.opened(batches, position)
         found = {Origin("orders", 1, int(offset)): row(columns, i) for i, offset in enumerate(columns.offsets)}
-        by.found.update(found)
+        by.originals.found.update(found)
     rows: list[Row] = []
     expected: list[Row] = []
     gone = 0
     for number, (offset, copied) in enumerate(letters, 2**50):
         headers = headers_of(SHARE, Origin("orders", 1, offset))
-        rows.append((None, b"copy" if copied else None, headers, number))
+        rows.append((None, b"only in the copy" if copied else None, headers, number))
         if copied:
-            expected.append((None, b"copy", headers, number))
+            expected.append((None, b"only in the copy", headers, number))
         elif offset < len(there):
-            expected.append(there[offset])
+            key, value, own, time = there[offset]
+            expected.append((key, value, [*own, *headers], time))
         else:
             gone += 1
     selection = Selection(10**6, None, None, LIMIT, "dlq-0", NO_RULES, "dlq/0", routing=by)
@@ -231,8 +240,8 @@ def test_a_record_of_a_partition_that_is_younger_than_the_pointer_is_not_the_one
     plain = Selection(10**6, None, None, LIMIT, "orders-1")
     log = log_bytes([Laid([(b"k", b"v", [], dated)], 0)])
     ((batches, position, _),) = plain.groups(memoryview(bytearray(log)), 0, (), frozenset())
-    by.found[Origin("orders", 1, 0)] = row(plain.opened(batches, position)[0], 0)
-    by.begins_ms[TopicPartition("orders", 1)] = begins
+    by.originals.found[Origin("orders", 1, 0)] = row(plain.opened(batches, position)[0], 0)
+    by.originals.begins_ms[TopicPartition("orders", 1)] = begins
     pointer: Row = (None, None, headers_of(SHARE, Origin("orders", 1, 0)), 1_000_000)
     selection = Selection(10**6, None, None, LIMIT, "dlq-0", NO_RULES, "dlq/0", routing=by)
     (piece,) = selection.pieces(memoryview(bytearray(log_bytes([Laid([pointer], 0)]))), 0, ())
@@ -310,7 +319,7 @@ def test_what_a_pointer_points_to_is_judged_and_the_pointer_is_the_dead_letter()
     ((batches, position, _),) = plain.groups(
         memoryview(bytearray(log_bytes([Laid([(b"k", TEXT, [], 0)], 0)]))), 0, (), frozenset()
     )
-    by.found[Origin("orders", 1, 0)] = row(plain.opened(batches, position)[0], 0)
+    by.originals.found[Origin("orders", 1, 0)] = row(plain.opened(batches, position)[0], 0)
     pointer: Row = (None, None, headers_of(SHARE, Origin("orders", 1, 0)), 5)
     asked = RecordRules(values=ValueRule(None, "DeadLetter", True, dead, OF_TARGETS))
     selection = Selection(10**6, None, None, LIMIT, "dlq-0", asked, "dlq/0", routing=by)
@@ -338,3 +347,85 @@ def test_workers_are_told_the_ways_and_share_one_lane_for_each_target_partition(
     by = routing(plan, plan.slices[0])
     assert by is not None
     assert by.destinations == 5
+
+
+def share(originals, letters, rules=MARKS, codec=0, limit=LIMIT):
+    """The rows that a Redrive sends for a share group's letters, and its counts."""
+    way = replace(WAYS[0], origin_id=KAFKA_ID, max_batch_bytes=limit)
+    by = Redriving(replace(RULES, format="ShareGroup", ways=(way,)), "dlq-0")
+    plain = Selection(10**6, None, None, LIMIT, "orders-1")
+    ((batches, _, _),) = plain.groups(memoryview(bytearray(log_bytes([Laid(originals, codec)]))), 0, (), frozenset())
+    columns, _ = plain.opened(batches, 0)
+    by.originals.found.update({Origin("orders", 1, index): row(columns, index) for index in range(len(columns))})
+    rules = replace(rules, mark="ns/job", drop_prefixes=dropped(SHARE))
+    selection = Selection(10**6, None, None, limit, "dlq-0", rules, "dlq/0", routing=by)
+    data = memoryview(bytearray(log_bytes([Laid(letters, 0)])))
+    ((batches, _, _),) = selection.groups(data, 0, (), frozenset())
+    by.originals.learn(*selection.opened(batches, 0))
+    pieces = list(selection.pieces(data, 0, ()))
+    return rows_of([piece for piece in pieces if piece.view]), sum((piece.counts() for piece in pieces), Counts())
+
+
+def letter_for(offset, key=None, value=None, group=b"billing"):
+    return key, value, [*headers_of(SHARE, Origin("orders", 1, offset)), ("__dlq.errors.group", group)], 9000
+
+
+def test_a_share_groups_copy_comes_back_with_the_headers_and_the_time_of_its_original():
+    originals = [(b"k", b"v", [("traceparent", b"t")], 1000), (b"k", b"w", [("sluice-replay-count", b"2")], 1001)]
+    (sent,), counts = share(originals, [letter_for(0, b"k", b"v"), letter_for(1, b"k", b"w")])
+    assert (sent[:2], sent[2][0], sent[3]) == ((b"k", b"v"), ("traceparent", b"t"), 1000)
+    assert not any(name.startswith("__dlq") for name, _ in sent[2])
+    assert (counts.exhausted, counts.copies) == (1, 0)
+
+
+def test_a_copy_is_sent_and_counted_if_its_original_is_gone_or_another_record():
+    sent, counts = share([(b"new", b"new", [], 1)], [letter_for(0, b"k", b"v"), letter_for(7, b"k", b"w")])
+    assert [one[:2] for one in sent] == [(b"k", b"v"), (b"k", b"w")]
+    assert (counts.records, counts.copies, counts.left_out) == (2, 2, 0)
+    assert Counts.parse(counts.metadata()) == counts
+
+
+@pytest.mark.parametrize(
+    ("rules", "values", "unresolvable"),
+    [
+        (RecordRules(key=Match(exact=("k",))), [b"0"], 1),
+        (RecordRules(headers=(HeaderRule("sluice-replay-count", Match(exact=("1",))),)), [b"0"], 1),
+        (RecordRules(exclude_replayed=True), [b"1"], 1),
+        (RecordRules(expression=ExpressionRule("value == 1", False, "Fail")), [b"1"], 1),
+        (RecordRules(headers=(HeaderRule("__dlq.errors.group", Match(exact=("audit",))),)), [b"1"], 0),
+    ],
+)
+def test_a_selection_sees_the_original_with_kafkas_error_headers(rules, values, unresolvable):
+    originals = [(b"k", b"0", [("sluice-replay-count", b"1")], 0), (b"other", b"1", [], 0)]
+    sent, counts = share(originals, [letter_for(0), letter_for(1, group=b"audit"), letter_for(7)], rules)
+    assert [one[1] for one in sent] == values
+    assert (counts.unresolvable, counts.filtered) == (unresolvable, 2 - unresolvable)
+
+
+def test_a_record_at_which_two_groups_failed_is_sent_once():
+    letters = [letter_for(0), letter_for(0, b"k", b"v", group=b"audit")]
+    sent, counts = share([(b"k", b"v", [], 0)], letters)
+    assert (len(sent), counts.present) == (1, 1)
+    first_only = RecordRules(headers=(HeaderRule("__dlq.errors.group", Match(exact=("billing",))),))
+    assert len(share([(b"k", b"v", [], 0)], letters, first_only)[0]) == 1
+
+
+def test_an_original_that_fits_only_when_it_is_compressed_keeps_its_codec():
+    (sent,), _ = share([(b"k", bytes(50_000), [], 0)], [letter_for(0)], codec=1, limit=2_000)
+    assert sent[1] == bytes(50_000)
+
+
+@pytest.mark.parametrize(
+    ("format_", "times", "expected"),
+    [
+        (SPRING, [("kafka_dlt-original-timestamp", n.to_bytes(8, "big")) for n in (1000, 5000)], 1000),
+        (SPRING, [("kafka_original-timestamp", (1000).to_bytes(8, "big"))], 1000),
+        (SPRING, [("kafka_dlt-original-timestamp", b"soon")], 9000),
+        (SMALL_RYE, [("delayed-retry-original-timestamp", b"1000")], 1000),
+        (SMALL_RYE, [], 9000),
+    ],
+)
+def test_the_timestamp_of_the_original_comes_back_where_a_header_has_it(format_, times, expected):
+    letter = (b"k", b"v", [*headers_of(format_, Origin("orders", 0)), *times], 9000)
+    (sent,) = rows_of(redriven([Laid([letter], 0)], replace(RULES, format=format_.value)))
+    assert sent[3] == expected

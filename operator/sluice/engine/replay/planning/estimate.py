@@ -23,6 +23,7 @@ from sluice.kafka.errors import KafkaRefusedError, about
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.planning.estimate import estimate, spread
 from sluice.plan.replay.planning.observed import milliseconds_or_none
+from sluice.plan.replay.planning.redrive import follows_pointers
 from sluice.plan.replay.repartition import shard_count
 from sluice.plan.schema.schema import Schemas
 from sluice.plan.text import count
@@ -57,6 +58,8 @@ def unestimated(job: ReplayJob, *, withheld: bool, approvals: int) -> str | None
     the records get no estimate. ``withheld``: the workers would get no credentials. ``approvals``: the number that the
     replay needs.
     """
+    if job.spec.dry_run and follows_pointers(job.spec) and (job.spec.select or job.spec.exclude_replayed):
+        return "there is no estimate, since only workers read the records that a share group's dead letters stand for"
     if not job.spec.dry_run or not (withheld or approvals):
         return None
     why = f"this replay needs {count(approvals, 'approval')}" if approvals else "its workers would get no credentials"

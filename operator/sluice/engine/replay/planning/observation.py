@@ -39,9 +39,12 @@ from sluice.plan.replay.planning.redrive import TargetTopic, origins
 from sluice.plan.replay.planning.selection import remembers_ids
 from sluice.plan.replay.planning.topics import dead_letter_topic
 from sluice.plan.settings.overrides import OwnSettings
+from sluice.worker.records.compression import CODEC_NAMES, NONE
 
 _TOPIC_RETRY: Final = 5.0
 _LIMIT: Final = "max.message.bytes"
+_COMPRESSION: Final = "compression.type"
+_CODECS: Final = {name: codec for codec, name in CODEC_NAMES.items()} | {"uncompressed": NONE}
 
 
 async def known_snapshots(kafkas: Kafkas, job: ReplayJob, fence: Callable[[], None], now: datetime) -> Snapshots:
@@ -153,6 +156,13 @@ async def batch_limit(admin: KafkaAdmin, topic: str) -> int:
     configs = (await admin.describe_topic_configs({topic: [_LIMIT]})).get(topic, {})
     value = configs[_LIMIT].value if _LIMIT in configs else None
     return DEFAULT_MAX_BATCH_BYTES if value is None else int(value)
+
+
+async def read_codecs(admin: KafkaAdmin, topics: Sequence[str]) -> dict[str, int]:
+    """The codecs of the topics that don't keep the compression of their producers."""
+    configs = await admin.describe_topic_configs({topic: [_COMPRESSION] for topic in topics})
+    names = {topic: config[_COMPRESSION].value for topic, config in configs.items() if _COMPRESSION in config}
+    return {topic: _CODECS[name] for topic, name in names.items() if name in _CODECS}
 
 
 def _latest_taken(config: Mapping[str, str], now: datetime) -> int | None:

@@ -17,6 +17,7 @@ from sluice.engine.replay.topics import topics_with
 from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.reconciler import Context
 from sluice.plan.replay.planning.frozen_plan import topics_of
+from sluice.plan.replay.planning.redrive import origins
 from sluice.plan.replay.planning.selection import looks_into_source, looks_into_target
 from sluice.plan.replay.planning.target import destination
 from sluice.plan.replay.planning.topics import parts_of
@@ -37,6 +38,10 @@ def schemas_of(context: Context, job: ReplayJob, *, everywhere: bool) -> Schemas
     if looks_into_source(spec):
         source = _said(context, job, spec.cluster_ref, spec.sources, everywhere=everywhere)
     read_by = _avro(source.get(spec.source.topic))
+    if read_by is None and looks_into_source(spec) and (pointed := origins(spec)):
+        of_origins = _said(context, job, spec.cluster_ref, pointed, everywhere=everywhere)
+        common, *others = {_avro(of_origins.get(name)) for name in pointed}
+        read_by = None if others else common
     if spec.mode is Mode.REDRIVE:
         return Schemas(read_by=read_by, by_target=tuple(there.items()))
     target = there.get(spec.target.topic)

@@ -183,7 +183,7 @@ def config_warnings(observed: Observed) -> list[str]:
     messages = []
     if (codec := config.get("compression.type", "producer")) != "producer":
         messages.append(
-            f"topic {name} has compression.type {codec}: its brokers recompress records that arrive in another codec"
+            f"topic {name} has compression.type {codec}: records in another codec are recompressed, which takes longer"
         )
     if config.get("message.timestamp.type", "CreateTime") != "CreateTime":
         messages.append(f"topic {name} has message.timestamp.type LogAppendTime: records get the time of the replay")

@@ -21,12 +21,12 @@ _LEFT_OUT: Final = {
     "expired": "e",
 }
 """Counters of records that are left out, with their letters in metadata."""
-NUMBERS: Final = ("records", "bytes", *_LEFT_OUT, "checksum")
+NUMBERS: Final = ("records", "bytes", *_LEFT_OUT, "checksum", "copies")
 """Names of all counters."""
 _COUNTS: Final = re.compile(
     r"r=(?P<records>\d+);b=(?P<bytes>\d+)"
     + "".join(rf"(?:;{letter}=(?P<{name}>\d+))?" for name, letter in _LEFT_OUT.items())
-    + r"(?:;c=(?P<checksum>\d+))?"
+    + r"(?:;c=(?P<checksum>\d+))?(?:;k=(?P<copies>\d+))?"
     + r"(?:;by=(?P<producers>[\d,]+))?(?:;w=(?P<owner>\d+\.\d+))?(?:;in=(?P<transaction>\d+\.\d+))?"
     + r"(?:;h=(?P<hold>[^;]*))?(?:;t=(?P<event>-?\d+))?(?:;eg=(?P<samples>.*))?",
     re.DOTALL,
@@ -64,6 +64,8 @@ class Counts:
     expired: int = 0
     checksum: int = 0
     samples: tuple[Invalid, ...] = ()
+    copies: int = 0
+    """Of ``records``: dead letters of share groups that were sent as Kafka copied them, since the original is gone."""
 
     def metadata(
         self,
@@ -82,6 +84,8 @@ class Counts:
         text += "".join(f";{letter}={count}" for name, letter in _LEFT_OUT.items() if (count := getattr(self, name)))
         if self.checksum:
             text += f";c={self.checksum}"
+        if self.copies:
+            text += f";k={self.copies}"
         if producers:
             text += f";by={','.join(map(str, sorted(producers)))}"
         if owner is not None:

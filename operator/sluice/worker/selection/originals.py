@@ -1,0 +1,119 @@
+"""The records that a share group's dead letters stand for, put in their place before anything is judged.
+
+Kafka writes a pointer with neither key nor value, or a copy with only key and value. Both have the broker's time, and
+no headers but Kafka's own, which name the original.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+from enum import Enum, auto
+from typing import Final
+
+import numpy as np
+
+from sluice.api.choices import DeadLetterFormat
+from sluice.plan.kafka_types import TopicPartition
+from sluice.worker.records.arrays import Ints, Mask
+from sluice.worker.records.columns import Columns
+from sluice.worker.records.headers import read_headers
+from sluice.worker.records.rows import Row, row, together
+from sluice.worker.selection.dead_letter_origin import Origin, dropped, origin_of
+from sluice.worker.selection.key_table import Room, Table
+
+(ERROR_HEADERS,) = dropped(DeadLetterFormat.SHARE_GROUP)
+"""Prefix of the names of Kafka's headers."""
+_PREFIX: Final = ERROR_HEADERS.encode()
+_CLOCKS_APART_MS: Final = 60_000
+"""Maximum by which a record's timestamp (producer's clock) may be later than its pointer's (broker's clock)."""
+
+
+class Lack(Enum):
+    """The reason that a dead letter wasn't replaced by its original."""
+
+    GONE = auto()
+    YOUNGER = auto()
+    """There is a record at the offset, which can't be the one that is meant."""
+    ONLY_COPY = auto()
+    """The original is gone, and the dead letter has its key and value."""
+
+
+class Originals:
+    """Replaces the dead letters of one partition. ``topic_ids``: Kafka's ids of the topics that they may point to."""
+
+    def __init__(self, topic_ids: Mapping[str, str]) -> None:
+        self.topic_ids = topic_ids
+        self.found: dict[Origin, Row] = {}
+        """Existing records that dead letters refer to. Must be filled before these are restored."""
+        self.begins_ms: dict[TopicPartition, int] = {}
+        """Time of the first record of each partition that dead letters point to."""
+        self.lacks: dict[int, Lack] = {}
+        """By offset, of the dead letters that were restored last."""
+        self.codecs: dict[int, int] = {}
+        """Likewise: an original may fit into its topic only with its own compression."""
+        self._last = Table(Room().take)
+
+    def find_origins(self, columns: Columns, among: Mask) -> Iterator[tuple[int, Origin]]:
+        """Those of some dead letters that name a record of a known topic, and which."""
+        indexes = np.flatnonzero(among)
+        places = (c[indexes].tolist() for c in (columns.headers_at, columns.ends, columns.counts))
+        for index, at, end, count in zip(indexes.tolist(), *places, strict=True):
+            origin = origin_of(DeadLetterFormat.SHARE_GROUP, columns.data, read_headers(columns.data, at, end, count))
+            if origin is not None and origin.offset is not None and origin.topic in self.topic_ids:
+                yield index, origin
+
+    def restore(self, letters: Columns, among: Mask) -> tuple[Columns, Mask]:
+        """The originals with Kafka's headers, at the offsets of their letters; and the pointers that lead nowhere.
+
+        Raises:
+            CorruptBatchError: headers are damaged.
+        """
+        self.lacks, self.codecs = {}, {}
+        rows = [row(letters, index) for index in range(len(letters))]
+        nowhere = np.zeros(len(letters), np.bool_)
+        for index, origin in self.find_origins(letters, among):
+            letter, offset = rows[index], int(letters.offsets[index])
+            original = self._find_original(letter, origin)
+            if isinstance(original, Lack):
+                self.lacks[offset], nowhere[index] = original, original is not Lack.ONLY_COPY
+                continue
+            own = [original.cut_out(one) for one in original.read_headers() if not one.name.startswith(_PREFIX)]
+            kafkas = [letter.cut_out(one) for one in letter.read_headers() if one.name.startswith(_PREFIX)]
+            rows[index], self.codecs[offset] = original.with_headers([*own, *kafkas]), original.codec
+        return together(rows, letters.offsets) if self.codecs else letters, nowhere
+
+    def _find_original(self, letter: Row, origin: Origin) -> Row | Lack:
+        there = self.found.get(origin)
+        if letter.key_size >= 0 or letter.value_size >= 0:
+            return there if there is not None and there.key_and_value == letter.key_and_value else Lack.ONLY_COPY
+        if there is None:
+            return Lack.GONE
+        # Records may be dated ahead, but hardly all of a partition.
+        latest = letter.timestamp + _CLOCKS_APART_MS
+        begins = self.begins_ms.get(TopicPartition(origin.topic, origin.partition))
+        return Lack.YOUNGER if there.timestamp > latest and begins is not None and begins > latest else there
+
+    def start_learning(self, take: Callable[[int], None]) -> None:
+        """Forget what `learn` was given; ``take`` is told how much is remembered from now on."""
+        self._last = Table(take)
+
+    def learn(self, columns: Columns, selected: Mask) -> None:
+        """Remember the last selected dead letter of each record. Raises as `Room.take`."""
+        indexes, hashes = self._hash_origins(columns, selected)
+        self._last.add(hashes, columns.offsets[indexes])
+
+    def find_repeated(self, columns: Columns, among: Mask) -> Mask:
+        """Dead letters whose record a later one stands for, too. Sending the last needs no memory of what was sent."""
+        indexes, hashes = self._hash_origins(columns, among)
+        repeated = np.zeros(len(columns), np.bool_)
+        repeated[indexes] = self._last.largest(hashes) > columns.offsets[indexes]
+        return repeated
+
+    def _hash_origins(self, columns: Columns, among: Mask) -> tuple[Ints, Ints]:
+        """With key and value, since a topic that was created again has the same offsets."""
+        found = [
+            (index, hash(repr(origin).encode() + row(columns, index).key_and_value))
+            for index, origin in self.find_origins(columns, among)
+        ]
+        table = np.array(found, np.int64).reshape(-1, 2)
+        return table[:, 0], table[:, 1]
