@@ -85,6 +85,8 @@ class LedgerEntry:
     """The reason to report a completed replay as refused: earlier specs copied its range, perhaps omitting records."""
     leader_epochs: tuple[int, ...] = ()
     """Those of the source's partitions when the plan was frozen, in its order; none if that isn't known."""
+    marked_as: tuple[str, ...] | None = None
+    """Names of the sources in the records' marks, none without marks; None in entries of releases that didn't say."""
 
     @property
     def record_key(self) -> str:
@@ -126,6 +128,7 @@ class LedgerEntry:
                 **({"consents": self.consents} if self.consents else {}),
                 **({"refusal": self.refusal} if self.refusal else {}),
                 **({"leaderEpochs": list(self.leader_epochs)} if self.leader_epochs else {}),
+                **({"markedAs": list(self.marked_as)} if self.marked_as is not None else {}),
             }
         )
 
@@ -155,6 +158,7 @@ class LedgerEntry:
                 consents=value.get("consents"),
                 refusal=value.get("refusal"),
                 leader_epochs=tuple(value.get("leaderEpochs", ())),
+                marked_as=tuple(value["markedAs"]) if "markedAs" in value else None,
             )
         except KeyError as error:
             raise ValueError(f"the ledger's entry {key} lacks {error}") from error

@@ -7,14 +7,19 @@ from datetime import datetime
 
 from sluice.journal.group_snapshots import SnapshotTopic
 from sluice.journal.rewind_ledger import RewindLedger
-from sluice.plan.group.snapshot_choice import Reference, Snapshots, by_time, unknown
+from sluice.plan.group.protection import with_rewinds
+from sluice.plan.group.snapshot import Snapshot
+from sluice.plan.group.snapshot_choice import NoSnapshot, Reference, Snapshots, by_time, unknown
 from sluice.plan.group.snapshot_names import is_of_consumer_group
+from sluice.plan.times import utc
 
 
 async def look_up(
     ledger: RewindLedger, topic: SnapshotTopic, namespace: str, references: Collection[Reference], now: datetime
 ) -> Snapshots:
     """The snapshot of each reference among those of a namespace, or the reason why there is none.
+
+    One that stands for a time has the positions to which Rewinds had moved its group by then.
 
     Raises:
         KafkaError: a topic can't be read now.
@@ -24,7 +29,10 @@ async def look_up(
     in_topic = set(filter(is_of_consumer_group, names))
     found = await ledger.snapshots(namespace, names, groups) if groups or names - in_topic else {}
     found |= await topic.read(namespace, in_topic, groups) if groups or in_topic else {}
-    return {
-        one: found.get(one, unknown(one)) if isinstance(one, str) else by_time(one, found.values(), now)
-        for one in references
-    }
+    chosen: dict[Reference, Snapshot | NoSnapshot] = {name: found.get(name, unknown(name)) for name in names}
+    for wanted in (one for one in references if not isinstance(one, str)):
+        if isinstance(snapshot := by_time(wanted, found.values(), now), Snapshot):
+            rewinds = await ledger.rewound([snapshot])
+            snapshot = with_rewinds(snapshot, (one for one in rewinds if one.at <= utc(wanted.time)))
+        chosen[wanted] = snapshot
+    return chosen

@@ -180,7 +180,8 @@ def _topic_refused(
                 f"topic name {name} collides with {other_name} of {other.key}: Kafka's metric names don't "
                 "distinguish . from _, so Kafka refuses the second topic. Set another name in spec.topicName"
             )
-    if spec.schema_ is not None and (problem := schema.problem(spec.schema_)) is not None:
+    same_schema = old_body is not None and old_body["spec"].get("schema") == body["spec"].get("schema")
+    if spec.schema_ is not None and not same_schema and (problem := schema.problem(spec.schema_)) is not None:
         yield problem
     if (
         view.cluster is not None

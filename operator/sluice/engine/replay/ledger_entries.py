@@ -9,6 +9,7 @@ from sluice.api.objects import ReplayJob
 from sluice.api.reasons import Reason
 from sluice.api.replay import ReplayPhase
 from sluice.api.replay_plan import ReplayPlan
+from sluice.api.replay_selection import Provenance
 from sluice.engine.replay.audit_trail import ReplayTrail
 from sluice.engine.replay.clusters import Kafkas
 from sluice.engine.replay.identity import key_of
@@ -24,6 +25,7 @@ from sluice.kafka.errors import KafkaRefusedError, about
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.consents import consents
 from sluice.plan.replay.planning.observed import DEFAULT_MAX_BATCH_BYTES
+from sluice.plan.replay.planning.stale_marks import name_sources
 from sluice.worker.records.leader_epochs import UNKNOWN, epoch_of
 
 logger = logging.getLogger(__name__)
@@ -42,7 +44,10 @@ class Entries:
     ) -> LedgerEntry:
         """An entry that isn't written yet."""
         at, likeness = conditions.stamp(self._context.clock()), likeness_of(job)
-        return LedgerEntry(key_of(job), state, job.uid, plan, max_batch_bytes, at, likeness=likeness)
+        marked_as = name_sources(job.spec, job.namespace) if job.spec.provenance is Provenance.HEADERS else ()
+        return LedgerEntry(
+            key_of(job), state, job.uid, plan, max_batch_bytes, at, likeness=likeness, marked_as=marked_as
+        )
 
     async def freeze(self, job: ReplayJob, kafkas: Kafkas, ledger: Ledger, entry: LedgerEntry) -> None:
         """Write it. From here on the range can't become another one: whoever comes next finds it in the ledger.

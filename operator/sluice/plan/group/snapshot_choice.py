@@ -9,7 +9,7 @@ from datetime import datetime, timedelta
 from sluice.api.duration import in_short, milliseconds
 from sluice.api.group_snapshots import GroupSnapshotAt
 from sluice.plan.group.snapshot import Snapshot, places_of
-from sluice.plan.group.snapshot_names import Cause, cause_of, is_of_consumer_group
+from sluice.plan.group.snapshot_names import cause_of, is_of_consumer_group
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.numbers import written
 from sluice.plan.text import count
@@ -73,9 +73,9 @@ def stands_for(snapshot: Snapshot, time: datetime) -> str:
         f"snapshot {snapshot.name} is used as the position of group {snapshot.group} at {written(utc(time))}: it was"
         f" taken {f'{in_words(distance)} earlier' if distance else 'at that time'}"
     )
-    if cause_of(snapshot.name) is Cause.REWIND:
-        return f"{sentence}, just before a Rewind, so the group may have been at that Rewind's goal by then"
-    return sentence
+    return (
+        f"{sentence}; where Rewinds had moved the group by then, their goals are used" if snapshot.rewound else sentence
+    )
 
 
 def needs_its_records(reference: Reference) -> bool:

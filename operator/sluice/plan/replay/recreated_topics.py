@@ -10,6 +10,7 @@ from sluice.api.replay_plan import ReplayPlan
 from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.replay.planning.frozen_plan import topics_of
 from sluice.plan.replay.planning.overlap import NO_ID
+from sluice.plan.replay.planning.stale_marks import trusts_marks
 from sluice.plan.text import count
 
 _HOW: Final = "delete this ReplayJob and apply it with another spec.runId"
@@ -38,9 +39,10 @@ def read_again(spec: ReplayJobSpec, plan: ReplayPlan, found: Mapping[str, TopicD
     """The same for its sources."""
     if (name := _other({topic.source: topic.source_id for topic in topics_of(spec, plan)}, found)) is None:
         return None
+    without = " and without spec.skipPresent" if trusts_marks(spec) else ""
     return (
         f"a replay of this name and spec was completed at {at}, but its source, topic {name}, was deleted "
-        f"and created again since then: nothing was copied from the new topic. To copy it, {_HOW}"
+        f"and created again since then: nothing was copied from the new topic. To copy it, {_HOW}{without}"
     )
 
 

@@ -5,6 +5,7 @@ The libraries are loaded when they are needed: most topics have no schema, and m
 
 from __future__ import annotations
 
+import json
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import asdict, dataclass
 from functools import lru_cache
@@ -109,10 +110,22 @@ NO_SCHEMAS: Final = Schemas()
 def problem(spec: TopicSchema) -> str | None:
     """The error in a schema, with its location; None if the schema is valid."""
     try:
-        judge(Schema.of(spec))
+        check(Schema.of(spec))
     except ValueError as error:
         return f"spec.schema.definition isn't a valid {_CALLED[spec.format]}: {error}"
     return None
+
+
+def check(schema: Schema) -> None:
+    """Raise as `judge`, and for a registry's answer, which is a JSON Schema that every value matches."""
+    try:
+        parsed = json.loads(schema.definition)
+    except (ValueError, RecursionError):
+        parsed = None  # `judge` says where
+    wrapped = isinstance(parsed, dict) and isinstance(parsed.get("schema"), str)
+    if wrapped and parsed.keys().isdisjoint({"type", "$schema", "$ref", "properties"}):
+        raise ValueError('it is the answer of a schema registry; use only the text in its field "schema"')
+    judge(schema)
 
 
 def judge(schema: Schema) -> Judge:

@@ -55,7 +55,7 @@ def test_the_last_one_before_the_time_is_taken_though_a_later_one_is_nearer() ->
 def test_the_snapshot_of_a_rewind_counts_and_the_plan_says_that_the_group_was_moved() -> None:
     before = replace(taken(-5), name="back-20261124t095500z-ab12")
     assert by_time(AT_TEN, [taken(-59), before], NOW) == before
-    assert "just before a Rewind" in stands_for(before, TEN)
+    assert "their goals are used" in stands_for(replace(before, rewound=True), TEN)
 
 
 @pytest.mark.parametrize(

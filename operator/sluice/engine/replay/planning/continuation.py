@@ -34,6 +34,7 @@ from sluice.plan.replay.planning.earlier_replays import Earlier, Likeness, judge
 from sluice.plan.replay.planning.frozen_plan import Planned, topics_of
 from sluice.plan.replay.planning.overlap import by_partition, common, pairs, since, stretches, target_ids
 from sluice.plan.replay.planning.repeats import Repeats
+from sluice.plan.replay.planning.stale_marks import check_marks, infer_names, name_sources, trusts_marks
 from sluice.plan.replay.planning.target import across
 from sluice.plan.replay.planning.topics import written_topics
 from sluice.plan.replay.planning.waiting_start import WaitingStart
@@ -76,8 +77,27 @@ async def rest_of(context: Context, admin: KafkaAdmin, job: ReplayJob, planned: 
     left = await asyncio.to_thread(rest, job.spec, own, planned, earlier) if earlier else planned
     if left.plan is None:
         return left
+    if trusts_marks(job.spec) and (why := await _check_marks(context, admin, job, left.plan)) is not None:
+        return Planned(None, why)
     warnings = [*left.plan.warnings, *await _warn_of_repeats(context, admin, job, left.plan)]
     return replace(left, plan=left.plan.model_copy(update={"warnings": warnings}))
+
+
+async def _check_marks(context: Context, admin: KafkaAdmin, job: ReplayJob, plan: ReplayPlan) -> str | None:
+    names = name_sources(job.spec, job.namespace)
+    async with aclosing(Ledger(admin, context.fence).written_to(target_ids(plan), lambda _: True)) as entries:
+        async for one in entries:
+            if isinstance(one, UnreadableEntry) or not one.begun or _source_ids(one.entry.plan) <= _source_ids(plan):
+                continue
+            if (marked_as := one.entry.marked_as) is None:
+                marked_as = infer_names(job.spec, job.namespace, one.entry.key, one.entry.likeness)
+            if (why := check_marks(plan, names, one.entry.plan, marked_as)) is not None:
+                return why
+    return None
+
+
+def _source_ids(plan: ReplayPlan) -> set[str]:
+    return {topic.source_id for topic in plan.topics or ()} or {plan.source_topic_id}
 
 
 async def _warn_of_repeats(context: Context, admin: KafkaAdmin, job: ReplayJob, plan: ReplayPlan) -> list[str]:

@@ -36,6 +36,19 @@ def claimed_elsewhere(context: Context, job: ReplayJob) -> str | None:
     return f"group {group} belongs to {owner}: only a ReplayJob of namespace {owner.namespace} may move its positions"
 
 
+async def require_visible(context: Context, admin: KafkaAdmin, job: ReplayJob) -> None:
+    """Ask by name for the topics of the group's ConsumerGroup: among all offsets, Kafka omits those it won't show.
+
+    Raises:
+        KafkaRefusedError: Sluice may not describe one of them.
+    """
+    cluster = context.clusters.resolve(job.spec.cluster_ref, job.namespace)
+    bodies = context.index.claiming(cluster.key, _CLAIMS, [job.spec.rewind.group])
+    own = [body for body in bodies if body["metadata"]["namespace"] == job.namespace]
+    if not job.spec.rewind.topics and (names := {name for body in own for name in body["spec"].get("topics") or ()}):
+        await admin.describe_topics(sorted(names))
+
+
 async def occupied(admin: KafkaAdmin, name: str) -> str | None:
     """A description of a group's members; None if the group is empty."""
     group = (await admin.describe_groups([name]))[name]

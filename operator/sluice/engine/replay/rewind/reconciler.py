@@ -20,7 +20,7 @@ from sluice.engine.replay.audit_trail import ReplayTrail
 from sluice.engine.replay.cleanup import ReplayEnd
 from sluice.engine.replay.identity import key_of
 from sluice.engine.replay.read_only import stopped_by_read_only
-from sluice.engine.replay.rewind.observation import claimed_elsewhere, observe, observe_again, occupied
+from sluice.engine.replay.rewind.observation import claimed_elsewhere, observe, observe_again, occupied, require_visible
 from sluice.engine.replay.rewind.status import RewindReport
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.finalizers import fresh
@@ -142,6 +142,7 @@ class Rewinds:
         snapshot = await self._goal(job, admin, ledger)
         if isinstance(snapshot, NoSnapshot):
             return await self._refuse(job, snapshot.why)
+        await require_visible(self._context, admin, job)
         observed = await observe(admin, rewind, found.positions, snapshot, times=False)
         if (why := new_positions.refusal(rewind, observed)) is not None:
             return await self._refuse(job, why)

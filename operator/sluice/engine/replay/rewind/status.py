@@ -14,6 +14,7 @@ from sluice.engine.replay.status import ReplayReport, holds, rests
 from sluice.engine.runtime import conditions
 from sluice.journal.rewind_ledger import RewindEntry
 from sluice.plan.replay.rewind.model import RewindPlan, account, sentence, shown
+from sluice.plan.text import some
 
 _NOT_AGAIN: Final = (
     "To run it again, delete this ReplayJob and apply it with another spec.runId. With the same spec, it doesn't begin"
@@ -75,7 +76,8 @@ class RewindReport(ReplayReport):
         """The positions are where they should be."""
         done = account(plan, done=True)
         undo = f"kubectl sluice replay undo {job.name} -n {job.namespace}"
-        message = f"{done}; {undo} puts them back" if plan.moved else done
+        topics = some(sorted({move.place.topic for move in plan.moved}))
+        message = f"{done}; the moved positions are in {topics}; {undo} puts them back" if plan.moved else done
         reason, phase = Reason.COMPLETED, ReplayPhase.COMPLETED
         if entry.uid != job.uid:
             reason, phase = Reason.ALREADY_COMPLETED, ReplayPhase.ALREADY_COMPLETED

@@ -119,6 +119,7 @@ class _Frozen:
             *replay_warnings.config_warnings(look),
             *redrive.warnings(self.spec, list(self.ranges), look.target),
             *selection.unjudged(self.spec, look.target.name, look.schemas),
+            *selection.warn_of_versions(self.spec, look.target.name, look.schemas),
             *look.notes,
         ]
 

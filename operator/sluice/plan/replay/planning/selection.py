@@ -3,17 +3,19 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
-from sluice.api.choices import Framing
+from sluice.api.choices import Framing, SchemaFormat
 from sluice.api.replay import Ordering, ReplayJobSpec
 from sluice.api.replay_marks import COUNT_HEADER, JOB_HEADER, SOURCE_HEADER
 from sluice.api.replay_selection import Provenance, SkipPresentBy
 from sluice.api.replay_validation import Samples
 from sluice.plan.replay.planning.cel import expression as compiled
 from sluice.plan.replay.planning.regex import finder
-from sluice.plan.schema.schema import Schema, Schemas, judge
+from sluice.plan.replay.planning.target import across
+from sluice.plan.schema.schema import Schema, Schemas, check, judge
 from sluice.plan.text import some
 
 _FIELDS: Final = {"select", "exclude_replayed", "headers", "provenance", "skip_present", "validation"}
@@ -24,6 +26,7 @@ _MOST_SCHEMAS: Final = 700_000
 _LENGTHS: Final = 9
 """Bytes of the lengths of three short headers and their values, and of the number of headers."""
 _OFFSET_DIGITS: Final = 12
+_SIZE: Final = re.compile(r"\bsize\s*\(")
 
 
 def differing(spec: ReplayJobSpec) -> dict[str, Any]:
@@ -110,6 +113,20 @@ def unjudged(spec: ReplayJobSpec, target: str, schemas: Schemas) -> list[str]:
     ]
 
 
+def warn_of_versions(spec: ReplayJobSpec, target: str, schemas: Schemas) -> Iterator[str]:
+    """Warnings about Avro values that are read without a check of the schema that they were written with."""
+    for topic, schema in (*_looked_into(spec, schemas), (target, schemas.judging(target))):
+        if schema is None or schema.format != SchemaFormat.AVRO or schema.schema_id is not None:
+            continue
+        remedy = "set spec.schema.schemaId of its Topic"
+        if schema.framing != Framing.CONFLUENT:
+            remedy = "Sluice checks no schema id in headers, so choose a range or a selection with only this version"
+        yield (
+            f"Avro values that were written with another version of the schema of topic {topic} may be misread without"
+            f" an error: {remedy}"
+        )
+
+
 def no_schema(spec: ReplayJobSpec, target: str, schemas: Schemas) -> str | None:
     """The reason that values for ``target`` can't be validated although the spec asks for it, or None."""
     if spec.validation is None or unjudged(spec, target, schemas):
@@ -121,7 +138,7 @@ def no_schema(spec: ReplayJobSpec, target: str, schemas: Schemas) -> str | None:
             "with a schema: set spec.schema of that Topic and create another ReplayJob, or remove spec.validation"
         )
     try:
-        judge(schema)
+        check(schema)
     except ValueError as error:
         return f"values can't be validated with the schema of topic {target}: {error}; correct spec.schema of its Topic"
     return None
@@ -195,6 +212,13 @@ def warnings(spec: ReplayJobSpec) -> list[str]:
         )
     if spec.skip_present is not None and spec.skip_present.field is not None:
         messages.append(f"records without {spec.skip_present.field} are always copied (spec.skipPresent)")
+    if spec.select is not None and spec.select.value is not None and _SIZE.search(spec.select.value.cel):
+        messages.append('size() of a text counts its bytes in UTF-8, so size("café") is 5 (spec.select.value.cel)')
+    if across(spec):
+        messages.append(
+            "schema ids in keys, values and headers are copied unchanged: if the target's consumers use another schema"
+            " registry, it needs the same schemas under the same ids (spec.target.clusterRef)"
+        )
     if reads_target(spec):
         messages.append("each worker reads its partitions of the target before it copies anything")
     if spec.provenance is Provenance.HEADERS:

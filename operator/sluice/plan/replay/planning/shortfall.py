@@ -20,7 +20,8 @@ _NONE: Final = "records, but none in the range"
 _NO_OFFSET: Final = "there is no offset"
 _UNREAD: Final = "nothing is read from"
 _DISORDER: Final = "records aren't in order of time"
-_OF_THE_RANGE: Final = (*CURTAILED, LEFT_UNROUTABLE, NOTHING, _NONE, _NO_OFFSET, _UNREAD, _DISORDER)
+_UNDATED: Final = "records have no timestamp"
+_OF_THE_RANGE: Final = (_UNDATED, *CURTAILED, LEFT_UNROUTABLE, NOTHING, _NONE, _NO_OFFSET, _UNREAD, _DISORDER)
 """Phrases that identify the warnings about a range."""
 _A_DAY: Final = timedelta(days=1)
 _JANUARY_1970_MS: Final = 31 * 86_400_000
@@ -40,6 +41,8 @@ def shortfalls(asked: Mapping[int, Asked], observed: Observed, ranges: Mapping[i
         messages.extend(f"{NOTHING}: {_why(asked[number], partitions[number])}" for number in empty[:1])
     elif unexpected := [str(number) for number in empty if not asked[number].waiting]:
         messages.append(f"{named('partition', unexpected, 'have')} {_NONE}")
+    if len(empty) < len(filled) and (undated := [str(n) for n in empty if _begins_undated(partitions[n])]):
+        messages.append(f"in {named('partition', undated)}, {_UNDATED}: a range by time leaves them out")
     messages += dict.fromkeys(
         message for number, one in asked.items() for message in _taken_for_times(one, partitions[number])
     )
@@ -85,6 +88,8 @@ def _why(asked: Asked, partition: SourcePartition) -> str:
         if asked.waiting:
             return "earlier Redrives have read all dead letters"
         return f"it starts at offset {asked.from_offset}, and the partition ends at {partition.stable}"
+    if asked.from_time is not None and _begins_undated(partition):
+        return f"{_UNDATED}, and none is at or after {written(utc(asked.from_time))}: set a range by offsets"
     if asked.from_time is not None and partition.from_time is None:
         return f"every record is earlier than {written(utc(asked.from_time))}{_in_seconds(partition.first_ms)}"
     if asked.to_offset is not None and asked.to_offset <= partition.earliest:
@@ -94,6 +99,10 @@ def _why(asked: Asked, partition: SourcePartition) -> str:
         looked = "" if partition.tail is None or partition.tail.certain else ", as far as Sluice looked"
         return f"no record has a time {since}to {written(utc(asked.to_time))}{looked}"
     return "it ends where it starts"
+
+
+def _begins_undated(partition: SourcePartition) -> bool:
+    return partition.first_ms is not None and partition.first_ms < 0
 
 
 def _in_seconds(first_ms: int | None) -> str:

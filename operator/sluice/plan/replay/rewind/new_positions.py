@@ -28,6 +28,8 @@ _ENTRY_BYTES: Final = 80
 """One position in it, without the names."""
 _NAMED: Final = 5
 """Topics that a warning names."""
+_STREAMS_TOPICS: Final = ("-repartition", "-subscription-registration-topic", "-subscription-response-topic")
+"""Endings of the internal topics in which Kafka Streams commits offsets; the last two are of foreign-key joins."""
 
 
 class _End(Enum):
@@ -82,12 +84,20 @@ def snapshot_reference(rewind: Rewind) -> Reference | None:
 def wanted(rewind: Rewind, positions: Positions, snapshot: Snapshot | None, topics: Topics) -> list[TopicPartition]:
     """Partitions that exist, that the Rewind speaks of, and for which there is a position to go from (or back to)."""
     has = snapshot.positions if snapshot is not None else positions
+    return _keep_meant(rewind, (place for place in has if exists(place, topics)))
+
+
+def _keep_meant(rewind: Rewind, places: Iterable[TopicPartition]) -> list[TopicPartition]:
+    """The partitions that a Rewind names; if it names none, all but those of Kafka Streams' internal topics."""
     named = {topic.topic: topic.partitions for topic in rewind.topics}
-    return sorted(
-        place
-        for place in has
-        if exists(place, topics) and (not named or place.topic in named) and _named(place, named.get(place.topic, ()))
-    )
+    if not named:
+        return sorted(place for place in places if not _is_of_streams(rewind.group, place.topic))
+    return sorted(place for place in places if place.topic in named and _named(place, named[place.topic]))
+
+
+def _is_of_streams(group: str, topic: str) -> bool:
+    """Whether an application fills the topic itself from its input, and would so process its records twice."""
+    return topic.startswith(f"{group}-") and topic.endswith(_STREAMS_TOPICS)
 
 
 def refusal(rewind: Rewind, observed: Observed) -> str | None:
@@ -124,6 +134,8 @@ def refusal(rewind: Rewind, observed: Observed) -> str | None:
         if all(place.topic != named.topic for place in places):
             whose = f"snapshot {snapshot.name}" if snapshot else f"group {group}"
             return f"{whose} has no position in topic {named.topic}: correct spec.rewind.topics"
+    if not places and any(exists(place, topics) for place in (snapshot.positions if snapshot else observed.positions)):
+        return f"group {group} has positions only in internal topics of Kafka Streams: name them in spec.rewind.topics"
     if not places:
         return f"every topic in which group {group} has a position was deleted: there is nothing to move"
     if snapshot is not None and (why := _outdated(rewind, snapshot, observed, places)) is not None:
@@ -247,7 +259,7 @@ def _goal(rewind: Rewind, place: TopicPartition, observed: Observed, notes: _Not
         if after > unread and rewind.only_back:
             notes.stay.append(place)
             return unread
-        if after > unread and observed.snapshot is None:  # a snapshot's positions had been reached before
+        if after > unread:  # also on the way to a snapshot: the group may have been put back to read them again
             notes.skipped[place.topic] += after - unread
     if sent_to is None:
         notes.ends[_End.TOO_LATE].append(place)
@@ -300,16 +312,19 @@ def _warnings(rewind: Rewind, observed: Observed, places: Collection[TopicPartit
     if gone and not rewind.topics:
         yield f"{places_of(gone)} no longer exist: their positions aren't moved"
     named = [TopicPartition(t.topic, n) for t in rewind.topics for n in t.partitions]
-    if without := sorted(place for place in named if place not in has):
+    if without := sorted(place for place in named if place not in has and place not in observed.positions):
         yield (
             f"the group has no position in {places_of(without)}, and gets none: its ConsumerGroup or its "
             "clients' auto.offset.reset decides where it starts there"
         )
-    if observed.snapshot is not None and not rewind.topics:
-        newer = sorted(p for p in observed.positions if p not in has and exists(p, observed.topics))
-        if newer:
-            yield f"the snapshot has no position for {places_of(newer)}: they aren't moved"
-    if observed.group.protocol_type == STREAMS:
+    if newer := _keep_meant(rewind, (p for p in observed.positions if p not in has and exists(p, observed.topics))):
+        yield f"the snapshot has no position for {places_of(newer)}: they aren't moved"
+    if not observed.group.protocol_type:
+        yield (
+            "the group has never had members, so Sluice can't see whether its consumers run (assign, as in Flink)."
+            " If they do, their next commit overwrites the new positions: stop them, and repeat the Rewind"
+        )
+    if observed.group.protocol_type == STREAMS or any(_is_of_streams(rewind.group, place.topic) for place in has):
         yield (
             "the group is a Kafka Streams application: its state stores and internal topics aren't reset. "
             "Use Kafka's own reset tool for them"

@@ -213,7 +213,7 @@ def test_a_snapshot_is_restored_as_it_was_and_what_it_does_not_have_stays() -> N
     assert ways(planned) == {place(0): (100, 940), place(1): (None, 200)}
     assert planned.plan is not None
     assert "the snapshot has no position for orders-2: they aren't moved" in planned.plan.warnings
-    assert planned.plan.skipped == 0, "the group had come that far when the snapshot was taken"
+    assert planned.plan.skipped == 840, "the group may have been put back to read them again"
 
 
 def test_who_keeps_a_group_busy_is_named() -> None:
@@ -340,3 +340,31 @@ def test_the_ledger_knows_a_rewind_by_what_it_moves() -> None:
     assert key != ledger_key("ns", "job", spec({"shift": 1}))
     assert key == ledger_key("ns", "job", spec({"time": "2026-11-24T06:00:00Z"}, onlyBack=False))
     assert key != ledger_key("ns", "job", spec({"time": "2026-11-24T06:00:00Z"}, onlyBack=True))
+
+
+def test_a_move_ahead_to_a_snapshot_counts_as_skipped_and_newer_partitions_are_named() -> None:
+    snapshot = Snapshot("s", "billing", "2026-11-24T10:00:00Z", {"orders": "id-orders"}, {place(0): 600})
+    there = observed({place(0): 200, place(2): 300, place(3): 300}, snapshot=snapshot)
+    plan = make(rewind({"snapshot": "s"}, {"topic": "orders", "partitions": [0, 2]}), "job", there, NOW).plan
+    assert plan is not None
+    assert plan.skipped == 400
+    assert plan.warnings[0] == "the snapshot has no position for orders-2: they aren't moved"
+
+
+def test_internal_topics_of_kafka_streams_move_only_if_they_are_named() -> None:
+    name = "billing-by-customer-repartition"
+    topics = {"orders": topic("orders", 1), name: topic(name, 1)}
+    there = observed({place(0): 500, place(0, name): 500}, topics=topics)
+    planned = make(rewind({"at": "Earliest"}), "job", there, NOW)
+    assert planned.plan is not None
+    assert list(ways(planned)) == [place(0)]
+    assert any("Kafka Streams application" in warning for warning in planned.plan.warnings)
+    assert list(ways(make(rewind({"at": "Earliest"}, {"topic": name}), "job", there, NOW))) == [place(0, name)]
+    only_internal = observed({place(0, name): 500}, topics=topics)
+    assert "only in internal topics of Kafka Streams" in (refusal(rewind({"at": "Earliest"}), only_internal) or "")
+
+
+def test_a_group_that_commits_without_members_may_overwrite_its_rewind() -> None:
+    plan = make(rewind({"at": "Earliest"}), "job", observed({place(0): 500}, kind=""), NOW).plan
+    assert plan is not None
+    assert any("their next commit overwrites the new positions" in warning for warning in plan.warnings)

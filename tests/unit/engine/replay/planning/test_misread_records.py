@@ -1,0 +1,104 @@
+"""Plans that would take records for something else are refused, or warn of it."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from sluice.api.replay import ReplayJobSpec
+from sluice.api.schema import TopicSchema
+from sluice.plan.replay.planning import selection
+from sluice.plan.replay.planning.observed import SourcePartition
+from sluice.plan.schema.schema import problem
+from tests.unit.engine.replay.planning.test_continuation import delete, message
+from tests.unit.engine.replay.replay_fakes import seen_as, stage
+
+SKIPS = {"provenance": "Headers", "skipPresent": {"by": "Provenance"}}
+AVRO = {"format": "Avro", "definition": '"string"'}
+
+
+@pytest.mark.parametrize(
+    ("earlier", "source_id", "stored", "phase"),
+    [
+        (SKIPS, "id-new", True, "Refused"),
+        (SKIPS, "id-new", False, "Refused"),
+        ({"provenance": "Headers"}, "id-new", False, "Refused"),
+        ({"provenance": "Headers", "excludeReplayed": True}, "id-new", True, "Refused"),
+        ({}, "id-new", True, "Planned"),
+        (SKIPS, "id-source", True, "Planned"),
+    ],
+)
+async def test_marks_of_a_source_that_was_created_again_leave_nothing_out(
+    monkeypatch, earlier, source_id, stored, phase
+):
+    here = stage(monkeypatch)
+    here.apply(**earlier)
+    await here.reconcile(2)
+    here.kafka.at(100, 100, 100)
+    await here.reconcile(2)
+    await delete(here)
+    if not stored:
+        here.kafka.ledger.update({state: replace(one, marked_as=None) for state, one in here.kafka.ledger.items()})
+    seen_as(monkeypatch, lambda found: replace(found, source=replace(found.source, id=source_id)))
+    here.apply(uid="2", runId="2", **SKIPS)
+    await here.reconcile()
+    assert here.status["phase"] == phase
+    assert ("would take new records for the former ones" in message(here)) == (phase == "Refused")
+
+
+@pytest.mark.parametrize(
+    ("schema", "remedies"),
+    [
+        ({**AVRO, "framing": "Confluent"}, ["set spec.schema.schemaId"]),
+        (AVRO, ["Sluice checks no schema id in headers"]),
+        ({**AVRO, "framing": "Confluent", "schemaId": 7}, []),
+    ],
+)
+@pytest.mark.parametrize(
+    ("topic", "spec"), [("target", {"validation": {}}), ("source", {"select": {"value": {"cel": "value == 'a'"}}})]
+)
+async def test_avro_without_a_schema_id_may_be_of_another_version(monkeypatch, schema, remedies, topic, spec):
+    here = stage(monkeypatch)
+    here.topic(topicName=topic, schema=schema)
+    here.apply(**spec)
+    await here.reconcile()
+    warnings = [text for text in here.status["plan"].get("warnings", ()) if f"topic {topic} may be misread" in text]
+    assert all(remedy in text for remedy, text in zip(remedies, warnings, strict=True))
+
+
+async def test_a_registrys_answer_is_no_schema(monkeypatch):
+    pasted = {"format": "JSONSchema", "definition": '{"subject": "a", "id": 1, "schema": "{}"}'}
+    assert "answer of a schema registry" in problem(TopicSchema.model_validate(pasted))
+    here = stage(monkeypatch)
+    here.topic(schema=pasted)
+    here.apply(validation={})
+    await here.reconcile()
+    assert here.status["phase"] == "Refused"
+    assert "answer of a schema registry" in message(here)
+
+
+@pytest.mark.parametrize(
+    ("spec", "warning"),
+    [
+        ({"select": {"value": {"cel": "value.name.size() > 4"}}}, "counts its bytes"),
+        ({"target": {"topic": "b", "clusterRef": {"name": "other"}}}, "the same schemas under the same ids"),
+    ],
+)
+def test_sizes_of_texts_and_schema_ids_of_another_cluster_are_warned_of(spec, warning):
+    plain = {"clusterRef": {"name": "demo"}, "source": {"topic": "a"}, "target": {"topic": "b"}}
+    (text,) = selection.warnings(ReplayJobSpec.model_validate({**plain, **spec}))
+    assert warning in text
+
+
+@pytest.mark.parametrize("others", [None, 0])
+async def test_records_without_a_timestamp_are_not_called_old(monkeypatch, others):
+    here = stage(monkeypatch)
+    undated = SourcePartition(0, 10, 10, first_ms=-1)
+    partitions = {0: undated, 1: replace(undated, from_time=others, first_ms=None)}
+    seen_as(monkeypatch, lambda found: replace(found, partitions=partitions))
+    here.apply(source={"topic": "source", "range": {"from": {"ago": "1h"}}})
+    await here.reconcile()
+    warnings = " ".join(here.status["plan"]["warnings"])
+    assert "records have no timestamp" in warnings
+    assert "earlier than" not in warnings
