@@ -95,6 +95,7 @@ class Reason(StrEnum):
     GROUP_DELETED = "GroupDeleted"
     TOPIC_RECREATED = "TopicRecreated"
     POSITION_OUT_OF_RANGE = "PositionOutOfRange"
+    NO_OFFSET = "NoOffset"
     START_NOT_SET = "StartNotSet"
     TOPICS_NOT_LISTED = "TopicsNotListed"
     TOPIC_NOT_FOUND = "TopicNotFound"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import AsyncIterator, Collection, Iterator, Mapping
-from contextlib import asynccontextmanager, contextmanager
+from contextlib import asynccontextmanager, contextmanager, suppress
 from typing import Any
 
 import typer
@@ -86,6 +86,11 @@ async def one(kube: Kube, kind: str, namespace: str, name: str, *, to_stop: bool
     body = await kube.get(API_VERSION, kind, namespace, name)
     if body is None:
         remedy = f"name another namespace with -n (kubectl get {KINDS[kind].plural}.sluice.dev -A lists them)"
+        if kind == "ConsumerGroup":
+            with suppress(ForbiddenError):  # the hint isn't worth a right
+                for other in await kube.list(API_VERSION, kind, namespace):
+                    if other["spec"].get("groupId") == name:
+                        remedy = f"that is the groupId of ConsumerGroup {other['metadata']['name']}, so use that name"
         typer.echo(f"{kind} {namespace}/{name} doesn't exist: {remedy}", err=True)
         raise typer.Exit(1)
     try:

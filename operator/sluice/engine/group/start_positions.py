@@ -9,6 +9,7 @@ from typing import Final
 from sluice.api.objects import ConsumerGroup, Key
 from sluice.api.reasons import Reason
 from sluice.engine.group.group_offsets import GroupOffsets
+from sluice.engine.group.notices import tell_once
 from sluice.engine.group.start_by_time import starts_by_time
 from sluice.engine.group.surroundings import Surroundings
 from sluice.engine.runtime.bulk import confirm, each
@@ -17,6 +18,7 @@ from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
+from sluice.plan.group.notices import new_notice, started_again
 from sluice.plan.group.share_groups import wrong_type
 from sluice.plan.group.start_positions import Begun, StartPlan, begun_now, group_id, inexact_starts, plan_start
 from sluice.plan.kafka_types import GroupDescription, TopicDescription, TopicPartition
@@ -86,6 +88,9 @@ class GroupStarts:
             return committed
         if changed := (await confirm(self._context, [group])).get(group.key):
             raise changed
+        if message := started_again(group.spec, self._topics, begun, committed):
+            notice = new_notice(Reason.NO_OFFSET, message, self._context.clock(), loss=False)
+            await tell_once(self._context, group, notice)
         if plan.latest or plan.at_time:
             await self._record_partitions(group, committed, begun)
         offsets = await self._offsets(group, plan)

@@ -203,6 +203,9 @@ class Watch:
                 committed.found,
                 replays_of(topics[name], jobs),
                 disks,
+                moved=until_consumed.moved_groups(
+                    self._context.index.claiming(cluster.key, "ConsumerGroup", rule.groups), looks[name].last
+                ),
             )
             for name, rule in rules.items()
             if name not in errors

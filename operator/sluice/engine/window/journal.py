@@ -68,9 +68,12 @@ class Journal:
             await self._ledger.put(*snapshot_record(window.spec.former.namespace, snapshot))
         snapshots, missed = {**saved, **newer}, []
         for group, snapshot in sorted(snapshots.items()):
-            if lost := expired(snapshot, committed.get(group, {})):
+            if expired(snapshot, committed.get(group, {})):
                 try:
-                    await self._admin.alter_group_offsets(group, lost)
+                    # By name: the group may have committed since, or Kafka may have left it out for lack of a right.
+                    present = (await self._admin.each_group_offsets({group: None})).all()[group]
+                    if lost := expired(snapshot, present):
+                        await self._admin.alter_group_offsets(group, lost)
                 except KafkaRefusedError as error:
                     why = "the group has members" if error.code == "UNKNOWN_MEMBER_ID" else error.message
                     missed.append(not_restored(snapshot, why))

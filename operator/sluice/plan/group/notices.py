@@ -12,7 +12,7 @@ from sluice.api.reasons import Reason
 from sluice.api.replay import ENDED, Mode
 from sluice.plan.group.lag import Ends
 from sluice.plan.group.snapshot import Positions, places_of
-from sluice.plan.group.start_positions import Begun, added_partitions, recreated_topics
+from sluice.plan.group.start_positions import Begun, added_partitions, partitions_of, recreated_topics
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.text import count, named
 from sluice.plan.times import stamp
@@ -102,6 +102,21 @@ def left_to_members(
         " Kafka accepted no start position from Sluice. A member with auto.offset.reset=latest, the default, skips the"
         " records that arrived there before it noticed. Set auto.offset.reset=earliest in the consumers. To read"
         " skipped records, rewind the group"
+    )
+
+
+def started_again(
+    spec: ConsumerGroupSpec, topics: Mapping[str, TopicDescription], begun: Begun, committed: Positions
+) -> str | None:
+    """The warning about start positions in old partitions of a topic in which the group has other offsets."""
+    standing = {place.topic for place in committed}.intersection(spec.topics)
+    old = {*partitions_of(standing, topics)}.difference(committed, added_partitions(standing, topics, begun, committed))
+    if not old or spec.is_share:
+        return None
+    return (
+        f"the group has no offset in {places_of(sorted(old))}: its consumers have never committed there, or the offsets"
+        f" have expired. Sluice commits the start position (from: {spec.start_position.from_.value}). If the consumers"
+        " had come to another place, rewind the group"
     )
 
 

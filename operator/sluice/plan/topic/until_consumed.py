@@ -6,7 +6,7 @@ away, slow or mistaken about a partition costs disk space, and no record.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from functools import cached_property
@@ -14,6 +14,7 @@ from typing import Any, Final, NamedTuple
 
 from sluice.api.base import ConditionType
 from sluice.api.duration import milliseconds
+from sluice.api.group_notices import Notice
 from sluice.api.reasons import Reason
 from sluice.api.retention import UntilConsumedBy
 from sluice.api.retention_status import Finding, RetentionWatch
@@ -37,6 +38,16 @@ def trimmed_after(topic_id: str, topics: Iterable[Mapping[str, Any]]) -> int | N
         if status.get("topicId") == topic_id and "untilConsumedBy" in (status.get("retention") or {}):
             return milliseconds(status["retention"]["keep"])
     return None
+
+
+def moved_groups(groups: Iterable[Mapping[str, Any]], last: RetentionWatch | None) -> list[str]:
+    """Ids of the groups, of these bodies of ConsumerGroups, whose offsets Sluice has moved over deleted records."""
+    return [
+        body["spec"].get("groupId") or body["metadata"]["name"]
+        for body in groups
+        for notice in map(Notice.model_validate, (body.get("status") or {}).get("notices") or ())
+        if notice.records and notice.loss and last is not None and notice.at >= last.seen_at.replace(microsecond=0)
+    ]
 
 
 class Disk(NamedTuple):
@@ -73,6 +84,7 @@ class Backlog:
         replays: positions of the replays that copy from it.
         disks: the fullest disk of each partition, as far as that is known.
         batches: the first batch with records at each of the `waiting` positions.
+        moved: groups that Sluice has moved up to a partition's start since the last look.
     """
 
     rule: UntilConsumedBy
@@ -83,6 +95,7 @@ class Backlog:
     replays: Readers = field(default_factory=dict)
     disks: Mapping[TopicPartition, Disk] = field(default_factory=dict)
     batches: Mapping[TopicPartition, BatchTime] = field(default_factory=dict)
+    moved: Collection[str] = ()
 
     @cached_property
     def groups(self) -> Readers:
@@ -172,7 +185,8 @@ def _lost(backlog: Backlog, deleted: Positions, last: RetentionWatch | None, now
     was_due = last is not None and last.due_at is not None and last.due_at <= now
     by_others = 0
     for place, start in starts.items():
-        consumed = 0 if was_due else min(positions[place] for positions in backlog.groups.values())
+        was_moved = any(backlog.groups[group][place] == start for group in backlog.moved)
+        consumed = 0 if was_due or was_moved else min(positions[place] for positions in backlog.groups.values())
         by_others += max(0, start - max(before.get(place, 0), consumed))
     for_disk = {place: gone for place, to in deleted.items() if (gone := to - backlog.needed(place)) > 0}
     if for_disk:

@@ -156,3 +156,10 @@ async def test_dead_letters_that_retention_deletes_are_a_loss_and_no_recovery(wo
     assert world.condition(key, "DeadLettersWithinLimit") == ("True", "WithinLimit")
     assert world.status(key)["deadLetters"]["deleted"]["records"] == 5000
     assert world.reasons() == ["TooManyDeadLetters", "DeadLettersDeleted"]
+
+
+async def test_a_single_offset_that_expires_without_snapshots_is_reported(world):
+    key = await stopped(world, snapshots=None)
+    del world.kafka.offsets["g"][B]
+    await world.after(key, minutes=2)
+    assert (world.kafka.offsets["g"][B], world.reasons()) == (100, ["NoOffset"])

@@ -13,6 +13,7 @@ from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.plan.group.lag import Ends
 from sluice.plan.kafka_types import LogDir
+from sluice.plan.times import stamp
 from sluice.plan.topic.until_consumed import Backlog, Disk, to_delete, trimmed_after
 from tests.unit.engine.kafka_fakes import refusal
 from tests.unit.engine.topic.retention_stage import DAY, KEY, PLACE, STANDARD, Stage
@@ -340,3 +341,15 @@ async def test_trimming_is_in_the_audit_log_once_a_day_and_again_when_it_takes_u
         ({"0": 1}, False),
         ({"0": 4}, True),
     ]
+
+
+async def test_a_group_that_sluice_has_moved_over_deleted_records_has_not_consumed_them(stage: Stage) -> None:
+    stage.commit(billing=0)
+    await stage.look()
+    stage.kafka.starts[PLACE] = 2
+    stage.commit(billing=2)
+    notice = {"reason": "PositionOutOfRange", "at": stamp(stage.context.clock()), "message": "", "loss": True}
+    key = stage.put("ConsumerGroup", "billing", {"topics": ["orders"]})
+    stage.context.index.get(key)["status"] = {"notices": [notice | {"records": 2}]}
+    await stage.look()
+    assert "up to 2 unconsumed records were deleted" in stage.message(KEY, TYPE)

@@ -383,3 +383,14 @@ async def test_a_window_in_which_nothing_happens_writes_nothing(shop: Shop) -> N
     before = len(shop.kube.writes), shop.kafka.asked["alter_configs"], dict(shop.journal.ledger)
     await shop.run(days=0.1)
     assert (len(shop.kube.writes), shop.kafka.asked["alter_configs"], shop.journal.ledger) == before
+
+
+async def test_a_group_that_kafka_stops_listing_is_not_set_back_to_its_saved_offsets(shop: Shop) -> None:
+    async def no_groups() -> dict[str, str]:
+        return {}
+
+    await shop.deleted()
+    shop.kafka.offsets["billing"][ORDERS] = 60
+    shop.kafka.list_groups = no_groups  # type: ignore[method-assign]
+    await shop.run(days=1)
+    assert shop.kafka.offsets["billing"][ORDERS] == 60

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Callable, Iterable, Sequence
 from typing import Final
 
-from sluice.api.objects import ReplayJob
+from sluice.api.objects import Key, ReplayJob
 from sluice.api.replay_rewind import Rewind
 from sluice.engine.group.start_by_time import starts_by_time
 from sluice.engine.runtime.reconciler import Context
@@ -47,6 +47,14 @@ async def require_visible(context: Context, admin: KafkaAdmin, job: ReplayJob) -
     own = [body for body in bodies if body["metadata"]["namespace"] == job.namespace]
     if not job.spec.rewind.topics and (names := {name for body in own for name in body["spec"].get("topics") or ()}):
         await admin.describe_topics(sorted(names))
+
+
+def mistaken_name(context: Context, job: ReplayJob) -> str:
+    """A sentence for a Rewind that names a ConsumerGroup instead of that object's group id; otherwise empty."""
+    name = job.spec.rewind.group
+    body = context.index.get(Key(_CLAIMS, job.namespace, name))
+    id_ = name if body is None else body["spec"].get("groupId", name)
+    return "" if id_ == name else f". ConsumerGroup {name} has the groupId {id_}: a Rewind needs that id"
 
 
 async def occupied(admin: KafkaAdmin, name: str) -> str | None:

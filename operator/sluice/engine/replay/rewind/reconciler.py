@@ -20,7 +20,14 @@ from sluice.engine.replay.audit_trail import ReplayTrail
 from sluice.engine.replay.cleanup import ReplayEnd
 from sluice.engine.replay.identity import key_of
 from sluice.engine.replay.read_only import stopped_by_read_only
-from sluice.engine.replay.rewind.observation import claimed_elsewhere, observe, observe_again, occupied, require_visible
+from sluice.engine.replay.rewind.observation import (
+    claimed_elsewhere,
+    mistaken_name,
+    observe,
+    observe_again,
+    occupied,
+    require_visible,
+)
 from sluice.engine.replay.rewind.status import RewindReport
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.finalizers import fresh
@@ -145,7 +152,7 @@ class Rewinds:
         await require_visible(self._context, admin, job)
         observed = await observe(admin, rewind, found.positions, snapshot, times=False)
         if (why := new_positions.refusal(rewind, observed)) is not None:
-            return await self._refuse(job, why)
+            return await self._refuse(job, why + ("" if observed.positions else mistaken_name(self._context, job)))
         who = busy(observed.group, observed.members)
         if who is None and entry is not None and entry.plan is not None:
             who = new_positions.restless(entry.plan, observed.positions, now)
