@@ -6,6 +6,7 @@ from tests.simulation.subjects.faults import Faults
 from tests.simulation.subjects.gitops import GitOps
 from tests.simulation.subjects.kept_records import KeptRecords
 from tests.simulation.subjects.lag import Lag
+from tests.simulation.subjects.positions import Positions
 from tests.simulation.subjects.retention import Retention
 from tests.simulation.subjects.topics import Topics
 
@@ -13,6 +14,7 @@ COMMON = (ExternalCluster, Faults, GitOps, Topics)
 
 THEMES = {
     "topics": COMMON,
+    "positions": (*COMMON, Consumers, Positions),
     "retention": (*COMMON, Retention, KeptRecords),
     "lag": (ExternalCluster, Faults, GitOps, Consumers, Lag),
 }
