@@ -112,6 +112,10 @@ class Simulation:
     def __exit__(self, *_):
         self._stack.close()
 
+    def keep(self, context):
+        """Enter a context, such as a patch, until the run ends."""
+        self._stack.enter_context(context)
+
     def add_kafka(self, address, **options):
         kafka = Kafka(self.loop.wall_time, self._chance, **options)
         kafka.latency = self._draw_latency

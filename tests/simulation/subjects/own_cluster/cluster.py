@@ -1,0 +1,91 @@
+"""The cluster's manifest, and the operator's ways to its nodes besides Kafka's protocol."""
+
+import re
+from functools import partial
+from unittest.mock import patch
+
+from sluice.api.objects import Key
+from sluice.engine.cluster.reconciler import ClusterReconciler
+from sluice.handlers import startup
+from sluice.kafka.controller import Controller
+from sluice.kafka.errors import KafkaUnreachableError
+from tests.integration.support.played_kafka import calm_node
+from tests.simulation.subject import Subject, action
+from tests.simulation.subjects.cluster import CLUSTER, NAMESPACES
+from tests.simulation.subjects.own_cluster.nodes import PlayedNodes
+
+_NODES = 3
+_KUBELET_SECONDS = 1
+
+
+async def _refuse_connection(address, *_, **__):
+    raise KafkaUnreachableError(f"{address}: controllers aren't played")
+
+
+class OwnCluster(Subject):
+    """It has the name and the ``spec`` of `ExternalCluster`, so other subjects run on either."""
+
+    name = "cluster"
+
+    def __init__(self, simulation):
+        super().__init__(simulation)
+        pool = {"name": "nodes", "roles": ["controller", "broker"], "replicas": _NODES, "storage": {"size": "10Gi"}}
+        self.spec = {
+            "version": "4.4.0",
+            "upgrade": {"canary": {"soakSeconds": 0}, "soakSeconds": 0},
+            "probe": {"enabled": False},
+            "nodePools": [pool | {"resources": {"limits": {"memory": "1Gi"}}}],
+            "listeners": [
+                {"name": "tls", "port": 9093},
+                {"name": "scram", "port": 9094, "authentication": "SCRAM-SHA-512"},
+            ],
+            "allowedNamespaces": list(NAMESPACES),
+        }
+        self.nodes = PlayedNodes(simulation.kubernetes, simulation.kafka, CLUSTER.namespace, CLUSTER.name)
+        self._is_due = False
+
+    def prepare(self):
+        simulation, kafka = self.simulation, self.simulation.kafka
+        kafka.brokers.clear()
+        kafka.voters.clear()
+        simulation.network.add(f".{CLUSTER.namespace}.svc", kafka)
+        for namespace in (*NAMESPACES, CLUSTER.namespace):
+            simulation.kubernetes.put({"kind": "Namespace", "metadata": {"name": namespace}})
+        reconciler = partial(ClusterReconciler, read=calm_node, shake=self.nodes.shake_hands)
+        simulation.keep(patch.object(startup, "ClusterReconciler", reconciler))
+        simulation.keep(patch.object(Controller, "open", _refuse_connection))
+        simulation.kubernetes.watch(self._call_kubelet, {"StatefulSet", "Pod", "PersistentVolumeClaim"})
+
+    def begin(self):
+        simulation = self.simulation
+        simulation.apply(*CLUSTER, self.spec)
+        for _ in range(20):
+            simulation.wait(3)
+            if simulation.is_ready(CLUSTER):
+                return
+        raise AssertionError(simulation.notices)
+
+    @action(0.5, node=range(_NODES))
+    def delete_pod(self, node):
+        self.simulation.delete(Key("Pod", CLUSTER.namespace, f"{CLUSTER.name}-nodes-{node}-0"))
+
+    @action(3, always=True, when=lambda cluster: cluster.list_advised_pods())
+    def delete_advised_pods(self):
+        for name in self.list_advised_pods():
+            self.simulation.delete(Key("Pod", CLUSTER.namespace, name))
+
+    def list_advised_pods(self):
+        advice = re.findall(r"delete pods? ([\w, -]+)", self.simulation.get_condition(CLUSTER).get("message", ""))
+        return re.findall(r"[\w-]+-\d+-0", " ".join(advice))
+
+    def notice_restore(self, backup_time, with_statuses):
+        self._call_kubelet()
+
+    def _call_kubelet(self, *_):
+        if not self._is_due:
+            self._is_due = True
+            self.simulation.loop.call_later(_KUBELET_SECONDS, self._play)
+
+    def _play(self):
+        self._is_due = False
+        self.nodes.play()

@@ -1,0 +1,178 @@
+"""What teams, the cluster's owner and other controllers do to Users."""
+
+from sluice.api.objects import Key
+from tests.simulation.subject import action
+from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF, NAMESPACES
+from tests.simulation.subjects.users.credentials import encode_values
+from tests.simulation.subjects.users.promises import REVOKE, USERS, AccessPromises, to_secret_key
+
+_ADMINISTRATOR = "CN=admin,O=Example"
+"""It logs in with a certificate and is a super user, so Kafka has no password, ACL or quota of it."""
+_MOST_LOGINS = 5
+"""New logins that a Secret may cost which somebody keeps putting back."""
+_POLICIES = {"on request": None, "monthly": {"passwordLifetime": "30d", "maxOverlap": "14d"}}
+_MISTAKES = {
+    "a listener that doesn't exist": {"listener": "renamed"},
+    "a schedule from a web page": {
+        "restartOnRotation": ["Deployment/app"],
+        "restartWindows": [{"schedule": "0\u00a00 2 * * 6", "durationMinutes": 60}],
+    },
+}
+
+
+def _has_user(users, team, **_):
+    return users.simulation.get(USERS[team]) is not None
+
+
+def _has_secret(users, team, **_):
+    return users.find_present(USERS[team]) is not None
+
+
+class Users(AccessPromises):
+    """Each namespace has a team with one User. Every other history begins without ``spec.keys``."""
+
+    name = "users"
+
+    def __init__(self, simulation):
+        super().__init__(simulation)
+        self._count = 0
+        self._early_requests = {}
+
+    def prepare(self):
+        super().prepare()
+        simulation = self.simulation
+        simulation.kafka.super_users.add(f"User:{_ADMINISTRATOR}")
+        self.foreign.add(_ADMINISTRATOR)
+        if simulation.seed // 2 % 2:
+            simulation.cluster.spec["keys"] = {}
+
+    def begin(self):
+        for team, user in USERS.items():
+            has_certificate = team == "billing" and not self.is_external
+            spec = {"clusterRef": CLUSTER_REF, "authentication": "TLS" if has_certificate else "SCRAM-SHA-512"}
+            self.simulation.apply(*user, spec | {"acls": _write_acls("*"), "quotas": {"consumerByteRate": 1_000_000}})
+        self.simulation.wait(4)
+        for user in USERS.values():
+            assert self.simulation.is_ready(user), self.simulation.notices
+            self.start_client(user)
+
+    # The cluster's owner
+
+    @action(3, always=True, policy=_POLICIES)
+    def set_keys(self, policy):
+        simulation = self.simulation
+        for user, time in self._early_requests.items():
+            if not any("no effect" in one.text for one in simulation.find_notices(user, time)):
+                self.upset(user)  # The operator can't know that the request came first.
+        self._early_requests.clear()
+        simulation.edit(CLUSTER, {"keys": {"users": _POLICIES[policy]} if _POLICIES[policy] else {}})
+
+    @action(1.5, allowed=("shop", "billing", "shop billing", "shop billing"), tenants=(True, False))
+    def allow(self, allowed, tenants):
+        for team in set(NAMESPACES) - set(allowed.split()):
+            self.upset(USERS[team])
+            self.forget_revocations(USERS[team])
+        listed = [{"namespace": team, "prefixes": [f"{team}."]} for team in NAMESPACES] if tenants else None
+        self.simulation.edit(CLUSTER, {"allowedNamespaces": allowed.split(), "tenants": listed})
+
+    @action(3, when=lambda users: users.simulation.faults.is_calm())
+    def review_access(self):
+        """Give the operator its time, and check what has to hold then."""
+        self.simulation.operator.writes_left = None
+        self.simulation.skip(900, looks=1)
+        self.simulation.wait(10)
+        self.check_calm()
+
+    # Teams
+
+    @action(1, team=NAMESPACES, topics=("*", "own"), when=_has_user)
+    def change_rights(self, team, topics):
+        self.simulation.edit(USERS[team], {"acls": _write_acls("*" if topics == "*" else f"{team}.orders")})
+
+    @action(1.5, team=NAMESPACES, mistake=_MISTAKES, when=_has_user)
+    def make_mistake(self, team, mistake):
+        self.simulation.edit(USERS[team], _MISTAKES[mistake])
+
+    @action(1.5, team=NAMESPACES, when=_has_user)
+    def correct_mistakes(self, team):
+        self.simulation.edit(USERS[team], {field: None for mistake in _MISTAKES.values() for field in mistake})
+
+    @action(2, team=NAMESPACES, when=_has_secret)
+    def add_client(self, team):
+        self.start_client(USERS[team])
+
+    @action(1, team=NAMESPACES, when=_has_secret)
+    def restart_clients(self, team):
+        self.clients = [one for one in self.clients if one.credentials.user != USERS[team]]
+        self.start_client(USERS[team])
+
+    @action(2, team=NAMESPACES, when=_has_user)
+    def rotate(self, team):
+        self.simulation.command("rotate", "user", USERS[team].name, "-n", team, "--timeout", "5")
+
+    @action(4, always=True, team=NAMESPACES, when=_has_user)
+    def revoke(self, team):
+        simulation, user = self.simulation, USERS[team]
+        self._count += 1
+        value, ending = f"{self._count} leaked", self.list_issued(user)
+        if "keys" in self.cluster_spec:
+            self.upset(user)
+            self.requests[value] = ending
+        else:
+            self._early_requests[user] = simulation.now
+        simulation.annotate(user, {REVOKE: value})
+
+    @action(0.5, team=NAMESPACES)
+    def limit_administrator(self, team):
+        spec = {"clusterRef": CLUSTER_REF, "authentication": "External", "userName": _ADMINISTRATOR}
+        self.simulation.apply(*Key("User", team, "admin"), spec | {"quotas": {"consumerByteRate": 1}})
+
+    # Other controllers and scripts
+
+    @action(0.7, team=NAMESPACES, when=_has_secret)
+    def delete_secret(self, team):
+        self.simulation.delete(to_secret_key(USERS[team]))
+
+    @action(1.5, team=NAMESPACES, when=_has_secret)
+    def sync_password(self, team):
+        """A vault has the first password, and merges it into the Secret."""
+        user = USERS[team]
+        if password := self.list_issued(user)[0].password:
+            self.upset(user)
+            patch = {"data": encode_values({"password": password})}
+            self.simulation.kubectl("patch", *to_secret_key(user), patch, manager="external-secrets")
+
+    @action(1.2, team=NAMESPACES, times=(1, 1, 8), when=_has_secret)
+    def put_secret_back(self, team, times):
+        """Git has the first Secret, and a tool heals every change."""
+        simulation, user = self.simulation, USERS[team]
+        first, before = self.list_issued(user)[0].secret, len(self.list_issued(user))
+        self.upset(user)
+        for _ in range(times):
+            patch = {"data": first["data"], "metadata": {"annotations": first["metadata"].get("annotations", {})}}
+            simulation.kubectl("patch", *to_secret_key(user), patch, manager="argocd")
+            simulation.wait(2)
+        if (count := len({one.login for one in self.list_issued(user)[before:]})) > _MOST_LOGINS:
+            simulation.violate("rotation ends", f"{user} got {count} new logins that nobody asked for")
+
+    def _is_free(self, team, **_):
+        kafka, user = self.simulation.kafka, USERS[team]
+        status = self.simulation.get_status(user)
+        named = [one["name"] for one in (status.get("login", {"name": user.name}), *status.get("formerLogins", ()))]
+        has_acls = any(acl.principal == f"User:{user.name}" for acl in kafka.acls)
+        is_taken = user.name in named or user.name in kafka.credentials or has_acls
+        return self.is_external and not is_taken and self.simulation.is_ready(user) and self.simulation.faults.is_calm()
+
+    @action(3, team=NAMESPACES, by=("the first script", "another team"), when=_is_free)
+    def create_scram_user(self, team, by):
+        """The User has a login of another name, so its own looks free in Kafka."""
+        kafka, user = self.simulation.kafka, USERS[team]
+        self.check()
+        self.foreign.add(user.name)
+        kafka.set_password(user.name, self.list_issued(user)[0].password if by == "the first script" else "theirs")
+        if by == "another team":
+            kafka.add_acl(user.name, "Read", "Topic", "theirs")
+
+
+def _write_acls(topic):
+    return [{"resource": "Topic", "name": topic, "operations": ["Read"]}]

@@ -1,0 +1,178 @@
+"""The manual's promises about access, and the memory that it takes to check them."""
+
+from dataclasses import dataclass
+from datetime import datetime
+
+from sluice.api.objects import Key
+from tests.simulation.simulation import OPERATOR_PRINCIPAL
+from tests.simulation.subject import Subject
+from tests.simulation.subjects.cluster import CLUSTER, NAMESPACES
+from tests.simulation.subjects.gitops import PAUSED
+from tests.simulation.subjects.users.credentials import Credentials, read_certificate
+
+REVOKE = "sluice.dev/revoke"
+USERS = {namespace: Key("User", namespace, f"{namespace}.app") for namespace in NAMESPACES}
+
+
+def to_secret_key(user):
+    return Key("Secret", user.namespace, f"{user.name}-kafka")
+
+
+@dataclass
+class Client:
+    """It keeps the credentials that it started with."""
+
+    credentials: Credentials
+    address: str
+    started: float
+
+
+class AccessPromises(Subject):
+    """The checks of the subject ``users``.
+
+    Attributes:
+        issued: every version of the Users' Secrets.
+        requests: by the value of a request to revoke, the credentials that it has to end.
+        revoked: credentials whose revocation a status has confirmed.
+        clients: those that work, and that nobody has had a reason to cut off.
+        foreign: names of principals that belong to somebody else.
+    """
+
+    def __init__(self, simulation):
+        super().__init__(simulation)
+        self.issued, self.requests, self.revoked, self.clients, self.foreign = [], {}, [], [], set()
+        self._upset = {}
+        self._read_changes = 0
+
+    @property
+    def cluster_spec(self):
+        return (self.simulation.get(CLUSTER) or {}).get("spec", {})
+
+    @property
+    def is_external(self):
+        return "external" in self.simulation.cluster.spec
+
+    def prepare(self):
+        self.simulation.kubernetes.watch(self._note_change, {"Secret", "User"})
+
+    def find_present(self, user):
+        return Credentials.read(user, self._find_uid(user), self.simulation.get(to_secret_key(user)))
+
+    def list_issued(self, user):
+        return [one for one in self.issued if one.user == user]
+
+    def upset(self, *users):
+        """Somebody does what may cut off the clients of these Users, now or once the operator gets to it."""
+        self._upset |= dict.fromkeys(users or USERS.values())
+        self.clients = [one for one in self.clients if one.credentials.user not in self._upset]
+
+    def forget_revocations(self, user):
+        """An external Kafka has no record of them once the User's principals are gone."""
+        if self.is_external:
+            self.revoked = [one for one in self.revoked if one.user != user]
+
+    def start_client(self, user):
+        credentials = self.find_present(user)
+        if credentials and user not in self._upset and credentials.find_principal(self.simulation):
+            self.clients.append(Client(credentials, f"10.0.0.{len(self.issued)}", self.simulation.now))
+
+    def notice_restore(self, backup_time, with_statuses):
+        self.upset()
+        self.requests.clear()
+        self._check_foreign()
+        self.foreign.clear()  # A status may claim a name again that was free in between.
+
+    def check(self):
+        self._check_foreign()
+        for credentials in self.revoked:
+            if principals := credentials.list_principals(self.simulation):
+                details = f"the credentials of {credentials.login} work as {principals[0]}"
+                self.simulation.violate("what was revoked stays revoked", details)
+        for client in list(self.clients):
+            if not client.credentials.find_principal(self.simulation):
+                self.clients.remove(client)
+                self._check_warned(client)
+
+    def check_calm(self):
+        simulation, spec = self.simulation, self.cluster_spec
+        self._upset = {user: None for user in self._upset if not simulation.is_ready(user) or self._is_paused(user)}
+        for value, ending in self.requests.items():
+            for one in ending:
+                is_asked = self._is_owned(one) and self._list_annotations(one.user).get(REVOKE) == value
+                if is_asked and not self._is_paused(one.user) and one.find_principal(simulation):
+                    details = f"{one.login} works: {simulation.get_condition(one.user)}"
+                    simulation.violate("a revocation is carried out", details)
+        for one in filter(self._is_owned, self.issued):
+            if not (principal := one.find_principal(simulation)):
+                continue
+            if one.user.namespace not in spec.get("allowedNamespaces", ()):
+                simulation.violate("a namespace that isn't allowed has no rights", f"{one.login} works")
+            if spec.get("tenants") and simulation.kafka.allows(principal, "Read", "Topic", "others.secrets"):
+                simulation.violate("nobody has a right outside his prefixes", f"{principal} reads others.secrets")
+        for client in self.clients:
+            self._check_announced_end(client.credentials)
+
+    def _check_foreign(self):
+        journal = self.simulation.kafka.journal
+        changes, self._read_changes = journal[self._read_changes :], len(journal)
+        for change in changes:
+            if change.principal == OPERATOR_PRINCIPAL and change.kind in ("acl", "password", "quota"):
+                name = change.subject[0] if change.kind == "password" else str(change.subject).removeprefix("User:")
+                if name in self.foreign:
+                    self.simulation.violate("somebody else's principal is left alone", f"{change.kind} of {name}")
+
+    def _check_warned(self, client):
+        simulation, credentials = self.simulation, client.credentials
+        if (
+            credentials.certificate
+            and read_certificate(credentials.certificate).not_valid_after_utc.timestamp() <= simulation.now
+        ):
+            return  # No operator can prevent that; `_check_announced_end` has the rest.
+        told = [
+            one.text for one in simulation.find_notices(credentials.user, client.started) if one.source == "condition"
+        ]
+        if not any(f" {credentials.login} " in text and "former" in text for text in told):
+            simulation.violate("a working client is named before it is cut off", f"{credentials.login} is refused")
+
+    def _check_announced_end(self, credentials):
+        simulation, user = self.simulation, credentials.user
+        if not credentials.certificate or not simulation.is_ready(user) or self._is_paused(user):
+            return
+        expiry = read_certificate(credentials.certificate).not_valid_after_utc
+        for former in simulation.get_status(user).get("formerLogins", ()):
+            end = former.get("endsAtLatest")
+            if former["name"] == credentials.login and (end is None or datetime.fromisoformat(end) > expiry):
+                details = f"{credentials.login} expires at {expiry}: {simulation.get_condition(user)['message']}"
+                simulation.violate("the status tells when a login in use ends", details)
+
+    def _note_change(self, change, body):
+        meta = body["metadata"]
+        key = Key(body["kind"], meta["namespace"], meta["name"])
+        if (user := USERS.get(key.namespace)) is None:
+            return
+        if key == to_secret_key(user) and change != "DELETED":
+            credentials = Credentials.read(user, self._find_uid(user), body)
+            if credentials and credentials not in self.issued:
+                self.issued.append(credentials)
+        elif key == user and (change == "DELETED" or "deletionTimestamp" in meta):
+            self.upset(user)
+            self.forget_revocations(user)
+        elif key == user:
+            self.revoked += self.requests.pop(body.get("status", {}).get("revoke"), ())
+            if user.namespace not in self.cluster_spec.get("allowedNamespaces", ()):
+                self.forget_revocations(user)
+        elif key == to_secret_key(user):
+            self.upset(user)
+
+    def _find_uid(self, user):
+        return (self.simulation.get(user) or {}).get("metadata", {}).get("uid")
+
+    def _is_owned(self, credentials):
+        """Whether the User that got them is still there. One that was created again can't know them."""
+        return credentials.uid is not None and credentials.uid == self._find_uid(credentials.user)
+
+    def _list_annotations(self, user):
+        return (self.simulation.get(user) or {}).get("metadata", {}).get("annotations", {})
+
+    def _is_paused(self, user):
+        return PAUSED in self._list_annotations(user)
