@@ -19,7 +19,7 @@ from sluice.engine.runtime.kafka_id import kafka_id
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.user.credentials import DELETED_USER, Held, remove
 from sluice.engine.user.deletion import take_back
-from sluice.engine.user.rights import all_acls, observe, release_subjects
+from sluice.engine.user.rights import observe, release_subjects
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.kube.errors import KubeError
@@ -101,7 +101,7 @@ class Orphans:
 
     async def _take_subjects(self, cluster: Cluster, admin: KafkaAdmin) -> None:
         """A subject needs no secret, so whoever gets a namespace or an identity of that name would have the rights."""
-        acls = await all_acls(admin) or ()
+        acls = await admin.describe_acls()
         left, before = orphans.without_user(acls, self._claimed(cluster)), self._named.get(cluster.key, ())
         for name, subjects in left.items():
             ending = [one for one in subjects if await self._has_to_end(cluster, one, named=name in before)]
