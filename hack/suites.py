@@ -110,6 +110,7 @@ SUITES: Final = (
         tests=(
             *_integration(
                 "cluster/",
+                "doubles/",
                 "kafka_client/",
                 "probe/",
                 "topic/test_topics.py::test_a_dead_cluster_is_told_apart_from_a_refusal",
@@ -128,6 +129,7 @@ SUITES: Final = (
         sources=(
             *_package("*/cluster*", "*/topic*", "*/probe*", "plan/replicas/*", "manifests/*"),
             *("operator/sluice/kafka/admin/*", "docs/runbooks/*", "examples/quickstart/*"),
+            *("tests/simulation/kafka/*", "tests/simulation/kubernetes/*"),
         ),
     ),
     Suite(

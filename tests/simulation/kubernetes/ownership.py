@@ -42,8 +42,8 @@ def record_update(schema, owners, old, new, manager, time):
     return result
 
 
-def apply_fields(schema, owners, old, applied, manager, time, *, force):
-    """The object and its owners after a server-side apply."""
+def apply_fields(schema, owners, old, applied, manager, time, *, force, emptied):
+    """The object and its owners after a server-side apply. Adds the paths that lose their last part to ``emptied``."""
     if old and not owners:
         owners = record_update(schema, {}, {}, old, FieldManager("Update", "before-first-apply"), time)
     paths = set()
@@ -54,7 +54,7 @@ def apply_fields(schema, owners, old, applied, manager, time, *, force):
     others = {other: fields for other, fields in owners.items() if other != manager}
     if own is not None and not own.paths <= paths:
         kept = _add_parents(paths.union(*(fields.paths for fields in others.values())))
-        new = _remove(schema, new, (), _add_parents(own.paths) - kept - _UNOWNED)
+        new = _remove(schema, new, (), _add_parents(own.paths) - kept - _UNOWNED, emptied)
     changed, removed = _compare_objects(schema, old, new)
     if not force:
         _refuse_conflicts(others, changed)
@@ -206,13 +206,15 @@ def _merge(schema, old, applied):
     return result + [before[step] for step in waiting if step not in wanted]
 
 
-def _remove(schema, value, path, paths):
+def _remove(schema, value, path, paths, emptied):
     parts = _split(schema, value)
     if not parts:
         return value
     rest = {
-        step: _remove(_descend(schema, step), inner, (*path, step), paths)
+        step: _remove(_descend(schema, step), inner, (*path, step), paths, emptied)
         for step, inner in parts.items()
         if (*path, step) not in paths
     }
+    if not rest and "default" not in schema.source:
+        emptied.append(".".join(step[2:] for step in path))
     return list(rest.values()) if type(value) is list else {step[2:]: inner for step, inner in rest.items()}

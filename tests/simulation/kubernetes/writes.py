@@ -155,7 +155,15 @@ class ObjectWriter:
         elif kind.has_status:
             applied = omit(applied, "status")
         force = request.query.get("force") == "true"
-        return ownership.apply_fields(kind.schema, owners, before, applied, manager, self.make_timestamp(), force=force)
+        time, emptied = self.make_timestamp(), []
+        result = ownership.apply_fields(
+            kind.schema, owners, before, applied, manager, time, force=force, emptied=emptied
+        )
+        # A map or list that loses its last entry becomes null, which the schema of a CRD refuses.
+        if kind.crd and (nulls := [path for path in emptied if not path.startswith("metadata")]):
+            errors = [FieldError(path, "Invalid", f'"null": {path} in body must not be null') for path in nulls]
+            raise refuse_as_invalid(kind, request.key.name, errors)
+        return result
 
     def _check_namespace(self, request):
         if not request.kind.namespaced:
