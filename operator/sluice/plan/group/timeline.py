@@ -232,7 +232,9 @@ class Timeline:
             return None if earliest < 0 else (min(earliest, not_after), min(latest, not_after), share)
         not_before = self._arrived_ms[mark - 1]
         if latest < not_before - LATENCY_MS or earliest > not_after:
-            return not_before, not_after, (at - arrived[mark - 1]) / (arrived[mark] - arrived[mark - 1])
+            # After a gap between scans, no further reading would tell more: it has waited since it was seen.
+            share = (at - arrived[mark - 1]) / (arrived[mark] - arrived[mark - 1])
+            return max(not_before, not_after - 2 * TOLERANCE_MS), not_after, share
         return max(earliest, not_before - LATENCY_MS), min(latest, not_after), share
 
     def _last_readable(self) -> int:

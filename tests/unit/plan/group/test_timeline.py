@@ -53,6 +53,13 @@ def test_a_record_whose_timestamp_is_far_from_its_arrival_is_as_old_as_it_has_wa
     assert known.lag(10, NOW + 600_000).seconds == 600
 
 
+def test_an_old_record_that_arrived_in_a_long_gap_between_scans_has_waited_since_it_was_seen() -> None:
+    known = timeline()
+    known.see(Ends(0, 12), 12, NOW + 3_600_000)
+    known.learn([record(10, NOW - 86_400_000)])
+    assert known.lag(10, NOW + 3_900_000) == Lag(2, 315.0, doubt=15.0)
+
+
 def test_a_record_that_was_there_first_and_is_dated_ahead_still_gets_older() -> None:
     assert timeline(record(4, NOW + 86_400_000)).lag(4, NOW + 600_000).seconds == 600
 
