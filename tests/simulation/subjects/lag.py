@@ -66,7 +66,9 @@ class Lag(Subject):
     def begin(self):
         self._application = self.simulation.consumers.add(ANALYTICS, CLICKS, speed=2 * RATE)
         acls = [{"resource": "Topic", "name": CLICKS, "operations": ["Write"]}]
-        self.simulation.apply(*TRACKER, {"clusterRef": CLUSTER_REF, "authentication": "External", "acls": acls})
+        self.simulation.apply(*TRACKER, {"clusterRef": CLUSTER_REF, "authentication": "SCRAM-SHA-512", "acls": acls})
+        self.simulation.wait(5)
+        assert self.simulation.is_ready(TRACKER), self.simulation.notices
 
     # Acts
 
@@ -100,6 +102,7 @@ class Lag(Subject):
     def flood(self, records, watched):
         """Another producer leaves a backlog."""
         self._write(0, records, "now", b"click")
+        self._note_moment(0)  # fast consumers have read it by the next tick
         self.watch(time=watched, then=0)
 
     @action(2, speed=(0.4, 1.0, 1.0, 2.0, None))
