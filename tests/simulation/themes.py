@@ -2,6 +2,7 @@
 
 from tests.simulation.subjects.cluster import ExternalCluster
 from tests.simulation.subjects.consumers import Consumers
+from tests.simulation.subjects.erasures import Erasures
 from tests.simulation.subjects.faults import Faults
 from tests.simulation.subjects.gitops import GitOps
 from tests.simulation.subjects.kept_records import KeptRecords
@@ -17,4 +18,5 @@ THEMES = {
     "positions": (*COMMON, Consumers, Positions),
     "retention": (*COMMON, Retention, KeptRecords),
     "lag": (ExternalCluster, Faults, GitOps, Consumers, Lag),
+    "erasures": (*COMMON, Retention, Erasures),
 }

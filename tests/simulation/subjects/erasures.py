@@ -1,0 +1,132 @@
+"""Users who erase keys with the command, and auditors who take each certificate at its word."""
+
+import json
+from datetime import datetime
+from typing import NamedTuple
+
+from sluice.api.objects import Key
+from tests.simulation.subject import Subject, action
+from tests.simulation.subjects.cluster import CLUSTER_REF
+from tests.simulation.subjects.topics import CUSTOMERS, NAMES, to_topic_key
+
+_AUDIT = "sluice-replay-audit"
+_KEYS = {"text": b"key 0", "number 9": (9).to_bytes(8), "number 266": (266).to_bytes(8)}
+_WEEK_MS = "604800000"
+
+
+class Request(NamedTuple):
+    """An erasure, with the key's values (by partition and offset) and the dead-letter topics when it was asked for."""
+
+    topic: str
+    topic_id: object
+    values: dict
+    dead_letters: dict
+
+
+def _to_group_key(name):
+    return Key("ConsumerGroup", "shop", f"{name}-reader")
+
+
+class Erasures(Subject):
+    name = "erasures"
+
+    def __init__(self, simulation):
+        super().__init__(simulation)
+        self._requests = {}
+        self._certificates = {}
+        self._read_ids = set()
+
+    def prepare(self):
+        self.simulation.kafka.rolls_every_batch = self.simulation.seed % 2 == 0
+
+    def begin(self):
+        for name in NAMES:
+            self.produce(name=name, age="now", then=0)
+
+    @action(2, name=NAMES, age=("now", "now", "late", "ahead"))
+    def produce(self, name, age):
+        for number, key in enumerate(_KEYS.values()):
+            self.simulation.topics.write(name, number, key, age)
+
+    @action(1.5, name=NAMES)
+    def declare_dead_letters(self, name):
+        spec = {"clusterRef": CLUSTER_REF, "topics": [name], "deadLetters": {"topic": f"{name}-dlq"}}
+        self.simulation.apply(*_to_group_key(name), spec)
+
+    @action(1.5)
+    def limit_compaction_lag(self):
+        self.simulation.edit(to_topic_key(CUSTOMERS), {"config": {"max.compaction.lag.ms": _WEEK_MS}})
+
+    @action(8, always=True, name=NAMES, key=_KEYS, given=("file", "file", "hex"))
+    def erase(self, name, key, given):
+        """A file has a number's bytes, or a line of text."""
+        simulation, value = self.simulation, _KEYS[key]
+        if (topic := simulation.kafka.topics.get(name)) is None:
+            return
+        erasure, group = f"request-{len(self._requests)}", simulation.get(_to_group_key(name))
+        values = {place: record for place, record in self._list_values(name).items() if record.key == value}
+        dead_letters = {group["metadata"]["uid"]: f"topic {name}-dlq"} if group else {}
+        self._requests[erasure] = Request(name, topic.id, values, dead_letters)
+        flags = ["--name", erasure, "-n", "shop", "--timeout", "0", "--key-file", "-"]
+        flags += ["--encoding", "hex"] if given == "hex" else []
+        file = value.hex().encode() if given == "hex" else value + (b"\n" if key == "text" else b"")
+        simulation.command("topic", "erase", name, *flags, answers=file)
+
+    @action(2, window=("3d", "30d"), key=_KEYS)
+    def erase_and_delete(self, window, key):
+        """The topic is given up while Kafka compacts it."""
+        self.simulation.edit(to_topic_key(CUSTOMERS), {"deletionPolicy": "Delete", "deletionWindow": window})
+        self.erase(name=CUSTOMERS, key=key, given="hex")
+        self.simulation.delete(to_topic_key(CUSTOMERS))
+
+    def _list_values(self, name):
+        partitions = enumerate(self.simulation.kafka.topics[name].partitions)
+        return {(i, one.offset): one for i, partition in partitions for one in partition.records() if one.value}
+
+    def _list_left(self, request):
+        topic = self.simulation.kafka.topics.get(request.topic)
+        there = self._list_values(request.topic) if topic and topic.id == request.topic_id else {}
+        return [record for place, record in request.values.items() if place in there]
+
+    def check(self):
+        audit = self.simulation.kafka.topics.get(_AUDIT)
+        for record in audit.partitions[0].records() if audit else ():
+            if (
+                b"ErasureCertificate" in record.value
+                and (entry := json.loads(record.value))["id"] not in self._read_ids
+            ):
+                self._read_ids.add(entry["id"])
+                self._certificates[entry["uid"]] = entry
+                self._check_certificate(entry, self._requests[entry["job"].partition("/")[2]])
+
+    def _check_certificate(self, entry, request):
+        phase, violate = entry["result"]["phase"], self.simulation.violate
+        if phase in ("KeyNotFound", "ValuesErased", "Erased") and (left := self._list_left(request)):
+            promise = "a key that isn't found" if phase == "KeyNotFound" else "a key that is erased"
+            violate(f"{promise} has no value in the topic", f"{entry['job']}: {left[0]}")
+        group = self.simulation.get(_to_group_key(request.topic))
+        copy = request.dead_letters.get(group["metadata"]["uid"]) if group else None
+        if copy and "keyHmac" in entry and copy not in [one["where"] for one in entry["copies"]]:
+            violate("a certificate lists the copies that Sluice knows of", f"{entry['job']} lacks {copy}")
+
+    def check_calm(self):
+        simulation = self.simulation
+        for body in simulation.kubernetes.peek_all("Erasure"):
+            name, uid = body["metadata"]["name"], body["metadata"]["uid"]
+            ready = simulation.get_condition(Key("Erasure", "shop", name))
+            is_at_work = (body.get("status") or {}).get("phase") in ("Searching", "Compacting")
+            if is_at_work and "ahead of the clock" not in ready["message"]:
+                simulation.violate("an erasure ends, or names what it waits for", f"{name}: {ready['message']}")
+            if (entry := self._certificates.get(uid)) and "goneBy" in entry["result"]:
+                self._check_date(entry, self._requests[name])
+
+    def _check_date(self, entry, request):
+        """The last certificate counts. One that was written after its date says that the date was missed."""
+        date, written = (datetime.fromisoformat(entry["result"][key]).timestamp() for key in ("goneBy", "at"))
+        if written > date or not (left := self._list_left(request)):
+            return
+        topic = self.simulation.kafka.topics[request.topic]
+        kept_ms = topic.number("retention.ms") if "delete" in topic.setting("cleanup.policy") else -1
+        if kept_ms < 0 or max(self.simulation.now, *((one.timestamp + kept_ms) / 1000 for one in left)) > date:
+            details = f"{entry['job']} says {entry['result']['goneBy']}, and the topic has {topic.config}"
+            self.simulation.violate("the date of a certificate stays true", details)
