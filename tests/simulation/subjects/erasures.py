@@ -35,6 +35,7 @@ class Erasures(Subject):
         self._requests = {}
         self._certificates = {}
         self._read_ids = set()
+        self._calm_since = None
 
     def prepare(self):
         self.simulation.kafka.rolls_every_batch = self.simulation.seed % 2 == 0
@@ -72,9 +73,11 @@ class Erasures(Subject):
         file = value.hex().encode() if given == "hex" else value + (b"\n" if key == "text" else b"")
         simulation.command("topic", "erase", name, *flags, answers=file)
 
-    @action(2, window=("3d", "30d"), key=_KEYS)
-    def erase_and_delete(self, window, key):
+    @action(2, window=("3d", "30d"), key=_KEYS, limited=(False, True))
+    def erase_and_delete(self, window, key, limited):
         """The topic is given up while Kafka compacts it."""
+        if limited:
+            self.limit_compaction_lag()
         self.simulation.edit(to_topic_key(CUSTOMERS), {"deletionPolicy": "Delete", "deletionWindow": window})
         self.erase(name=CUSTOMERS, key=key, given="hex")
         self.simulation.delete(to_topic_key(CUSTOMERS))
@@ -89,6 +92,7 @@ class Erasures(Subject):
         return [record for place, record in request.values.items() if place in there]
 
     def check(self):
+        self._check_refusals()
         audit = self.simulation.kafka.topics.get(_AUDIT)
         for record in audit.partitions[0].records() if audit else ():
             if (
@@ -98,6 +102,14 @@ class Erasures(Subject):
                 self._read_ids.add(entry["id"])
                 self._certificates[entry["uid"]] = entry
                 self._check_certificate(entry, self._requests[entry["job"].partition("/")[2]])
+
+    def _check_refusals(self):
+        """Without a fault, Kafka refuses only what is wrong, and goes on refusing it."""
+        simulation, since = self.simulation, self._calm_since
+        self._calm_since = simulation.now if simulation.faults.is_calm() else None
+        for one in simulation.find_notices(since=since) if since and self._calm_since else ():
+            if one.key and one.key.kind == "Erasure" and one.reason == "KafkaRefused":
+                simulation.violate("an erasure isn't stuck on a request that Kafka refuses", f"{one.key}: {one.text}")
 
     def _check_certificate(self, entry, request):
         phase, violate = entry["result"]["phase"], self.simulation.violate
