@@ -166,6 +166,12 @@ def _was_moving(topic: Topic) -> bool:
     return any(condition.reason == Reason.REASSIGNING.value for condition in topic.status.conditions)
 
 
+def _was_refused(topic: Topic) -> bool:
+    """Whether Kafka has refused a part of the present spec."""
+    is_refused = any(condition.reason == Reason.KAFKA_REFUSED.value for condition in topic.status.conditions)
+    return is_refused and topic.status.observed_generation == topic.generation
+
+
 def _is_at_stake(topic: Topic, described: TopicDescription, config: Mapping[str, ConfigValue]) -> bool:
     """Whether it matters if the topic was ever written to."""
     spent = topic.status.retention is not None or topic.status.retention_generation == topic.generation
@@ -199,7 +205,7 @@ async def apply(
     for topic, answer in zip(held, await each(held, lambda topic: hold(context, topic)), strict=True):
         if isinstance(answer, Exception):
             errors.setdefault(topic.key, answer)
-    errors |= await _remember_keys(context, [pair for pair in todo if pair[0].key not in errors])
+    errors |= await _remember_keys(context, admin, [pair for pair in todo if pair[0].key not in errors])
     doing = {kafka_name(topic): (topic, plan) for topic, plan in todo if topic.key not in errors}
     for topic, plan in doing.values():
         if plan.reasons:
@@ -233,7 +239,7 @@ async def apply(
     return errors
 
 
-async def _remember_keys(context: Context, todo: Iterable[tuple[Topic, TopicPlan]]) -> Errors:
+async def _remember_keys(context: Context, admin: KafkaAdmin, todo: Sequence[tuple[Topic, TopicPlan]]) -> Errors:
     """Write down which keys are about to be set, so that they are reset some day whatever happens after it.
 
     A topic that is made gets its keys with it, or not at all: then the status of the topic made is soon enough.
@@ -244,6 +250,10 @@ async def _remember_keys(context: Context, todo: Iterable[tuple[Topic, TopicPlan
         if plan.config
     }
     new = [topic for topic, _ in todo if managed.get(topic.key, set()) - set(topic.status.config_keys)]
+    # Keys that Kafka goes on refusing would enter and leave the status at each try.
+    again = {kafka_name(topic): plan.config for topic, plan in todo if _was_refused(topic) and topic in new}
+    refusals = await admin.alter_topic_configs(again, validate_only=True) if again else {}
+    new = [topic for topic in new if not isinstance(refusals.get(kafka_name(topic)), KafkaRefusedError)]
 
     async def write(topic: Topic) -> None:
         await write_fields(context, topic, {"configKeys": sorted(managed[topic.key])})
