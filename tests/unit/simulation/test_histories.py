@@ -1,0 +1,70 @@
+"""A minute of drawn histories, and what the simulation itself promises."""
+
+import ast
+import json
+import subprocess
+import sys
+
+import pytest
+
+from tests.simulation.history import draw, repeat, shrink
+from tests.simulation.subject import Subject, action
+from tests.simulation.themes import COMMON, THEMES
+from tests.support.docs import ROOT
+
+_HISTORIES = {"topics": 4, "retention": 6, "users": 4}
+"""Other themes cost more, and get one."""
+
+
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize("theme", THEMES)
+def test_drawn_histories_break_no_promise(theme):
+    # In a process of its own, which fixes the order of sets.
+    count = _HISTORIES.get(theme, 1)
+    command = [sys.executable, "-m", "tests.simulation", "--json", f"--theme={theme}", f"--histories={count}"]
+    ended = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)  # noqa: S603
+    assert ended.stdout, ended.stderr
+    result = json.loads(ended.stdout.splitlines()[-1])
+    assert (result["histories"], result["violations"]) == (count, {})
+
+
+def test_a_seed_decides_all_that_users_see():
+    first, second = (draw("retention", 3, 20) for _ in range(2))
+    assert first.notices
+    assert (first.acts, first.notices) == (second.acts, second.notices)
+
+
+class _Fuse(Subject):
+    name = "fuse"
+    is_lit = False
+
+    @action(3, always=True)
+    def light(self):
+        self.is_lit = True
+
+    @action(3, always=True)
+    def stamp(self):
+        if self.is_lit:
+            self.simulation.violate("nothing explodes", "it was lit")
+
+
+def test_a_history_that_fails_is_shrunk_to_the_acts_that_it_needs(monkeypatch):
+    monkeypatch.setitem(THEMES, "fuse", (*COMMON, _Fuse))
+    drawn = draw("fuse", 1)
+    shrunk = shrink(drawn)
+    assert len(drawn.acts) > 2
+    assert shrunk.write_story() == [
+        "with story('fuse', 1) as simulation:",
+        "    simulation.fuse.light()",
+        "    simulation.fuse.stamp()",
+    ]
+    assert repeat("fuse", 1, shrunk.acts).violation.check == "nothing explodes"
+
+
+def test_checks_import_none_of_the_decisions_that_they_judge():
+    files = sorted((ROOT / "tests" / "simulation" / "subjects").rglob("*.py"))
+    nodes = [node for file in files for node in ast.walk(ast.parse(file.read_text()))]
+    names = [f"{node.module}.{one.name}" for node in nodes if isinstance(node, ast.ImportFrom) for one in node.names]
+    names += [one.name for node in nodes if isinstance(node, ast.Import) for one in node.names]
+    assert names
+    assert [name for name in names if name.startswith("sluice.plan")] == []
