@@ -36,7 +36,7 @@ def _hash_sources() -> str:
 
 def _run_histories(seeds: range) -> Any:
     command = [sys.executable, "-m", "tests.simulation", "--json", f"--seed={seeds.start}", f"--histories={len(seeds)}"]
-    ended = subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, check=False)  # noqa: S603 - our own module
+    ended = subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, check=False)
     if not ended.stdout:
         raise SystemExit(f"the simulation failed with one of the seeds {seeds.start} to {seeds.stop - 1}")
     return json.loads(ended.stdout.splitlines()[-1])

@@ -7,9 +7,15 @@ from tests.simulation.subjects.faults import Faults
 from tests.simulation.subjects.gitops import GitOps
 from tests.simulation.subjects.kept_records import KeptRecords
 from tests.simulation.subjects.lag import Lag
+from tests.simulation.subjects.own_cluster import Authorities, OwnCluster
 from tests.simulation.subjects.positions import Positions
+from tests.simulation.subjects.replays.copies import Copies
+from tests.simulation.subjects.replays.redrives import Redrives
+from tests.simulation.subjects.replays.rewinds import Rewinds
+from tests.simulation.subjects.replays.workers import ReplayWorkers
 from tests.simulation.subjects.retention import Retention
 from tests.simulation.subjects.topics import Topics
+from tests.simulation.subjects.users import Users
 
 COMMON = (ExternalCluster, Faults, GitOps, Topics)
 
@@ -19,4 +25,8 @@ THEMES = {
     "retention": (*COMMON, Retention, KeptRecords),
     "lag": (ExternalCluster, Faults, GitOps, Consumers, Lag),
     "erasures": (*COMMON, Retention, Erasures),
+    "replays": (ExternalCluster, Faults, ReplayWorkers, Copies),
+    "redrives": (ExternalCluster, Faults, ReplayWorkers, Redrives, Rewinds),
+    "users": (ExternalCluster, Faults, GitOps, Users),
+    "keys": (OwnCluster, Faults, GitOps, Users, Authorities),
 }

@@ -22,7 +22,7 @@ def test_drawn_histories_break_no_promise(theme):
     # In a process of its own, which fixes the order of sets.
     count = _HISTORIES.get(theme, 1)
     command = [sys.executable, "-m", "tests.simulation", "--json", f"--theme={theme}", f"--histories={count}"]
-    ended = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)  # noqa: S603
+    ended = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
     assert ended.stdout, ended.stderr
     result = json.loads(ended.stdout.splitlines()[-1])
     assert (result["histories"], result["violations"]) == (count, {})
