@@ -13,8 +13,6 @@ from sluice.api.retention import AppliedRetention, LateRecords
 from sluice.api.retention_status import Finding, RetentionWatch
 from sluice.plan.kafka_types import TopicPartition
 
-TOLD_FOR: Final = timedelta(days=1)
-"""The time for which a condition reports a finding."""
 _WRITTEN_EVERY: Final = timedelta(hours=1)
 _OVER_OR_REFUSED: Final = frozenset(
     {Reason.RELEASED, Reason.EXPIRED, Reason.INVALID_SPEC, Reason.CLUSTER_REFUSES_NAMESPACE, Reason.OUTSIDE_TENANT}
