@@ -90,7 +90,8 @@ class OperatorStepTimer:
     @contextmanager
     def measuring(self) -> Iterator[None]:
         """Time the steps that begin inside."""
-        run, request = asyncio.Handle._run, ApiServer.request
+        run = asyncio.Handle._run
+        request: Any = ApiServer.request
 
         def run_timed(handle: asyncio.Handle) -> None:
             begun, self._in_doubles = time.thread_time(), 0.0

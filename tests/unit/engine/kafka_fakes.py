@@ -173,9 +173,11 @@ class MemoryKafka:
 
         return Answers({name: {key: value(name, key) for key in of} for name, of in keys.items()})
 
-    async def describe_topics(self) -> dict[str, TopicDescription]:
+    async def describe_topics(self, names: Sequence[str] | None = None) -> dict[str, TopicDescription]:
         self._count("topics")
-        return dict(self.topics)
+        return (
+            dict(self.topics) if names is None else {name: self.topics[name] for name in names if name in self.topics}
+        )
 
     async def describe_topic_configs(self, keys: Mapping[str, Sequence[str]]) -> dict[str, dict[str, ConfigValue]]:
         return (await self.each_topic_config(keys)).all()

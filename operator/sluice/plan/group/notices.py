@@ -15,8 +15,7 @@ from sluice.plan.group.snapshot import Positions, places_of
 from sluice.plan.group.start_positions import Begun, added_partitions, partitions_of, recreated_topics
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.text import count, named
-from sluice.plan.times import stamp
-from sluice.plan.topic.retention_watch import TOLD_FOR
+from sluice.plan.times import TOLD_FOR, stamp
 
 _SUCCESSIVE: Final = frozenset({Reason.OFFSETS_LOST, Reason.OFFSETS_RESTORED})
 """Reasons that tell of the same offsets, so that only the later one is true."""

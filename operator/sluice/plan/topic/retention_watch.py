@@ -12,6 +12,7 @@ from sluice.api.reasons import Reason
 from sluice.api.retention import AppliedRetention, LateRecords
 from sluice.api.retention_status import Finding, RetentionWatch
 from sluice.plan.kafka_types import TopicPartition
+from sluice.plan.times import TOLD_FOR
 
 _WRITTEN_EVERY: Final = timedelta(hours=1)
 _OVER_OR_REFUSED: Final = frozenset(

@@ -159,6 +159,7 @@ class TestObjects:
             "GlassBroken",
             "FactsLost",
             "StartNotSet",
+            "NoOffset",
             "TopicsNotListed",
             "NotRecorded",
         }
