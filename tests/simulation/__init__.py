@@ -6,7 +6,7 @@ A seed draws a *history*: acts of users, clients and faults. Checks run after ea
 and printed as a story that runs as a test::
 
     with story("retention", 7) as simulation:
-        simulation.topics.apply(name="orders", config="for ever", policy="Delete", window="3d")
+        simulation.retention.hold(name="orders", days=None)
         simulation.faults.skip(time="8d")
 
 =================  =====================================================================================
