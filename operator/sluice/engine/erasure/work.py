@@ -176,7 +176,7 @@ class Work:
             case Step.START_ROLL:
                 await self._note(state, rolling_since=self._now)
                 return None
-        await self._say(ErasurePhase.COMPACTING, results.uncompacted(still, ahead))
+        await self._say(ErasurePhase.COMPACTING, results.describe_compaction_wait(still, ahead))
         return Outcome(pause(state.rolled_at or state.started_at, self._now))
 
     async def _record_ahead(

@@ -19,7 +19,7 @@ from sluice.engine.runtime.conditions import condition, write_fields
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.errors import KafkaError
 from sluice.plan.backpressure.quota import floor_of, named_users, own_rate
-from sluice.plan.backpressure.report import loosened, obstacle, summary, unwatched
+from sluice.plan.backpressure.report import obstacle, summary, unwatched, warn_of_loosened_quota
 from sluice.plan.backpressure.steps import Producer, Situation, in_force, next_step, slowed_users, waiting_time
 from sluice.plan.backpressure.trend import LagTrend
 from sluice.plan.backpressure.write_rate import also_writes
@@ -108,7 +108,7 @@ class BackpressureStep:
         state = next_step(look.wanted, look.before, look.situation, producers, scan.now)
         whys = dict.fromkeys(errors[user.key].message for user in look.to_measure(scan.now) if user.key in errors)
         notes = [unwatched(look.wanted, group, scan.cluster)]
-        notes.append(loosened(state, look.users, self._rates.client_quotas(scan.cluster.key)))
+        notes.append(warn_of_loosened_quota(state, look.users, self._rates.client_quotas(scan.cluster.key)))
         notes += [f"Sluice can't measure how fast Users write: {why}" for why in whys]
         reason, message = summary(look.wanted, state, look.situation, producers, scan.now, list(filter(None, notes)))
         slows = bool(slowed_users(state))

@@ -13,7 +13,7 @@ from sluice.engine.runtime.bulk import readable, referred
 from sluice.engine.runtime.index import Body
 from sluice.engine.runtime.reconciler import Context
 from sluice.manifests.hold_policy import API_VERSION, KIND, hold_policy
-from sluice.plan.hold.doors import closed, protected, refusals
+from sluice.plan.hold.doors import closed, find_protected, refusals
 from sluice.plan.hold.release import end
 from sluice.plan.read_only import says_read_only
 
@@ -33,7 +33,7 @@ class Doors:
         name = f"{settings.webhook_configuration or settings.lease}{_SUFFIX}"  # as the chart's binding names it
         async with self._writing:  # holds of another cluster may have changed since they were read
             held = closed(one for one in self._context.index.list("RetentionHold") if not self._is_stuck(one))
-            if messages := protected(self._context.index.list("MessagingCluster")) | refusals(held):
+            if messages := find_protected(self._context.index.list("MessagingCluster")) | refusals(held):
                 await kube.ensure(hold_policy(name, messages))
             elif await kube.get(API_VERSION, KIND, None, name) is not None:
                 await kube.delete(API_VERSION, KIND, None, name)

@@ -55,7 +55,9 @@ class AccessRemoval:
             return {}
         shut_out = await withdraw(self._context, [one for one in users if not allows_namespace(cluster, one.namespace)])
         users = [user for user in users if user.key not in shut_out]
-        changed = [user for user in users if requests.ignored(user, cluster) != (user.status.ignored_requests or {})]
+        changed = [
+            user for user in users if requests.find_ignored(user, cluster) != (user.status.ignored_requests or {})
+        ]
         self._note_failures(changed, await each(changed, lambda user: self._ignore_requests(cluster, user)))
         if cluster.deleting or is_read_only(cluster):
             return shut_out
@@ -96,7 +98,9 @@ class AccessRemoval:
         self._failed |= {user.key: one for user, one in zip(users, answers, strict=True) if isinstance(one, Exception)}
 
     async def _ignore_requests(self, cluster: Cluster, user: User) -> None:
-        patch = conditions.merge_patch(user.status.ignored_requests or {}, ignored := requests.ignored(user, cluster))
+        patch = conditions.merge_patch(
+            user.status.ignored_requests or {}, ignored := requests.find_ignored(user, cluster)
+        )
         await conditions.write_fields(self._context, user, {"ignoredRequests": patch if ignored else None})
 
     def _may_lose(self, cluster: Cluster, tenancy: Tenancy, user: User) -> bool:

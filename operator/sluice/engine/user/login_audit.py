@@ -16,7 +16,7 @@ from sluice.kafka.errors import KafkaError
 from sluice.plan.times import stamp
 from sluice.plan.user.changes import principal, user_name
 from sluice.plan.user.former_logins import Verdict
-from sluice.plan.user.rotation import Act, requested
+from sluice.plan.user.rotation import Act, build_replacement
 
 _SECONDS: Final = 3.0
 """A revocation isn't reported later than this because of the audit log."""
@@ -35,7 +35,7 @@ async def audit_revocation(
     context: Context, cluster: Cluster, admin: KafkaAdmin, user: User, successor: NextLogin
 ) -> str | None:
     """As `audit`, for the revocation of a User that doesn't get its next login now. That adds no second entry later."""
-    asked = requested(user, Cause.REVOCATION, successor.revoke or "")
+    asked = build_replacement(user, Cause.REVOCATION, successor.revoke or "")
     act = Act(cause=asked.cause, login=successor.name, at=context.clock(), why=asked.why, by=asked.by)
     record = _of_act(user, act, issued=False)
     return await _write(context, cluster, admin, user, [record], [True]) if context.audit.lacks(user, record) else None

@@ -66,7 +66,9 @@ def unwatched(backpressure: Backpressure, group: ConsumerGroup, cluster: Cluster
     return None
 
 
-def loosened(state: BackpressureStatus, users: Mapping[Key, User], clients: Mapping[str | None, float]) -> str | None:
+def warn_of_loosened_quota(
+    state: BackpressureStatus, users: Mapping[Key, User], clients: Mapping[str | None, float]
+) -> str | None:
     """A warning if a limit replaces a lower quota that the default user has with a client id."""
     client = min(clients, key=clients.__getitem__, default=None)
     for slowed in slowed_users(state) if clients else ():

@@ -193,7 +193,7 @@ def stopped(status: ErasureStatus, why: str, now: datetime) -> ErasureResult:
     return ErasureResult(phase=ErasurePhase.NOT_ERASED, at=now, message=message)
 
 
-def uncompacted(still: Sequence[Reading], ahead: RecordAhead | None) -> str:
+def describe_compaction_wait(still: Sequence[Reading], ahead: RecordAhead | None) -> str:
     """The message of an erasure that waits for compaction."""
     brokers = [str(one) for one in sorted({reading.span.broker or 0 for reading in still})]
     why = f"{_dated(ahead)}. Sluice tries again after that time" if ahead else "Sluice waits for Kafka's log cleaner"

@@ -17,7 +17,7 @@ def protection_of(body: Mapping[str, Any] | None) -> bool | None:
     return value
 
 
-def protected(clusters: Iterable[Mapping[str, Any]]) -> dict[Key, str]:
+def find_protected(clusters: Iterable[Mapping[str, Any]]) -> dict[Key, str]:
     """Protected MessagingClusters and their namespaces, each with the message for whoever deletes it."""
     keys = sorted(key_of(one) for one in clusters if protection_of(one) and "deletionTimestamp" not in one["metadata"])
     return {

@@ -13,7 +13,7 @@ def request_of(user: User, annotation: str) -> str | None:
     return value if value and value != (user.status.ignored_requests or {}).get(annotation) else None
 
 
-def ignored(user: User, cluster: Cluster) -> dict[str, str]:
+def find_ignored(user: User, cluster: Cluster) -> dict[str, str]:
     """Requests that are never carried out, by annotation: ``spec.keys`` may be set months later.
 
     A request waits while nodes are restarted for ``spec.keys``.

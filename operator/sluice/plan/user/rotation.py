@@ -111,11 +111,11 @@ def forced(user: User, found: Found) -> Replacement | None:
         return Replacement(Cause.FIRST, "the User is new")
     due = revocation_due(user)
     if due and begun and begun.cause is Cause.REVOCATION and (issued is None or issued.login != begun.name):
-        return requested(user, Cause.REVOCATION, due)
+        return build_replacement(user, Cause.REVOCATION, due)
     if issued is None and not found.ours:
         return Replacement(Cause.FIRST, "the User is new")
     if revoke := _new(request_of(user, REVOKE_ANNOTATION), user.status.revoke, issued.revoke if issued else None):
-        return requested(user, Cause.REVOCATION, revoke)
+        return build_replacement(user, Cause.REVOCATION, revoke)
     if issued is None:
         return repair(user, "the Secret was deleted, or had no login of this User")
     if not _is_valid(user, found, issued.login):
@@ -123,14 +123,14 @@ def forced(user: User, found: Found) -> Replacement | None:
     if any(former.name == issued.login for former in user.status.former_logins):
         return repair(user, f"the Secret had the login {issued.login}, which had been replaced")
     rotate = _new(request_of(user, ROTATE_ANNOTATION), user.status.rotate, issued.rotate)
-    return requested(user, Cause.ROTATION, rotate) if rotate and not user.spec.authentication.by_token else None
+    return build_replacement(user, Cause.ROTATION, rotate) if rotate and not user.spec.authentication.by_token else None
 
 
 def _new(value: str | None, *done: str | None) -> str | None:
     return None if value in done else value
 
 
-def requested(user: User, cause: Cause, value: str) -> Replacement:
+def build_replacement(user: User, cause: Cause, value: str) -> Replacement:
     """The replacement that a value of one of the User's annotations asks for."""
     annotation = REVOKE_ANNOTATION if cause is Cause.REVOCATION else ROTATE_ANNOTATION
     reason = value.partition(" ")[2].strip()[:_LONGEST_REASON]
