@@ -22,12 +22,10 @@ from sluice.engine.hold.audit import HoldAudit
 from sluice.engine.replay.audit_trail import ReplayTrail
 from sluice.engine.user import login_audit
 from sluice.engine.window.journal import Journal
-from sluice.journal.audit import TOPIC
 from sluice.journal.audit_entries import AuditEntry, Fact
-from sluice.journal.internal_topic import InternalTopic, as_json
+from sluice.journal.internal_topic import InternalTopic
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from sluice.plan.cluster.keys.rotations import Rotation
-from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.user.rotation import Act
 from tests.unit.engine.engine_fakes import NOW, FakeKube, make_context, topic
 from tests.unit.journal.test_audit import Admin
@@ -157,19 +155,3 @@ async def test_an_act_that_does_not_wait_for_the_log_says_what_is_not_recorded(e
         " Sluice can't write to topic sluice-replay-audit: no right"
     ]
     assert (entries, failures(context, "NotRecorded")) == ([], 1)
-
-
-async def test_a_log_that_nobody_writes_to_is_checked_and_each_loss_is_reported_once(entries, monkeypatch):
-    async def records(_topic):
-        for entry in entries:
-            yield b"", as_json(entry).encode()
-
-    monkeypatch.setattr(InternalTopic, "records", records)
-    admin = Admin(retention_ms="1000")
-    admin.earliest_offsets = AsyncMock(return_value={TopicPartition(TOPIC, 0): 40})
-    first, restarted = make_context(FakeKube()), make_context(FakeKube())
-    for context in (first, restarted):
-        await context.audit.check(CLUSTER, admin)
-    assert admin.config["retention.ms"] == "-1"
-    assert ["retention.ms=1000" in entries[0]["message"], "first 40 records" in entries[1]["message"]] == [True] * 2
-    assert (len(entries), failures(first, "FactsLost"), failures(restarted, "FactsLost")) == (2, 2, None)

@@ -44,3 +44,4 @@ async def report_external(context: Context, cluster: Cluster) -> None:
         ),
     )
     await conditions.write_status(context, cluster, new)
+    await context.audit.check(cluster, admin)

@@ -88,6 +88,7 @@ class RunningKafka:
             former = [one.name for one in seen.desired.leftover]
             view = await finalise(self._context, cluster, objects, admin, view, former, at_rest=seen.view.at_rest)
             await self._leftovers.take(cluster, admin)
+            await self._context.audit.check(cluster, admin)
             view = replace(view, notes=await self._orphans.take(cluster, admin))
             self._silent_since.pop(cluster.key, None)
         except (KafkaUnreachableError, ClusterNotReadyError) as error:

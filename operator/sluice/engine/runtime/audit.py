@@ -17,6 +17,7 @@ from sluice.journal.internal_topic import keep_others_out
 from sluice.journal.ledger import TOPIC as LEDGER
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError, KafkaRefusedError
+from sluice.plan.read_only import is_read_only
 from sluice.plan.times import stamp
 
 if TYPE_CHECKING:
@@ -26,7 +27,7 @@ _LOG = logging.getLogger(__name__)
 
 _SECONDS: Final = 10.0
 """Longest delay of an act that doesn't depend on the audit log."""
-_CHECK_EVERY: Final = timedelta(minutes=5)
+_CHECK_EVERY: Final = timedelta(hours=1)
 _FEW_OBJECTS: Final = 1000
 
 AnyResource = Resource[Any, Any]
@@ -93,10 +94,10 @@ class AuditService:
                     self._warn(about, cluster, Reason.NOT_RECORDED, message)
 
     async def check(self, cluster: Cluster, admin: KafkaAdmin) -> None:
-        """Repair a cluster's log and report its losses, every few minutes. The next entry may be months away."""
+        """Repair a cluster's log and report its losses, once an hour. The next entry may be months away."""
         now = self._context.clock()
-        last, start = self._checked.get(cluster.uid, (now - _CHECK_EVERY, 0))
-        if now - last < _CHECK_EVERY:
+        last, start = self._checked.setdefault(cluster.uid, (now, 0))
+        if now - last < _CHECK_EVERY or is_read_only(cluster):
             return
         self._protected.discard(cluster.uid)  # an administrator may have deleted the ACLs
         try:
