@@ -24,6 +24,7 @@ kind: MessagingCluster
 metadata:
   name: shared
 spec:
+  keys: {}  # lets you rotate and revoke Users' passwords, each of which is a principal such as billing~3fa9c2d1
   external:
     bootstrapServers:
       - kafka-0.example.com:9094
