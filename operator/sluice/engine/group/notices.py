@@ -11,15 +11,14 @@ from sluice.api.reasons import Reason
 from sluice.engine.group.step import Departure, Report, Reports, Scan
 from sluice.engine.runtime.conditions import condition, write_fields
 from sluice.engine.runtime.reconciler import Context
-from sluice.plan.group.notices import losses_in_words, recent_notices, with_notice
+from sluice.plan.group.notices import losses_in_words, recent_notices, stored_notices, with_notice
 
 logger = logging.getLogger(__name__)
 
 
 def notices_of(context: Context, group: ConsumerGroup) -> list[Notice]:
     """The group's notices of the last day, with those that this scan has written."""
-    stored = ((context.index.get(group.key) or {}).get("status") or {}).get("notices") or ()
-    return recent_notices(map(Notice.model_validate, stored), context.clock())
+    return recent_notices(stored_notices(context.index.get(group.key)), context.clock())
 
 
 async def record(context: Context, group: ConsumerGroup, notice: Notice) -> None:

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from sluice.api.objects import Key, Topic
+from sluice.api.reading import read_what_is_known
 from sluice.api.reasons import Reason
 from sluice.api.topic import RETENTION_KEYS, DeletionPolicy, DeletionRequest, TopicOrigin, TopicStatus
 from sluice.engine.runtime import conditions
@@ -90,7 +91,7 @@ async def report(
         )
     # Admission may have recorded a deletion since the Topic was read.
     deletion = ((context.index.get(topic.key) or {}).get("status") or {}).get("deletion")
-    written = written.model_copy(update={"deletion": deletion and DeletionRequest.model_validate(deletion)})
+    written = written.model_copy(update={"deletion": deletion and read_what_is_known(DeletionRequest, deletion)})
     await conditions.write_status(context, topic, written)
     _tell(context, topic, plan, written)
     _tell_retention(context, topic, watched, written)

@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from sluice.api.group import ConsumerGroupSpec, StartFrom
 from sluice.api.group_notices import Notice
+from sluice.api.reading import read_what_is_known
 from sluice.api.reasons import Reason
 from sluice.api.replay import ENDED, Mode
 from sluice.plan.group.lag import Ends
@@ -26,6 +27,12 @@ AllEnds = Mapping[TopicPartition, Ends]
 def new_notice(reason: Reason, message: str, now: datetime, *, loss: bool, records: int | None = None) -> Notice:
     """A notice of this moment."""
     return Notice(reason=reason.value, at=now.replace(microsecond=0), message=message, loss=loss, records=records)
+
+
+def stored_notices(body: Mapping[str, Any] | None) -> list[Notice]:
+    """The notices in the body of a ConsumerGroup, as far as this release knows them."""
+    notices = (read_what_is_known(Notice, one) for one in ((body or {}).get("status") or {}).get("notices") or ())
+    return [one for one in notices if one is not None and one.reason in list(Reason)]
 
 
 def recent_notices(notices: Iterable[Notice], now: datetime) -> list[Notice]:

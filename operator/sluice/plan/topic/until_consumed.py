@@ -14,11 +14,11 @@ from typing import Any, Final, NamedTuple
 
 from sluice.api.base import ConditionType
 from sluice.api.duration import milliseconds
-from sluice.api.group_notices import Notice
 from sluice.api.reasons import Reason
 from sluice.api.retention import UntilConsumedBy
 from sluice.api.retention_status import Finding, RetentionWatch
 from sluice.plan.group.lag import BatchTime, Ends
+from sluice.plan.group.notices import stored_notices
 from sluice.plan.kafka_types import LogDir, TopicPartition
 from sluice.plan.text import count, named
 from sluice.plan.times import FIRST_TIME, stamp
@@ -45,7 +45,7 @@ def moved_groups(groups: Iterable[Mapping[str, Any]], last: RetentionWatch | Non
     return [
         body["spec"].get("groupId") or body["metadata"]["name"]
         for body in groups
-        for notice in map(Notice.model_validate, (body.get("status") or {}).get("notices") or ())
+        for notice in stored_notices(body)
         if notice.records and notice.loss and last is not None and notice.at >= last.seen_at.replace(microsecond=0)
     ]
 
