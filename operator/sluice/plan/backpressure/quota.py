@@ -139,7 +139,7 @@ def explanation(slowed: Slowed, demands: Sequence[Demand]) -> str:
     causes = [
         f"{demand.group} fell behind its lag objective"
         if demand.cause is Cause.LAG
-        else f"{demand.group} found a broker's disk nearly full"
+        else f"{demand.group} found that a broker's disk may run out of room"
         for demand in demands
     ]
     return (

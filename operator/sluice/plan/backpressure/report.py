@@ -110,7 +110,7 @@ def _slowing(state: BackpressureStatus, situation: Situation, now: datetime) -> 
     limits = [f"User {user.name} to {written(user.bytes_per_second or 0)}B" for user in slowed_users(state)]
     slowing = f"Sluice limits {some(limits)} a second on each broker"
     if situation.disk_low:
-        return Reason.DISK_FILLING, f"a broker's disk is nearly full, so {slowing}"
+        return Reason.DISK_FILLING, f"a broker's disk may run out of room, so {slowing}"
     if situation.behind and situation.relief is not Relief.USELESS:
         return Reason.LAGGING, f"the group is behind its objective, so {slowing}"
     if situation.unknown:
@@ -133,7 +133,7 @@ def _idle(
     if situation.cause is None:
         return Reason.NOT_NEEDED, "no User is slowed"
     reason = Reason.DISK_FILLING if situation.disk_low else Reason.LAGGING
-    cause = "a broker's disk is nearly full" if situation.disk_low else _BEHIND
+    cause = "a broker's disk may run out of room" if situation.disk_low else _BEHIND
     start = (state.behind_since or now) + waiting_time(backpressure)
     if not situation.disk_low and now < start:
         return reason, f"{cause}. More consumers can help until {stamp(start)}; then Sluice slows producers"

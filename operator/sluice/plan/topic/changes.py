@@ -322,7 +322,8 @@ def _partition_increase(name: str, spec: TopicSpec, observed: ObservedTopic) -> 
     return Problem(
         Reason.PARTITION_INCREASE_REFUSED,
         f"topic {name} keeps its {count(number, 'partition')}, because it has records: with {spec.partitions}"
-        " partitions, new records of a key could go to another partition than earlier ones, and lose their order. To"
+        " partitions, new records of a key could go to another partition than earlier ones, and lose their order."
+        " Running consumers without auto.offset.reset=earliest would skip the first records of a new partition. To"
         f" accept that, set spec.allowPartitions: {spec.partitions}. Otherwise set spec.partitions back to {number}",
     ), None
 
