@@ -8,7 +8,7 @@ from typing import Annotated, Final
 from pydantic import Field
 
 from sluice.api.base import Model, cel, rules, worded
-from sluice.api.duration import DURATION, Duration, length_in_cel, milliseconds
+from sluice.api.duration import DURATION, Duration, length_in_cel, milliseconds, normal
 
 MAX_CLASSES: Final = 30
 KEEP: Final = "keep"
@@ -87,6 +87,11 @@ class RetentionClass(Model):
         default=None,
         description="Consent to lowering `keep` to exactly this value. Kafka then deletes older records in the topics that already have this class. Set it together with the change of `keep`, or afterwards. It applies to that one change only. A topic that gets this class later needs its own consent (`allowShorterRetention`).",
     )
+
+    @property
+    def has_consent(self) -> bool:
+        """Whether ``allowShorterKeep`` names the present ``keep``."""
+        return normal(self.allow_shorter_keep or "") == normal(self.keep)
 
 
 class Retention(Model):

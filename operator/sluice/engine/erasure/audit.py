@@ -13,6 +13,7 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.erasure.results import found
 from sluice.plan.replay.approval import REQUESTED_BY
 from sluice.plan.times import stamp
+from sluice.plan.topic.requesters import NOT_RECORDED
 
 
 async def started(context: Context, cluster: Cluster, admin: KafkaAdmin, erasure: Erasure, plan: ErasurePlan) -> None:
@@ -26,7 +27,7 @@ async def started(context: Context, cluster: Cluster, admin: KafkaAdmin, erasure
     facts = [(Fact.APPROVED, one.user, {"by": one.user, "approvedAt": one.at}) for one in approvers]
     if approval is not None and (glass := approval.broken_glass) is not None:
         facts.append((Fact.GLASS_BROKEN, glass.user, {"by": glass.user, "reason": glass.reason, "brokenAt": glass.at}))
-    by = erasure.annotations.get(REQUESTED_BY) or "somebody (not recorded)"
+    by = erasure.annotations.get(REQUESTED_BY) or NOT_RECORDED
     message = f"{by} erases a key from topic {erasure.spec.topic}: {found(plan)}"
     facts.append((Fact.ERASURE_STARTED, "", {**_about(erasure), "message": message}))
     await _write(context, cluster, admin, erasure, facts, "the erasure waits until its start is recorded")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, Final
+from typing import Any
 
 from sluice.api.objects import Cluster, RetentionHold
 from sluice.api.reasons import Reason
@@ -13,8 +13,7 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.hold.release import End
 from sluice.plan.replay.approval import REQUESTED_BY
 from sluice.plan.text import named
-
-_UNKNOWN: Final = "somebody (not recorded)"
+from sluice.plan.topic.requesters import NOT_RECORDED
 
 
 class HoldAudit:
@@ -31,7 +30,7 @@ class HoldAudit:
         """
         by = hold.annotations.get(REQUESTED_BY)
         until = f" until {hold.spec.until}" if hold.spec.until else ""
-        message = f"{by or _UNKNOWN} holds {named('topic', sorted(hold.spec.topics))}{until}: {hold.spec.reason}"
+        message = f"{by or NOT_RECORDED} holds {named('topic', sorted(hold.spec.topics))}{until}: {hold.spec.reason}"
         detail = {"by": by, "message": message}
         await self._write(cluster, admin, hold, Fact.HELD, detail, "the topics are held, but that isn't recorded")
 

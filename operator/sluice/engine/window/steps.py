@@ -214,7 +214,7 @@ class Look:
         """Offsets first and producers last: whoever sees new records finds the rest in place."""
         if window.status.until is None:
             await self._tell_opened(window, " for its deletion window")
-        message = f"{restored.by or 'somebody (not recorded)'} restores topic {window.spec.topic_name}"
+        message = f"{restored.by or NOT_RECORDED} restores topic {window.spec.topic_name}"
         await self.journal.tell(window, Fact.TOPIC_RESTORED, f"{message} as Topic {restored.name}", restored.by)
         groups, missed = await self.journal.keep_offsets(window)
         await self._configure(window, keeping.former_settings(window.status.settings, restored.retention_ms))

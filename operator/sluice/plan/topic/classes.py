@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from sluice.api.cluster import MessagingClusterSpec
-from sluice.api.duration import in_short, milliseconds, normal
+from sluice.api.duration import in_short, milliseconds
 from sluice.api.objects import Cluster, Topic, is_paused, key_of
 from sluice.api.reading import read_what_is_known
 from sluice.api.retention import AppliedRetention, LateRecords, Retention, RetentionClass
@@ -320,8 +320,7 @@ def keeping_longer(retention: Retention, topics: Iterable[Body]) -> list[str]:
     waiting = [body for body in topics if is_refused(body.get("status") or {}) or is_paused(body)]
     warnings = []
     for of in sorted(retention.classes, key=lambda one: one.name):
-        has_consent = normal(of.allow_shorter_keep or "") == normal(of.keep)
-        bodies = [body for body in waiting if is_lowered(body, of) and not (has_consent and is_paused(body))]
+        bodies = [body for body in waiting if is_lowered(body, of) and not (of.has_consent and is_paused(body))]
         if not (having := _by_class(bodies, [of.name]).get(of.name)):
             continue
         again = any(is_spent(body["status"]["retention"], of.keep) for body in bodies)

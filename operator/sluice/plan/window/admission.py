@@ -24,12 +24,9 @@ def refused_in_topic(old: Body | None, body: Body, windows: Iterable[DeletedTopi
 
 def too_long_for_disks(body: Body, old: Body | None, cluster: Cluster | None, now: datetime) -> Iterator[str]:
     """Warnings about windows that are new or longer. A refusal would leave people with no window at all."""
-    if body["kind"] == "Topic" and cluster is not None:
-        disks = [disk.manifest() for disk in cluster.status.storage]
-    else:
-        disks = ((old or {}).get("status") or {}).get("storage") or [] if body["kind"] == "MessagingCluster" else []
-    before = _windows(old) if disks else {}
-    for what, window in _windows(body).items() if disks else ():
+    of_its_own = ((old or {}).get("status") or {}).get("storage") or []
+    disks, before = [disk.manifest() for disk in cluster.status.storage] if cluster else of_its_own, _windows(old)
+    for what, window in _windows(body).items():
         yield from _too_long(what, window, before.get(what), disks, now)
 
 

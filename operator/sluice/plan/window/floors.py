@@ -12,7 +12,7 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from sluice.api.cluster import MessagingClusterSpec
-from sluice.api.duration import milliseconds, normal
+from sluice.api.duration import milliseconds
 from sluice.api.floor import Floor
 from sluice.api.objects import Topic
 from sluice.api.reasons import Reason
@@ -50,8 +50,7 @@ def floors_of(topic: Topic, cluster: MessagingClusterSpec, known: Iterable[Floor
         if (of := classes.get(floor.class_)) is None:
             by_class[floor.class_] = floor
         elif of.at_least is not None:
-            has_consent = normal(of.allow_shorter_keep or "") == normal(of.keep)
-            keep = of.keep if has_consent else max(of.keep, floor.keep, key=milliseconds)
+            keep = of.keep if of.has_consent else max(of.keep, floor.keep, key=milliseconds)
             by_class[floor.class_] = floor.model_copy(update={"at_least": of.at_least, "keep": keep})
     if (of := class_of(topic.spec, cluster)) is not None and of.at_least is not None:
         keep = by_class[of.name].keep if of.name in by_class else of.keep
