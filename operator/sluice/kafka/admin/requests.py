@@ -23,8 +23,6 @@ from sluice.kafka.errors import Answers, KafkaError, KafkaUnreachableError, Thro
 from sluice.kafka.read_only import permit, without_coordinators
 from sluice.kafka.settings import CLIENT_ID, ConnectionSettings, diagnose
 
-logger = logging.getLogger(__name__)
-
 # Every failure reaches us as an exception, with its text. The library's own log would repeat each one at every attempt,
 # and its debug level prints whole requests, SCRAM credentials among them.
 logging.getLogger("kafka").setLevel(logging.CRITICAL)

@@ -10,9 +10,8 @@ from sluice.api.former_setting import FormerSetting
 from sluice.api.objects import Key, key_of
 from sluice.plan.kafka_types import ConfigValue
 from sluice.plan.topic.config import holds
-from sluice.plan.topic.lifetime import MIN_LAG
+from sluice.plan.topic.lifetime import MAX_LAG, MIN_LAG
 
-MAX_LAG: Final = "max.compaction.lag.ms"
 DIRTY_RATIO: Final = "min.cleanable.dirty.ratio"
 TOMBSTONES_KEPT: Final = "delete.retention.ms"
 ROLL_MS: Final = 5_000

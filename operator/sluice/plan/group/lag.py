@@ -34,10 +34,6 @@ class BatchTime:
     timestamp_ms: int
     control: bool
 
-    def covers(self, offset: int) -> bool:
-        """Whether ``offset`` lies in the batch."""
-        return self.first <= offset <= self.last
-
 
 class Ends(NamedTuple):
     """First offset that a partition still has, and the one after its last record."""

@@ -21,6 +21,7 @@ from sluice.plan.topic.lifetime import (
     AFTER_MAX_MS,
     BEFORE_MAX_MS,
     DELETE_DELAY_MS,
+    MAX_LAG,
     MIN_LAG,
     REMOTE_STORAGE,
     SEGMENT_MS,
@@ -145,6 +146,12 @@ def _conflict(spec: TopicSpec, of: RetentionClass, brokers: Brokers | None) -> s
     if of.at_least is not None and (why := drops_remote(spec, of.name, of.at_least)) is not None:
         return why
     wanted = settings(of, brokers or Brokers(), cap, _policy(spec))
+    longest = spec.config.get(MAX_LAG, "").strip()
+    if MIN_LAG in wanted and longest.isdecimal() and int(longest) < milliseconds(of.keep):
+        return (
+            f"retention class {of.name} has compaction wait for its `keep`, {of.keep}, so Kafka refuses a shorter"
+            f" {MAX_LAG}. Remove that from spec.config, or set another class"
+        )
     if not (twice := sorted(wanted.keys() & spec.config.keys() - {CLEANUP_POLICY})):
         return None
     reasons = "; ".join(f"{key}, because {wanted[key].why}" for key in twice)

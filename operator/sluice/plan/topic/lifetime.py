@@ -15,6 +15,7 @@ AFTER_MAX_MS: Final = "message.timestamp.after.max.ms"
 SEGMENT_MS: Final = "segment.ms"
 DELETE_DELAY_MS: Final = "file.delete.delay.ms"
 MIN_LAG: Final = "min.compaction.lag.ms"
+MAX_LAG: Final = "max.compaction.lag.ms"
 REMOTE_STORAGE: Final = "remote.storage.enable"
 LIFETIME_KEYS: Final = (
     CLEANUP_POLICY,

@@ -1,0 +1,22 @@
+"""A compacted topic whose class and own settings want different times of compaction."""
+
+from sluice.api.objects import Key
+from tests.simulation.history import story
+from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF
+
+CUSTOMERS = Key("Topic", "shop", "customers")
+
+
+def test_a_class_is_refused_if_the_topic_is_to_be_compacted_before_its_keep():
+    with story("topics", 1) as simulation:
+        classes = [{"name": "month", "keep": "30d"}, {"name": "week", "keep": "7d"}]
+        simulation.edit(CLUSTER, {"retention": {"classes": classes}})
+        config = {"cleanup.policy": "compact", "max.compaction.lag.ms": "604800000"}
+        simulation.apply(*CUSTOMERS, {"clusterRef": CLUSTER_REF, "config": config})
+        simulation.wait(5)
+        assert simulation.edit(CUSTOMERS, {"retention": {"class": "month"}}) is None
+        assert "Kafka refuses a shorter max.compaction.lag.ms" in simulation.notices[-1].text
+
+        simulation.edit(CUSTOMERS, {"retention": {"class": "week"}})
+        simulation.wait(5)
+        assert simulation.is_ready(CUSTOMERS)
