@@ -40,6 +40,8 @@ def differs(desired: Mapping[str, Any], actual: Mapping[str, Any], manager: str)
 
 def contained(desired: Any, actual: Any) -> bool:
     """Whether everything in ``desired`` is in ``actual``: maps may have more keys, lists must match one to one."""
+    if desired == actual:
+        return True
     if isinstance(desired, Mapping):
         if not isinstance(actual, Mapping):
             return not desired and actual is None
@@ -51,7 +53,7 @@ def contained(desired: Any, actual: Any) -> bool:
         if not isinstance(actual, Sequence) or isinstance(actual, str):
             return not desired and actual is None
         return len(desired) == len(actual) and all(map(contained, desired, actual))
-    return bool(desired == actual)
+    return False
 
 
 def _bare(value: Any, defaults: Mapping[str, str]) -> Any:

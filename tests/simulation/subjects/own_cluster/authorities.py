@@ -82,7 +82,7 @@ class Authorities(Subject):
 
     @action(1)
     def skip_months(self):
-        self.simulation.skip(130 * 86_400, looks=3)
+        self.simulation.skip(130 * 86_400, looks=2)
 
     def notice_restore(self, backup_time, with_statuses):
         self._leaked = self._dropped = False

@@ -1,21 +1,46 @@
 """The cluster's manifest, and the operator's ways to its nodes besides Kafka's protocol."""
 
+import random
 import re
-from functools import partial
+from copy import copy
+from functools import cache, partial
 from unittest.mock import patch
 
 from sluice.api.objects import Key
+from sluice.engine.cluster.keys import authority
 from sluice.engine.cluster.reconciler import ClusterReconciler
 from sluice.handlers import startup
 from sluice.kafka.controller import Controller
 from sluice.kafka.errors import KafkaUnreachableError
+from sluice.kube import pki
 from tests.integration.support.played_kafka import calm_node
 from tests.simulation.subject import Subject, action
 from tests.simulation.subjects.cluster import CLUSTER, NAMESPACES
 from tests.simulation.subjects.own_cluster.nodes import PlayedNodes
 
-_NODES = 3
+_NODES = (1, 1, 1, 1, 3)
+"""Sizes of the cluster, of which the seed chooses one. A history costs by the node."""
 _KUBELET_SECONDS = 1
+_READERS = ("inspect", "certificates_in", "lowest_in", "pair_in", "in_use")
+"""Pure functions that parse and verify the same certificates in each look."""
+
+
+def _cache_results(function):
+    cached = cache(function)
+    return lambda *arguments: copy(cached(*arguments))
+
+
+def _cache_by_expiry(why_unusable):
+    """The operator has each CA sign on trial in each look. The answer changes only when the CA expires."""
+    answers = {}
+
+    def answer(pair, now):
+        end = pki.end_of(pair.cert_pem)
+        if (key := (pair, end is not None and end <= now)) not in answers:
+            answers[key] = why_unusable(pair, now)
+        return answers[key]
+
+    return answer
 
 
 async def _refuse_connection(address, *_, **__):
@@ -29,7 +54,8 @@ class OwnCluster(Subject):
 
     def __init__(self, simulation):
         super().__init__(simulation)
-        pool = {"name": "nodes", "roles": ["controller", "broker"], "replicas": _NODES, "storage": {"size": "10Gi"}}
+        self.size = random.Random(f"nodes {simulation.seed}").choice(_NODES)  # noqa: S311 - it has to be repeatable
+        pool = {"name": "nodes", "roles": ["controller", "broker"], "replicas": self.size, "storage": {"size": "10Gi"}}
         self.spec = {
             "version": "4.4.0",
             "upgrade": {"canary": {"soakSeconds": 0}, "soakSeconds": 0},
@@ -54,6 +80,10 @@ class OwnCluster(Subject):
         reconciler = partial(ClusterReconciler, read=calm_node, shake=self.nodes.shake_hands)
         simulation.keep(patch.object(startup, "ClusterReconciler", reconciler))
         simulation.keep(patch.object(Controller, "open", _refuse_connection))
+        simulation.keep(
+            patch.multiple(pki, **{name: _cache_results(getattr(pki, name)) for name in _READERS if hasattr(pki, name)})
+        )
+        simulation.keep(patch.object(authority, "why_unusable", _cache_by_expiry(authority.why_unusable)))
         simulation.kubernetes.watch(self._call_kubelet, {"StatefulSet", "Pod", "PersistentVolumeClaim"})
 
     def begin(self):
@@ -65,7 +95,7 @@ class OwnCluster(Subject):
                 return
         raise AssertionError(simulation.notices)
 
-    @action(0.5, node=range(_NODES))
+    @action(0.5, node=lambda cluster: range(cluster.size))
     def delete_pod(self, node):
         self.simulation.delete(Key("Pod", CLUSTER.namespace, f"{CLUSTER.name}-nodes-{node}-0"))
 

@@ -1,6 +1,6 @@
 """The manual's promises about access, and the memory that it takes to check them."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 
 from sluice.api.objects import Key
@@ -81,6 +81,9 @@ class AccessPromises(Subject):
         self.requests.clear()
         self._check_foreign()
         self.foreign.clear()  # A status may claim a name again that was free in between.
+        # A status from a time without a principal doesn't know later ones: they are principals without a User.
+        unaware = [user for user in USERS.values() if "userName" not in self.simulation.get_status(user)]
+        self.issued = [replace(one, uid=None) if one.user in unaware else one for one in self.issued]
 
     def check(self):
         self._check_foreign()
