@@ -14,6 +14,7 @@ from tests.simulation.subjects.replays.redrives import Redrives
 from tests.simulation.subjects.replays.rewinds import Rewinds
 from tests.simulation.subjects.replays.workers import ReplayWorkers
 from tests.simulation.subjects.retention import Retention
+from tests.simulation.subjects.retention_episodes import RetentionEpisodes
 from tests.simulation.subjects.topics import Topics
 from tests.simulation.subjects.users import Users
 
@@ -22,7 +23,7 @@ COMMON = (ExternalCluster, Faults, GitOps, Topics)
 THEMES = {
     "topics": COMMON,
     "positions": (*COMMON, Consumers, Positions),
-    "retention": (*COMMON, Retention, KeptRecords),
+    "retention": (*COMMON, Retention, RetentionEpisodes, KeptRecords),
     "lag": (ExternalCluster, Faults, GitOps, Consumers, Lag),
     "erasures": (*COMMON, Retention, Erasures),
     "replays": (ExternalCluster, Faults, ReplayWorkers, Copies),

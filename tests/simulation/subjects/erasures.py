@@ -73,14 +73,14 @@ class Erasures(Subject):
         file = value.hex().encode() if given == "hex" else value + (b"\n" if key == "text" else b"")
         simulation.command("topic", "erase", name, *flags, answers=file)
 
-    @action(2, window=("3d", "30d"), key=_KEYS, limited=(False, True))
-    def erase_and_delete(self, window, key, limited):
-        """The topic is given up while Kafka compacts it."""
-        if limited:
+    @action(2, name=NAMES, window=("3d", "30d"), key=_KEYS, limited=(False, True))
+    def erase_and_delete(self, name, window, key, limited):
+        """The topic is given up while Kafka compacts it, or before the key has expired."""
+        if limited and name == CUSTOMERS:
             self.limit_compaction_lag()
-        self.simulation.edit(to_topic_key(CUSTOMERS), {"deletionPolicy": "Delete", "deletionWindow": window})
-        self.erase(name=CUSTOMERS, key=key, given="hex")
-        self.simulation.delete(to_topic_key(CUSTOMERS))
+        self.simulation.retention.allow_deletion(name=name, window=window)
+        self.erase(name=name, key=key, given="hex")
+        self.simulation.delete(to_topic_key(name))
 
     def _list_values(self, name):
         partitions = enumerate(self.simulation.kafka.topics[name].partitions)

@@ -3,25 +3,47 @@
 from typing import NamedTuple
 
 from tests.simulation.subject import Subject, to_seconds
-from tests.simulation.subjects.cluster import CLUSTER
-from tests.simulation.subjects.retention import GROUP
+from tests.simulation.subjects.retention import GROUP, NEVER
 from tests.simulation.subjects.topics import NAMES, to_topic_key
 
-_FOR_EVER = float("inf")
-_DEFAULT_MS = "604800000"
+_POLICY, _RETENTION, _LAG = "cleanup.policy", "retention.ms", "min.compaction.lag.ms"
+_DEFAULTS = {_POLICY: "delete", _RETENTION: "604800000"}
+_FLOOR = "no record goes before its floor ends"
+_CONSENT = "no record goes early without a consent to that very value"
 
 
-class Promise(NamedTuple):
-    """The retention with which a Topic was last ready."""
+class Keeping(NamedTuple):
+    """For how long a topic keeps records, and whether compaction may remove them earlier."""
 
     seconds: float
     is_compacted: bool
-    class_: str | None
-    floor_seconds: float
+
+    def lower_to(self, other):
+        return Keeping(min(self.seconds, other.seconds), self.is_compacted or other.is_compacted)
+
+
+class Floor(NamedTuple):
+    class_: str
+    written: float
+    end: float
+
+
+def _read_keeping(config):
+    policy, milliseconds = (_DEFAULTS | config)[_POLICY], int((_DEFAULTS | config)[_RETENTION])
+    is_paused = int(config.get(_LAG, 0)) == 2**63 - 1
+    seconds = milliseconds / 1000 if milliseconds >= 0 and "delete" in policy else NEVER
+    return Keeping(seconds, "compact" in policy and not is_paused)
+
+
+def _find_time(record):
+    return record.timestamp / 1000 if record.timestamp >= 0 else record.appended
 
 
 class KeptRecords(Subject):
-    """Reads Kafka's journal, and holds each removal to what `Retention` says that users asked for."""
+    """Reads Kafka's journal, and holds each change to what `Retention` says that users asked for.
+
+    Settings by which Kafka will remove a record too early count as its removal.
+    """
 
     name = "kept_records"
 
@@ -29,131 +51,192 @@ class KeptRecords(Subject):
         super().__init__(simulation)
         self._read = 0
         self._promises = {}
-        self._settings_changed = {}
+        """By topic, the `Keeping` with which its Topic was last ready, less what was given up since."""
+        self._classes = {}
+        """By topic, its class at the last check, if its Topic was ready and Kafka had the class's settings."""
         self._floors = {}
-        """By topic, partition and offset: the class, and the end of the floor."""
+        """By topic, partition and offset."""
         self._enforced = set()
-        self._lost = set()
+        self._lost_at = {}
+        self._held_at = {}
+        self._was_restored = False
 
     def notice_restore(self, backup_time, with_statuses):
         # The manual: floors are in statuses, and a hold without its status doesn't know the former policy.
         self._floors.clear()
+        self._classes.clear()
+        self._was_restored = True
 
     def check(self):
-        simulation = self.simulation
+        simulation, classes = self.simulation, {name: self._find_class(name) for name in NAMES}
+        self._classes = {name: class_ for name, class_ in classes.items() if class_ == self._classes.get(name)}
         changes, self._read = simulation.kafka.journal[self._read :], len(simulation.kafka.journal)
         for change in changes:
-            name = change.subject[0] if change.kind in ("append", "remove") else change.subject
-            if name in NAMES:
-                self._follow(name, change)
-        for key, (name, _) in simulation.retention.holds.items():
-            reason = simulation.get_condition(key).get("reason")
-            if reason == "Enforced":
-                self._enforced.add(key)
-            elif reason == "HoldBroken" and name not in self._lost:
-                simulation.violate("no alarm is raised for a hold that holds", simulation.get_condition(key))
+            self._follow(change)
+        self._classes = classes
         for name in NAMES:
-            if simulation.is_ready(to_topic_key(name)) and name in simulation.kafka.topics:
-                self._note_promise(name)
-        while simulation.retention.restores:
-            self._check_offsets(*simulation.retention.restores.pop())
+            if name in simulation.kafka.topics:
+                if any(change.kind == "topic config" and change.subject == name for change in changes):
+                    self._check_floors_ahead(name)
+                if simulation.is_ready(to_topic_key(name)):
+                    self._note_promise(name)
+        self._note_holds()
+        self._check_offsets()
 
-    def _follow(self, name, change):
-        promise = self._promises.get(name)
-        if change.kind == "topic config":
-            self._settings_changed[name] = change.time
-        elif change.kind == "append" and promise and promise.floor_seconds and self._is_still_wanted(name, promise):
+    def _follow(self, change):
+        name = change.subject[0] if change.kind in ("append", "remove") else change.subject
+        if change.kind == "acl" and change.after:
+            self._check_rule(change.after)
+        elif change.kind == "offset" and change.cause == "expiry":
+            self._note_expiry(change.subject[1:])
+        elif name not in NAMES:
+            return
+        elif change.kind == "topic config":
+            self._check_settings(name, change)
+        elif change.kind == "append" and "atLeast" in (class_ := self._classes.get(name) or {}):
             for record in change.records:
-                self._floors[*change.subject, record.offset] = promise.class_, record.appended, promise.floor_seconds
+                end = record.appended + to_seconds(class_["atLeast"]) - 1
+                self._floors[*change.subject, record.offset] = Floor(class_["name"], record.appended, end)
         elif change.kind == "remove":
-            self._lost.add(name)
+            self._lost_at[name] = change.time
             for record in change.records:
                 self._check_removal(name, change, record)
         elif change.kind == "delete topic":
-            self._lost.add(name)
+            self._lost_at[name] = change.time
             self._check_deletion(name, change)
 
-    def _is_still_wanted(self, name, promise):
-        return self.simulation.is_ready(to_topic_key(name)) and self._read_promise(name) == promise
+    # Retention
 
-    def _read_promise(self, name):
+    def _read_wish(self, name):
+        """The class that a Topic names, or None, and the settings that it asks for."""
         spec = self.simulation.get(to_topic_key(name))["spec"]
-        config, class_name = spec.get("config", {}), spec.get("retention", {}).get("class")
-        policy = config.get("cleanup.policy", "delete")
-        if class_name:
-            [class_] = [one for one in self._list_classes() if one["name"] == class_name]
-            floor = to_seconds(class_.get("atLeast", "0s"))
-            return Promise(to_seconds(class_["keep"]), "compact" in policy, class_name, floor)
-        milliseconds = int(config.get("retention.ms", _DEFAULT_MS))
-        seconds = milliseconds / 1000 if milliseconds >= 0 and "delete" in policy else _FOR_EVER
-        return Promise(seconds, "compact" in policy, None, 0)
+        for class_ in self.simulation.retention.list_classes():
+            if class_["name"] == spec.get("retention", {}).get("class"):
+                keep = str(int(to_seconds(class_["keep"]) * 1000))
+                return class_, {_POLICY: "delete"} | spec.get("config", {}) | {_RETENTION: keep}
+        return None, spec.get("config", {})
 
-    def _list_classes(self):
-        return self.simulation.get(CLUSTER)["spec"]["retention"]["classes"]
+    def _find_class(self, name):
+        # A changed class doesn't change the Topic's generation, so Ready may be of the class as it was.
+        topic = self.simulation.kafka.topics.get(name)
+        if topic is None or not self.simulation.is_ready(to_topic_key(name)):
+            return None
+        class_, wish = self._read_wish(name)
+        return class_ if class_ and topic.setting(_RETENTION) == wish[_RETENTION] else None
 
     def _note_promise(self, name):
-        # A changed class doesn't change the Topic's generation, so Ready may be of the class as it was.
-        promise, topic = self._read_promise(name), self.simulation.kafka.topics[name]
-        policy, milliseconds = topic.setting("cleanup.policy"), topic.number("retention.ms")
-        if not policy or (promise.class_ and milliseconds != promise.seconds * 1000):
+        """An adopted topic keeps the settings that its Topic doesn't name. A restored one keeps more for a while."""
+        config, (class_, wish) = self.simulation.kafka.topics[name].config, self._read_wish(name)
+        if config.get(_POLICY) != "" and class_ == self._classes[name]:
+            self._promises[name] = _read_keeping(config).lower_to(_read_keeping(wish))
+
+    def _check_settings(self, name, change):
+        if (promise := self._promises.get(name)) is None:
             return
-        # An adopted topic keeps the settings that its Topic doesn't name.
-        named = self.simulation.get(to_topic_key(name))["spec"].get("config", {})
-        if "cleanup.policy" not in named and "compact" in policy:
-            promise = promise._replace(is_compacted=True)
-        if "retention.ms" not in named and "delete" in policy and milliseconds >= 0:
-            promise = promise._replace(seconds=min(promise.seconds, milliseconds / 1000))
-        self._promises[name] = promise
+        keeping = _read_keeping(change.after)
+        self._promises[name] = promise.lower_to(keeping)
+        if self._promises[name] == promise or not self._had_records(name, change.time):
+            return
+        retention, policy = self.simulation.retention, set((_DEFAULTS | change.after)[_POLICY].split(","))
+        given, milliseconds = retention.consents[name], (_DEFAULTS | change.after)[_RETENTION]
+        to_policy = any(key == _POLICY and set(value.split(",")) == policy for key, value in given)
+        to_time = (
+            (_RETENTION, milliseconds) in given
+            or any(int(milliseconds) in keeps for keeps in retention.class_consents.values())
+            or (to_policy and "delete" not in (_DEFAULTS | change.before)[_POLICY])
+        )
+        if (keeping.seconds < promise.seconds and not to_time) or (
+            keeping.is_compacted > promise.is_compacted and not to_policy
+        ):
+            self.simulation.violate(_CONSENT, f"{name} had {promise}, and gets {change.after}")
+
+    def _had_records(self, name, time):
+        topic = self.simulation.kafka.topics.get(name)
+        records = (one for partition in topic.partitions for one in partition.records()) if topic else ()
+        return self._lost_at.get(name, 0) >= time or any(one.appended < time for one in records)
 
     def _check_removal(self, name, change, record):
-        simulation, retention = self.simulation, self.simulation.retention
         what = f"{change.cause} removed offset {record.offset} of {change.subject}"
         self._check_holds(name, change, what)
-        if floor := self._floors.pop((*change.subject, record.offset), None):
-            class_, written, seconds = floor
-            is_lifted = any(time > written for time in retention.class_consents[class_].values())
-            if change.time < written + seconds - 1 and not is_lifted:
-                simulation.violate(
-                    "no record goes before its floor ends", f"{what} after {change.time - written:.0f} s"
-                )
-        promise = self._promises.get(name)
-        if change.cause == "DeleteTopics" or promise is None:
+        self._check_floor(self._floors.pop((*change.subject, record.offset), None), change.time, what)
+        if change.cause == "DeleteTopics" or (promise := self._promises.get(name)) is None:
             return
-        age = change.time - (record.timestamp / 1000 if record.timestamp >= 0 else record.appended)
-        is_promised = not promise.is_compacted if change.cause == "compaction" else age < promise.seconds - 1
-        # A topic without records needs no consent, and its Topic may not have been seen ready with the new settings.
-        is_older = record.appended <= self._settings_changed.get(name, 0)
-        if is_promised and is_older and not self._has_consent(name, promise, change.cause):
-            settings = simulation.kafka.topics[name].config
-            simulation.violate("no record goes early without a consent to that very value", f"{what}: {settings}")
+        is_young = change.time - _find_time(record) < promise.seconds - 1
+        if not promise.is_compacted if change.cause == "compaction" else is_young:
+            self.simulation.violate(_CONSENT, f"{what}, despite {promise}")
 
-    def _has_consent(self, name, promise, cause):
-        retention, topic = self.simulation.retention, self.simulation.kafka.topics.get(name)
-        if topic is None:
-            return True  # its settings are gone
-        given = retention.consents[name]
-        policy = set(topic.setting("cleanup.policy").split(","))
-        if any(key == "cleanup.policy" and set(value.split(",")) == policy for key, value in given):
-            return True
-        milliseconds = topic.number("retention.ms")
-        of_classes = any(milliseconds in keeps for keeps in retention.class_consents.values())
-        return cause != "compaction" and (("retention.ms", str(milliseconds)) in given or of_classes)
+    # Floors
+
+    def _check_floors_ahead(self, name):
+        """Kafka removes records from the start of a partition, so each stays as long as those before it."""
+        topic = self.simulation.kafka.topics[name]
+        seconds = _read_keeping(topic.config).seconds
+        for partition in topic.partitions:
+            newest = 0
+            for record in partition.records():
+                newest = max(newest, _find_time(record))
+                what = f"offset {record.offset} of {partition.place} goes by {topic.config}"
+                floor = self._floors.get((*partition.place, record.offset))
+                self._check_floor(floor, max(newest + seconds, self.simulation.now), what)
+
+    def _check_floor(self, floor, time, what):
+        if floor is None or time >= floor.end:
+            return
+        if not any(given > floor.written for given in self.simulation.retention.class_consents[floor.class_].values()):
+            self.simulation.violate(_FLOOR, f"{what}, {time - floor.written:.0f} s after it was written")
+
+    # Holds
+
+    def _note_holds(self):
+        simulation = self.simulation
+        for key, (name, end) in simulation.retention.holds.items():
+            ready, topic = simulation.get_condition(key), simulation.kafka.topics.get(name)
+            since = self._held_at.setdefault(key, simulation.now - 60)
+            if end <= simulation.now:
+                self._enforced.discard(key)
+            elif ready.get("reason") == "Enforced" and topic and topic.config.get(_POLICY) == "":
+                self._enforced.add(key)
+            if ready.get("reason") == "HoldBroken" and self._lost_at.get(name, 0) < since:
+                simulation.violate("no alarm is raised for a hold that holds", ready)
 
     def _check_holds(self, name, change, what):
         for key, (topic, end) in self.simulation.retention.holds.items():
             if topic == name and key in self._enforced and change.time < end:
                 self.simulation.violate("no record goes before its hold ends", f"{what}, despite {key}")
 
+    def check_calm(self):
+        for name in NAMES:
+            topic, holds = self.simulation.kafka.topics.get(name), self.simulation.retention.holds.values()
+            is_held = any(of == name and end > self.simulation.now - 60 for of, end in holds)
+            if topic and topic.config.get(_POLICY) == "" and not is_held and not self._was_restored:
+                self.simulation.violate("a topic gets its policy back after its last hold", name)
+
+    # Windows
+
+    def _check_rule(self, acl):
+        is_shut = acl.name in NAMES and (acl.permission, acl.operation) == ("Deny", "Write")
+        if is_shut and acl.name not in self.simulation.retention.deletions:
+            self.simulation.violate("producers are refused only after their Topic was deleted", acl)
+
     def _check_deletion(self, name, change):
         self._check_holds(name, change, f"topic {name} was deleted")
-        due = self.simulation.retention.deletions.pop(name, _FOR_EVER)
+        due = self.simulation.retention.deletions.pop(name, NEVER)
         if change.time < due:
             details = f"{name}, {due - change.time:.0f} s early"
             self.simulation.violate("a topic goes only when its Topic was deleted, and its window is over", details)
         self._promises.pop(name, None)
-        self._floors = {place: floor for place, floor in self._floors.items() if place[0] != name}
 
-    def _check_offsets(self, name, before):
-        group = self.simulation.kafka.groups.get(GROUP)
-        if missing := [place for place in before if group is None or place not in group.offsets]:
-            self.simulation.violate("a restore that succeeds brings the offsets back", f"{missing} of {name}")
+    def _note_expiry(self, place):
+        """Sluice can't save an offset that expires before the window has begun."""
+        retention, name = self.simulation.retention, place[0]
+        if not (retention.find_open_window(name) or {}).get("status", {}).get("groups"):
+            retention.offsets.get(name, set()).discard(place)
+
+    def _check_offsets(self):
+        simulation, group = self.simulation, self.simulation.kafka.groups.get(GROUP)
+        if "OffsetFetch" in simulation.kafka.refuses:  # the manual: it saves no offsets of groups that it may not see
+            simulation.retention.offsets.clear()
+        while simulation.retention.restores:
+            name, places = simulation.retention.restores.pop()
+            if missing := sorted(places - set(group.offsets if group else ())):
+                simulation.violate("a restore that succeeds brings the offsets back", f"{missing} of {name}")

@@ -1,6 +1,7 @@
 """Owners who change how long topics keep records: settings, classes, consents, holds and deletion windows."""
 
 import re
+from datetime import datetime
 
 from sluice.api.objects import Key
 from tests.simulation.kubernetes.values import copy_value, omit
@@ -19,7 +20,14 @@ CONFIGS = {
     "compacted": {"cleanup.policy": "compact"},
     "compacted, a week": {"cleanup.policy": "compact,delete", "retention.ms": str(7 * _DAY_MS)},
 }
+WINDOWS = ("3d", "3d", "30d", None)
+NEVER = float("inf")
+_RELEASE = "sluice.dev/release"
 _CLASSES = {"standard": {"keep": "7d"}, "payments": {"keep": "60d", "atLeast": "20d"}}
+
+
+def _to_time(text):
+    return datetime.fromisoformat(text).timestamp()
 
 
 class Retention(Subject):
@@ -27,10 +35,11 @@ class Retention(Subject):
 
     Attributes:
         consents: by topic, each setting and value that its owner has ever consented to.
-        class_consents: by class, each ``keep`` in milliseconds that has a consent, with the time of that.
+        class_consents: by class, each ``keep`` in milliseconds that has had a consent, with the last time of that.
         holds: by key, the topic and the time at which the hold may end.
         deletions: by topic, the time from which it may be deleted, because a Topic with ``Delete`` was.
-        restores: each restore that reported success: the topic, and the offsets when its Topic was deleted.
+        offsets: by topic, the places in which the group had offsets when the Topic was deleted.
+        restores: each restore that reported success: the topic, and these places.
     """
 
     name = "retention"
@@ -41,9 +50,9 @@ class Retention(Subject):
         self.class_consents = {name: {} for name in _CLASSES}
         self.holds = {}
         self.deletions = {}
+        self.offsets = {}
         self.restores = []
-        self._deleted = set()
-        self._offsets = {}
+        self._restored_windows = {}
 
     def prepare(self):
         classes = [{"name": name, **settings} for name, settings in _CLASSES.items()]
@@ -56,16 +65,47 @@ class Retention(Subject):
 
     def _note_topic(self, change, body):
         metadata, spec = body["metadata"], body["spec"]
-        name, is_deleted = metadata["name"], change == "DELETED" or "deletionTimestamp" in metadata
-        if name in NAMES and is_deleted and metadata["uid"] not in self._deleted:
-            self._deleted.add(metadata["uid"])
-            if spec.get("deletionPolicy") == "Delete":
-                due = self.simulation.now + to_seconds(spec.get("deletionWindow", "0s")) - 1
-                self.deletions[name] = min(due, self.deletions.get(name, due))
+        name, date = metadata["name"], metadata.get("deletionTimestamp")
+        if change == "ADDED":
+            self.offsets.pop(name, None)
+        elif name in NAMES and (date or change == "DELETED") and spec.get("deletionPolicy") == "Delete":
+            start = _to_time(date) if date else self.simulation.now
+            self._allow_deletion_after(name, start, spec.get("deletionWindow"))
+
+    def _allow_deletion_after(self, name, start, window):
+        self.deletions[name] = min(start + to_seconds(window or "0s") - 1, self.deletions.get(name, NEVER))
 
     def notice_restore(self, backup_time, with_statuses):
-        self._deleted.clear()
-        self._offsets.clear()
+        self.offsets.clear()
+        self._recall_deletions(backup_time)
+        self._recall_holds()
+
+    def _recall_deletions(self, backup_time):
+        """A window that was open at the backup is back. If its topic was restored since, it starts again."""
+        for body in self._list_windows():
+            window, spec = body["metadata"]["name"], body["spec"]
+            if self._restored_windows.get(window, NEVER) > backup_time:
+                self._restored_windows.pop(window, None)
+                start = _to_time(spec["deletedAt"]) if spec["topicName"] in self.deletions else self.simulation.now
+                self._allow_deletion_after(spec["topicName"], start, spec["window"])
+        for body in self.simulation.kubernetes.peek_all("Topic"):
+            self._note_topic("MODIFIED", body)
+
+    def _recall_holds(self):
+        """A hold that was released since the backup is back. One that is lost lasts until another takes its place."""
+        for key, (name, end) in self.holds.items():
+            if (body := self.simulation.get(key)) is not None:
+                is_released = _RELEASE in body["metadata"].get("annotations", {})
+                self.holds[key] = name, end if is_released else self._find_end(body["spec"])
+                self._replace_lost_holds(name)
+
+    def _replace_lost_holds(self, name):
+        for key, (topic, end) in self.holds.items():
+            if topic == name and self.simulation.get(key) is None:
+                self.holds[key] = name, min(end, self.simulation.now)
+
+    def _find_end(self, spec):
+        return _to_time(f"{spec['until']}T00:00:00Z") + 86_400 if "until" in spec else NEVER
 
     def _replace(self, name, without, **fields):
         manifest = copy_value(self.simulation.manifests[to_topic_key(name)])
@@ -76,9 +116,10 @@ class Retention(Subject):
     def configure(self, name, config):
         self._replace(name, ["retention"], config=CONFIGS[config])
 
-    @action(2, name=NAMES, class_=("payments", *_CLASSES))
-    def choose_class(self, name, class_):
-        self._replace(name, ["config"], retention={"class": class_})
+    @action(2, name=NAMES, class_=("payments", *_CLASSES), policy=(None, None, "compact", "compact,delete"))
+    def choose_class(self, name, class_, policy=None):
+        config = {"config": {"cleanup.policy": policy}} if policy else {}
+        self._replace(name, ["config"], retention={"class": class_}, **config)
 
     def _read_advice(self, name):
         message = self.simulation.get_condition(to_topic_key(name)).get("message", "")
@@ -96,66 +137,85 @@ class Retention(Subject):
         classes = copy_value(self.simulation.manifests[CLUSTER]["spec"]["retention"]["classes"])
         [changed] = [one for one in classes if one["name"] == class_]
         changed |= {"keep": keep} | ({"allowShorterKeep": keep} if consents else {})
-        if consents:
-            self.class_consents[class_][int(to_seconds(keep) * 1000)] = self.simulation.now
-        self.simulation.edit(CLUSTER, {"retention": {"classes": classes}})
+        before = self.list_classes()
+        if self.simulation.edit(CLUSTER, {"retention": {"classes": classes}}):
+            for one in classes:
+                if one not in before and one.get("allowShorterKeep") == one["keep"]:
+                    self.class_consents[one["name"]][int(to_seconds(one["keep"]) * 1000)] = self.simulation.now
 
-    @action(2.5, name=NAMES, days=(None, None, 3))
+    def list_classes(self):
+        return self.simulation.get(CLUSTER)["spec"]["retention"]["classes"]
+
+    @action(2, name=NAMES, days=(None, None, 3))
     def hold(self, name, days):
         key = Key("RetentionHold", CLUSTER.namespace, f"case-{len(self.holds)}")
-        spec, end = {"clusterRef": CLUSTER_REF, "topics": [name], "reason": "a case"}, float("inf")
+        spec = {"clusterRef": CLUSTER_REF, "topics": [name], "reason": "a case"}
         if days:
-            end = (self.simulation.now // 86_400 + days + 1) * 86_400
-            spec["until"] = self.simulation.write_date(end - 1)[:10]
+            spec["until"] = self.simulation.write_date(self.simulation.now + days * 86_400)[:10]
         if self.simulation.apply(*key, spec):
-            self.holds[key] = name, end
+            self._replace_lost_holds(name)
+            self.holds[key] = name, self._find_end(spec)
 
-    def list_holds(self):
-        return [key.name for key, (_, end) in self.holds.items() if end > self.simulation.now]
+    def list_holds(self, name=None):
+        """The names of the holds that users can release, of one topic or of all."""
+        now, holds = self.simulation.now, self.holds.items()
+        return [key.name for key, (of, end) in holds if end > now and name in (None, of) and self.simulation.get(key)]
 
-    @action(2, always=True, hold=list_holds, when=lambda retention, hold: hold in retention.list_holds())
+    @action(3, always=True, hold=list_holds, when=lambda retention, hold: hold in retention.list_holds())
     def release(self, hold):
         key, now = Key("RetentionHold", CLUSTER.namespace, hold), self.simulation.now
-        former, self.holds[key] = self.holds[key], (self.holds[key][0], now)
-        if not self.simulation.annotate(key, {"sluice.dev/release": "closed"}):
-            self.holds[key] = former
+        if self.simulation.annotate(key, {_RELEASE: "closed"}):
+            self.holds[key] = self.holds[key][0], now
 
-    @action(2.5, name=NAMES, window=("3d", "3d", "30d", None))
+    @action(1.5, name=NAMES, window=WINDOWS)
     def allow_deletion(self, name, window):
-        self.simulation.edit(to_topic_key(name), {"deletionPolicy": "Delete", "deletionWindow": window})
+        key, changes = to_topic_key(name), {"deletionPolicy": "Delete", "deletionWindow": window}
+        if (status := self.simulation.get_status(key)).get("origin") == "Adopted":
+            changes["allowRemovalOf"] = status.get("topicId")
+        self.simulation.edit(key, changes)
 
-    def _is_deletable(self, name):
-        return (self.simulation.get(to_topic_key(name)) or {"spec": {}})["spec"].get("deletionPolicy") == "Delete"
+    def _is_deletable(self, name, **_):
+        body = self.simulation.get(to_topic_key(name))
+        return body and body["spec"].get("deletionPolicy") == "Delete" and "deletionTimestamp" not in body["metadata"]
 
-    @action(5, name=NAMES, with_group=(False, True), when=lambda retention, name, **_: retention._is_deletable(name))
+    @action(3, name=NAMES, with_group=(False, True), when=_is_deletable)
     def delete(self, name, with_group):
-        """The Topic is pruned, maybe together with the ConsumerGroup."""
-        self._offsets[name] = self.read_offsets(name)
-        for key in (*[GROUP_KEY] * with_group, to_topic_key(name)):
-            self.simulation.delete(key)
+        """The Topic is pruned, maybe just after the ConsumerGroup."""
+        simulation, group = self.simulation, self.simulation.kafka.groups.get(GROUP)
+        is_known = group and simulation.is_ready(GROUP_KEY) and simulation.is_ready(to_topic_key(name))
+        self.offsets[name] = {place for place in group.offsets if place[0] == name} if is_known else set()
+        if with_group:
+            simulation.delete(GROUP_KEY)
+            simulation.wait(0.2)
+        simulation.delete(to_topic_key(name))
 
-    def _is_in_window(self, name):
-        windows = self.simulation.kubernetes.peek_all("DeletedTopic", "shop")
-        return any(body["spec"]["topicName"] == name for body in windows) and self.simulation.faults.is_calm()
+    def _list_windows(self):
+        bodies = self.simulation.kubernetes.peek_all("DeletedTopic", CLUSTER.namespace)
+        return [body for body in bodies if "window" in body["spec"]]
 
-    @action(6, name=NAMES, when=_is_in_window)
+    def find_open_window(self, name):
+        """The DeletedTopic that keeps a topic from which no restore has begun, or None."""
+        windows = [body for body in self._list_windows() if body["spec"]["topicName"] == name]
+        return next((body for body in windows if "restored" not in (body.get("status") or {})), None)
+
+    @action(6, name=NAMES, when=lambda self, name: self.find_open_window(name) and self.simulation.faults.is_calm())
     def restore(self, name):
-        if self.simulation.command("topic", "restore", name, "-n", "shop").exit_code == 0:
+        simulation, window = self.simulation, self.find_open_window(name)["metadata"]["name"]
+        places = self.offsets.get(name, set())
+        has_succeeded = simulation.command("topic", "restore", name, "-n", "shop").exit_code == 0
+        simulation.wait(0)  # what happened up to here is judged with the deletion
+        if has_succeeded and self.find_open_window(name) is None:
             self.deletions.pop(name, None)
-            self.restores.append((name, self._offsets.pop(name, {})))
+            self._restored_windows[window] = simulation.now
+            self.restores.append((name, places))
 
-    @action(2)
+    @action(1.5)
     def run_batch_job(self):
         """A group without members reads to the end, and has a ConsumerGroup that takes its offsets when it goes."""
-        kafka = self.simulation.kafka
-        names = [name for name in NAMES if name in kafka.topics and self.simulation.is_ready(to_topic_key(name))]
-        ends = {(name, i): kafka.topics[name].partitions[i].end for name in names for i in range(2)}
-        if ends:
+        simulation, kafka = self.simulation, self.simulation.kafka
+        if names := [name for name in NAMES if name in kafka.topics and simulation.is_ready(to_topic_key(name))]:
+            simulation.apply(*GROUP_KEY, {"clusterRef": CLUSTER_REF, "topics": names, "deletionPolicy": "Delete"})
+            simulation.wait(2)
+        partitions = [one for name in names if name in kafka.topics for one in kafka.topics[name].partitions]
+        if ends := {one.place: one.end for one in partitions}:
             kafka.commit(GROUP, ends)
-            self.simulation.apply(*GROUP_KEY, {"clusterRef": CLUSTER_REF, "topics": names, "deletionPolicy": "Delete"})
-
-    def read_offsets(self, name):
-        """The group's offsets in a topic, if its ConsumerGroup is ready."""
-        group = self.simulation.kafka.groups.get(GROUP)
-        offsets = group.offsets if group and self.simulation.is_ready(GROUP_KEY) else {}
-        return {place: offset for place, offset in offsets.items() if place[0] == name}

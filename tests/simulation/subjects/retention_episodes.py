@@ -1,0 +1,72 @@
+"""Runs of acts in which two features meet. Single acts, drawn one by one, too seldom come in such an order."""
+
+from tests.simulation.subject import Subject, action
+from tests.simulation.subjects.retention import CONFIGS, WINDOWS
+from tests.simulation.subjects.topics import NAMES, to_topic_key
+
+_REQUESTS = ("DescribeConfigs", "IncrementalAlterConfigs", "DeleteAcls")
+_OF_RESTORE = {"sluice.dev/restore": None, "sluice.dev/restored-by": None}
+
+
+class RetentionEpisodes(Subject):
+    """They are made of the acts of other subjects, and have no checks of their own."""
+
+    name = "episodes"
+
+    def _release_all(self, name):
+        for hold in self.simulation.retention.list_holds(name):
+            self.simulation.retention.release(hold=hold)
+
+    @action(1.5, name=NAMES, before=("for ever", *CONFIGS), during=("compacted", *CONFIGS))
+    def configure_while_held(self, name, before, during):
+        retention = self.simulation.retention
+        retention.configure(name=name, config=before)
+        retention.hold(name=name, days=None)
+        retention.configure(name=name, config=during)
+        self._release_all(name)
+
+    @action(0.5, name=NAMES, request=_REQUESTS)
+    def release_while_refused(self, name, request):
+        simulation = self.simulation
+        simulation.retention.hold(name=name, days=None)
+        simulation.faults.refuse(request=request, then=0)
+        simulation.skip(120, looks=1)
+        self._release_all(name)
+        simulation.faults.mend()
+
+    @action(1, name=NAMES, keep=("21d", "25d"), age=("late", "very late"))
+    def backfill_and_lower_class(self, name, keep, age):
+        """The cluster's owner wants to see the effect first, and the Topic's owner follows the advice."""
+        simulation, retention = self.simulation, self.simulation.retention
+        retention.choose_class(name=name, class_="payments")
+        retention.consent_as_advised(name=name)
+        simulation.skip(10 * 86_400, looks=1)
+        simulation.topics.produce(name=name, age=age, keys=True)
+        retention.change_class(class_="payments", keep=keep, consents=False)
+        retention.consent_as_advised(name=name)
+
+    @action(1, name=NAMES, window=WINDOWS, with_group=(False, True))
+    def delete_by_mistake(self, name, window, with_group):
+        retention = self.simulation.retention
+        retention.allow_deletion(name=name, window=window)
+        retention.run_batch_job()
+        retention.delete(name=name, with_group=with_group)
+        retention.restore(name=name)
+
+    @action(1, name=NAMES, since=("hold", "restore", "restore, and a backup"), statuses=(True, False))
+    def go_back_into_window(self, name, since, statuses):
+        """Kubernetes goes back to a backup from a window's time. Without statuses, Topics come from Git."""
+        simulation, retention = self.simulation, self.simulation.retention
+        retention.allow_deletion(name=name, window="3d")
+        retention.delete(name=name, with_group=False)
+        simulation.gitops.back_up(then=0)
+        if since == "hold":
+            retention.hold(name=name, days=None)
+        else:
+            retention.restore(name=name)
+        if since == "restore, and a backup":
+            simulation.gitops.back_up(then=0)
+        simulation.skip(4 * 86_400, looks=1)
+        simulation.gitops.restore(statuses=statuses, then=0)
+        if not statuses and simulation.get(to_topic_key(name)):
+            simulation.kubernetes.merge(*to_topic_key(name), {"metadata": {"annotations": _OF_RESTORE}})
