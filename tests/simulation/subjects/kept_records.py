@@ -56,7 +56,8 @@ class KeptRecords(Subject):
         """By topic, its class at the last check, if its Topic was ready and Kafka had the class's settings."""
         self._floors = {}
         """By topic, partition and offset."""
-        self._enforced = set()
+        self._enforced = {}
+        """The reasons of the holds that have been in force."""
         self._lost_at = {}
         self._held_at = {}
         self._was_restored = False
@@ -65,6 +66,7 @@ class KeptRecords(Subject):
         # The manual: floors are in statuses, and a hold without its status doesn't know the former policy.
         self._floors.clear()
         self._classes.clear()
+        self._enforced = {key: reason for key, reason in self._enforced.items() if reason == "Enforced"}
         self._was_restored = True
 
     def check(self):
@@ -134,21 +136,30 @@ class KeptRecords(Subject):
         if (promise := self._promises.get(name)) is None:
             return
         keeping = _read_keeping(change.after)
+        if change.after.get(_POLICY) == "" and change.after.get(_RETENTION) != change.before.get(_RETENTION):
+            self._note_resting_retention(name, change)
+            return
         self._promises[name] = promise.lower_to(keeping)
         if self._promises[name] == promise or not self._had_records(name, change.time):
             return
-        retention, policy = self.simulation.retention, set((_DEFAULTS | change.after)[_POLICY].split(","))
-        given, milliseconds = retention.consents[name], (_DEFAULTS | change.after)[_RETENTION]
+        given, policy = self.simulation.retention.consents[name], set((_DEFAULTS | change.after)[_POLICY].split(","))
         to_policy = any(key == _POLICY and set(value.split(",")) == policy for key, value in given)
-        to_time = (
-            (_RETENTION, milliseconds) in given
-            or any(int(milliseconds) in keeps for keeps in retention.class_consents.values())
-            or (to_policy and "delete" not in (_DEFAULTS | change.before)[_POLICY])
-        )
+        begins_to_delete = "delete" not in (_DEFAULTS | change.before)[_POLICY]
+        to_time = self._has_consent(name, change.after) or (to_policy and begins_to_delete)
         if (keeping.seconds < promise.seconds and not to_time) or (
             keeping.is_compacted > promise.is_compacted and not to_policy
         ):
             self.simulation.violate(_CONSENT, f"{name} had {promise}, and gets {change.after}")
+
+    def _note_resting_retention(self, name, change):
+        """The retention of a held topic counts when the hold has ended."""
+        if self._has_consent(name, change.after) or not self._had_records(name, change.time):
+            self._promises[name] = self._promises[name].lower_to(_read_keeping(change.after | {_POLICY: "delete"}))
+
+    def _has_consent(self, name, config):
+        retention, milliseconds = self.simulation.retention, (_DEFAULTS | config)[_RETENTION]
+        of_classes = any(int(milliseconds) in keeps for keeps in retention.class_consents.values())
+        return of_classes or (_RETENTION, milliseconds) in retention.consents[name]
 
     def _had_records(self, name, time):
         topic = self.simulation.kafka.topics.get(name)
@@ -193,9 +204,9 @@ class KeptRecords(Subject):
             ready, topic = simulation.get_condition(key), simulation.kafka.topics.get(name)
             since = self._held_at.setdefault(key, simulation.now - 60)
             if end <= simulation.now:
-                self._enforced.discard(key)
-            elif ready.get("reason") == "Enforced" and topic and topic.config.get(_POLICY) == "":
-                self._enforced.add(key)
+                self._enforced.pop(key, None)
+            elif ready.get("reason") in ("Enforced", "Watched") and topic and topic.config.get(_POLICY) == "":
+                self._enforced[key] = ready["reason"]
             if ready.get("reason") == "HoldBroken" and self._lost_at.get(name, 0) < since:
                 simulation.violate("no alarm is raised for a hold that holds", ready)
 

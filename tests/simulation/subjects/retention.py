@@ -58,6 +58,8 @@ class Retention(Subject):
         classes = [{"name": name, **settings} for name, settings in _CLASSES.items()]
         self.simulation.cluster.spec["retention"] = {"classes": classes}
         self.simulation.kubernetes.watch(self._note_topic, {"Topic"})
+        if self.simulation.seed % 5:  # without an ACL on the cluster, Sluice only watches held topics
+            self.simulation.kafka.add_acl("monitor", "Describe", "Cluster")
 
     def begin(self):
         for name in NAMES:

@@ -1,6 +1,7 @@
 """Runs of acts in which two features meet. Single acts, drawn one by one, too seldom come in such an order."""
 
 from tests.simulation.subject import Subject, action
+from tests.simulation.subjects.cluster import CLUSTER
 from tests.simulation.subjects.retention import CONFIGS, WINDOWS
 from tests.simulation.subjects.topics import NAMES, to_topic_key
 
@@ -9,7 +10,7 @@ _OF_RESTORE = {"sluice.dev/restore": None, "sluice.dev/restored-by": None}
 
 
 class RetentionEpisodes(Subject):
-    """They are made of the acts of other subjects, and have no checks of their own."""
+    """They are made of the acts of other subjects."""
 
     name = "episodes"
 
@@ -44,6 +45,26 @@ class RetentionEpisodes(Subject):
         simulation.topics.produce(name=name, age=age, keys=True)
         retention.change_class(class_="payments", keep=keep, consents=False)
         retention.consent_as_advised(name=name)
+
+    @action(0.7, name=NAMES, paused=(False, True))
+    def review_and_lower_class(self, name, paused):
+        """The cluster's owner consents after reading what a lower ``keep`` deletes."""
+        simulation, retention, key = self.simulation, self.simulation.retention, to_topic_key(name)
+        retention.choose_class(name=name, class_="standard")
+        retention.consent_as_advised(name=name)
+        operator, topic = simulation.operator, simulation.kafka.topics.get(name)
+        if not (simulation.is_ready(key) and simulation.faults.is_calm() and topic):
+            return
+        if paused:
+            simulation.gitops.pause(target="/".join(key))
+        retention.change_class(class_="standard", keep="3d", consents=False)
+        shown = simulation.command("retention", "changes", CLUSTER.name, "-n", CLUSTER.namespace).output
+        is_current = simulation.operator is operator and operator.alive and any(one.end for one in topic.partitions)
+        before, was_applied = topic.number("retention.ms"), simulation.get_status(key).get("retention", {}).get("keep")
+        retention.change_class(class_="standard", keep="3d", consents=True)
+        simulation.gitops.resume(target="/".join(key))
+        if is_current and was_applied != "3d" and topic.number("retention.ms") < before and name not in shown:
+            simulation.violate("a consent shortens only topics that were shown before", f"{name}: {shown}")
 
     @action(1, name=NAMES, window=WINDOWS, with_group=(False, True))
     def delete_by_mistake(self, name, window, with_group):
