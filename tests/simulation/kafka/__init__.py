@@ -70,8 +70,9 @@ Other kinds are group config, broker config, replicas, feature, voter, broker an
 - ``unreachable``; ``offline``: a set of (topic, partition) without a leader; ``refuses``: error names by API, such as
   ``{"DeleteRecords": "POLICY_VIOLATION"}``; ``throttles``: True, or how many more Fetches get no partitions and
   ``throttle_ms``; ``unsupported`` (names of APIs) and ``max_versions`` (by name), which count for new connections.
+- ``copies_slowly``: a reassignment that adds replicas runs until ``finish_reassignments()``; else it ends at once.
 
-Not modelled: replicas that lag or diverge (reassignments end at once), metadata that lags, the effect of quotas, tiered
+Not modelled: other replicas that lag or diverge, metadata that lags, the effect of quotas, tiered
 storage, topics that are created on first use, a batch that is sent twice, the records of Kafka's internal topics,
 synonyms in DescribeConfigs, acknowledgements in share groups, and the connections of ``sluice.kafka.controller`` and
 ``sluice.kafka.handshake``.

@@ -71,6 +71,7 @@ class Kafka(TopicActs, GroupActs, TransactionActs, SecurityActs):
         self.next_producer_id = 1000
         self.journal = []
         self.rolls_every_batch = True
+        self.copies_slowly = False
 
         self.authorizer = False
         self.super_users = set()

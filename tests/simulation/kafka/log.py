@@ -37,6 +37,8 @@ class Partition:
         self.index = index
         self.replicas = list(replicas)
         self.isr = list(replicas)
+        self.moving = None
+        """The replicas that a running reassignment adds, and those that it removes."""
         self.elected = replicas[0]
         self.leader_epoch = 0
         self.start = 0

@@ -134,10 +134,26 @@ class TopicActs:
             self.note("topic config", name, before, after)
 
     def reassign(self, name, index, replicas):
-        """Move a partition, at once."""
+        """Move a partition. With ``copies_slowly``, new replicas are out of sync until `finish_reassignments`."""
         partition = self.find_partition(name, index)
         self._validate_placements([replicas])
-        before, partition.replicas = partition.replicas, list(replicas)
+        copying = partition.moving[0] if partition.moving else ()
+        complete = [node for node in partition.replicas if node not in copying]
+        adding = [node for node in replicas if node not in complete] if self.copies_slowly else []
+        removing = [node for node in complete if node not in replicas] if adding else []
+        partition.moving = (adding, removing) if adding else None
+        self._set_replicas(partition, [*replicas, *removing])
+
+    def finish_reassignments(self):
+        """Let all new replicas catch up."""
+        for topic in self.topics.values():
+            for partition in topic.partitions:
+                if partition.moving:
+                    removing, partition.moving = partition.moving[1], None
+                    self._set_replicas(partition, [node for node in partition.replicas if node not in removing])
+
+    def _set_replicas(self, partition, replicas):
+        before, partition.replicas = partition.replicas, replicas
         self.elect(partition)
         if before != partition.replicas:
             self.note("replicas", partition.place, before, partition.replicas)
@@ -145,6 +161,8 @@ class TopicActs:
     def elect(self, partition, *, preferred=False):
         """Bring a partition's leader and in-sync replicas in line with the brokers that serve."""
         serving = [node for node in partition.replicas if node in self.brokers and not self.brokers[node].fenced]
+        if partition.moving:
+            serving = [node for node in serving if node not in partition.moving[0]]
         partition.isr = serving
         leader = partition.elected if partition.elected in serving and not preferred else next(iter(serving), None)
         if leader != partition.elected:

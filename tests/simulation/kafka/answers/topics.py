@@ -10,6 +10,7 @@ from tests.simulation.kafka.topics import INTERNAL_TOPICS, is_valid_name
 
 def _describe_partition(partition):
     leader = partition.leader
+    online = partition.isr + partition.moving[0] if partition.moving else partition.isr
     return Reply(
         error_code=CODES["LEADER_NOT_AVAILABLE"] if leader is None else 0,
         partition_index=partition.index,
@@ -17,7 +18,7 @@ def _describe_partition(partition):
         leader_epoch=partition.leader_epoch,
         replica_nodes=list(partition.replicas),
         isr_nodes=[] if leader is None else list(partition.isr),
-        offline_replicas=[node for node in partition.replicas if leader is None or node not in partition.isr],
+        offline_replicas=[node for node in partition.replicas if leader is None or node not in online],
     )
 
 
@@ -131,7 +132,16 @@ def reassign_partitions(kafka, request, call):
 @answers(admin.ListPartitionReassignmentsRequest)
 def list_reassignments(kafka, request, call):
     call.require("Describe")
-    return Reply(error_code=0, error_message=None, topics=[])
+
+    def describe(one):
+        adding, removing = one.moving
+        return Reply(
+            partition_index=one.index, replicas=one.replicas, adding_replicas=adding, removing_replicas=removing
+        )
+
+    moving = {name: [describe(one) for one in topic.partitions if one.moving] for name, topic in kafka.topics.items()}
+    topics = [Reply(name=name, partitions=partitions) for name, partitions in moving.items() if partitions]
+    return Reply(error_code=0, error_message=None, topics=topics)
 
 
 @answers(admin.ElectLeadersRequest, writes=True)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import dataclasses
 from typing import Any
 
 import pytest
@@ -15,8 +14,7 @@ from sluice.engine.topic import drift_scan
 from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from sluice.kube.errors import InvalidError
-from sluice.plan.kafka_types import Reassignment, TopicPartition
-from tests.unit.engine.kafka_fakes import World, pause, refusal
+from tests.unit.engine.world import World, pause, refuse_writes, spy_on
 
 ONE: dict[str, Any] = {"replicas": 1}
 
@@ -35,7 +33,7 @@ def topic(world: World, name: str, namespace: str = "ns", day: int = 1, **spec: 
 
 async def test_a_topic_that_we_may_not_see_is_its_own_trouble(world: World) -> None:
     hidden, good = topic(world, "hidden"), topic(world, "good")
-    world.kafka.refused["hidden"] = refusal("TOPIC_AUTHORIZATION_FAILED")
+    world.deny("All", "Topic", "hidden")
     results = await world.reconcile(hidden, good)
     assert isinstance(results[hidden], KafkaRefusedError)
     assert isinstance(results[good], Outcome)
@@ -44,8 +42,8 @@ async def test_a_topic_that_we_may_not_see_is_its_own_trouble(world: World) -> N
 
 async def test_a_partition_without_leader_holds_up_its_own_topic_only(world: World) -> None:
     for name in ("broken", "fine"):
-        world.kafka.add_topic(name, 2)
-    world.kafka.leaderless("broken", 1)
+        world.kafka.create_topic(name, 2, replicas=1)
+    world.kafka.offline.add(("broken", 1))
     broken, fine = topic(world, "broken", partitions=4), topic(world, "fine", partitions=4)
     results = await world.reconcile(broken, fine)
     waiting = results[broken]
@@ -79,50 +77,47 @@ async def test_an_object_that_can_not_be_read_keeps_its_topic_and_holds_up_nobod
 
 @pytest.mark.parametrize("name", ["__consumer_offsets", "sluice-probe"])
 async def test_topics_of_kafka_and_of_our_own_are_left_alone(world: World, name: str) -> None:
-    before = world.kafka.add_topic(name, 1)
+    before = world.kafka.create_topic(name, 1, replicas=1)
     key = topic(world, "thief", topicName=name, partitions=9, deletionPolicy="Delete", config={"retention.ms": "1"})
     result = (await world.reconcile(key))[key]
     assert isinstance(result, UserError)
     assert result.reason is Reason.INVALID_SPEC
-    assert (world.kafka.topics[name], world.kafka.configs[name]) == (before, {})
-    assert "finalizers" not in world.kube.objects[key]["metadata"]
+    assert (world.kafka.topics[name], len(before.partitions), before.config) == (before, 1, {})
+    assert "finalizers" not in world.get(key)["metadata"]
     # One that a former version let in.
     world.put("Topic", "thief", {**ONE, "topicName": name, "deletionPolicy": "Delete"}, finalizers=["sluice.dev/topic"])
-    world.kube.objects[key]["status"] = {"topicId": before.id}
+    world.merge(key, {"status": {"topicId": before.id}})
     world.delete(key)
     await world.settle(key)
-    assert world.kafka.deleted == []
-    assert key not in world.kube.objects
+    assert world.deleted_topics == []
+    assert not world.exists(key)
 
 
 # Moves
 
 
 async def test_a_topic_is_not_ready_while_replicas_are_copied(world: World) -> None:
-    world.kafka.add_topic("moved", 1, replicas=3)
+    world.kafka.create_topic("moved", 1, replicas=1)
     key = topic(world, "moved", replicas=3)
-    place = TopicPartition("moved", 0)
-    (part,) = world.kafka.topics["moved"].partitions
-    copying = dataclasses.replace(part, isr=(0,))
-    world.kafka.topics["moved"] = dataclasses.replace(world.kafka.topics["moved"], partitions=(copying,))
-    world.kafka.moving[place] = Reassignment((0, 1, 2), (1, 2), ())
+    world.kafka.copies_slowly = True
+    world.kafka.reassign("moved", 0, [0, 1, 2])
     assert (await world.reconcile(key))[key] == Outcome(requeue_after=5.0)
     assert world.condition(key) == ("False", "Reassigning")
     # In sync by now, but not done: the last copies are dropped in the end.
-    world.kafka.topics["moved"] = dataclasses.replace(world.kafka.topics["moved"], partitions=(part,))
+    world.kafka.find_partition("moved", 0).isr = [0, 1, 2]
     await world.reconcile(key)
     assert world.condition(key) == ("False", "Reassigning")
-    world.kafka.moving.clear()
+    world.kafka.finish_reassignments()
     await world.settle(key)
     assert world.condition(key) == ("True", "Ready")
-    world.kafka.asked.clear()
+    world.asked.clear()
     await world.settle(key)
-    assert world.kafka.asked["list_reassignments"] == 0
+    assert world.asked["ListPartitionReassignments"] == 0
 
 
 async def test_who_may_not_move_replicas_can_still_have_topics(world: World) -> None:
-    world.kafka.add_topic("narrow")
-    world.kafka.cluster_refused = refusal("CLUSTER_AUTHORIZATION_FAILED")
+    world.kafka.create_topic("narrow", replicas=1)
+    world.deny("All", "Cluster")
     narrow, plain = topic(world, "narrow", replicas=2), topic(world, "plain")
     results = await world.reconcile(narrow, plain)
     assert isinstance(results[narrow], KafkaRefusedError)
@@ -133,26 +128,26 @@ async def test_who_may_not_move_replicas_can_still_have_topics(world: World) -> 
 
 
 async def test_a_key_that_was_set_is_remembered_though_something_else_failed(world: World) -> None:
-    world.kafka.add_topic("orders", 1)
+    world.kafka.create_topic("orders", 1, replicas=1)
     key = topic(world, "orders", partitions=2, config={"retention.ms": "5"})
-    world.kafka.refused["grow orders"] = refusal("POLICY_VIOLATION")
+    world.kafka.refuses["CreatePartitions"] = "POLICY_VIOLATION"
     assert isinstance((await world.reconcile(key))[key], KafkaRefusedError)
-    assert world.kafka.configs["orders"] == {"retention.ms": "5"}
+    assert world.kafka.topics["orders"].config == {"retention.ms": "5"}
     assert world.status(key)["configKeys"] == ["retention.ms"]
-    world.kafka.refused.clear()
+    world.kafka.refuses.clear()
     topic(world, "orders", partitions=2)
     await world.settle(key)
-    assert world.kafka.configs["orders"] == {}
+    assert world.kafka.topics["orders"].config == {}
 
 
 async def test_keys_that_are_known_are_not_written_again(world: World) -> None:
     key = topic(world, "orders", config={"retention.ms": "5"})
     await world.settle(key)
     topic(world, "orders", config={"retention.ms": "6"})
-    before = len(world.kube.writes)
+    before = len(world.writes)
     await world.settle(key)
-    assert world.kafka.configs["orders"] == {"retention.ms": "6"}
-    assert len(world.kube.writes) == before + 1  # the observed generation
+    assert world.kafka.topics["orders"].config == {"retention.ms": "6"}
+    assert len(world.writes) == before + 1  # the observed generation
 
 
 async def test_a_setting_is_changed_by_what_is_known_but_records_go_only_by_the_present_object(world: World) -> None:
@@ -161,29 +156,28 @@ async def test_a_setting_is_changed_by_what_is_known_but_records_go_only_by_the_
     for retention, kafka_has in (("6", "6"), ("4", "6")):
         topic(world, "orders", config={"retention.ms": retention}, allowShorterRetention={"retention.ms": "4"})
         # Somebody has changed the object since, and the operator hasn't heard of it yet.
-        newest = world.kube.objects[key]
-        newest["metadata"]["generation"] += 1
+        world.kubernetes.merge(*key, {"spec": {"partitions": 1}})
         await world.reconcile(key)
-        assert world.kafka.configs["orders"] == {"retention.ms": kafka_has}
+        assert world.kafka.topics["orders"].config == {"retention.ms": kafka_has}
 
 
 async def test_an_adopted_topic_loses_no_records_until_the_spec_allows_the_very_value(world: World) -> None:
-    world.kafka.add_topic("orders", **{"retention.ms": "-1"})
-    world.kafka.ends[TopicPartition("orders", 0)] = 5
+    world.kafka.create_topic("orders", config={"retention.ms": "-1"}, replicas=1)
+    world.kafka.produce("orders", 0, *"abcde")
     key = topic(world, "orders", config={"retention.ms": "1000", "segment.ms": "2"})
     refused = (await world.reconcile(key))[key]
     assert isinstance(refused, UserError)
     assert refused.reason is Reason.SHORTER_RETENTION_REFUSED
-    assert world.kafka.configs["orders"] == {"retention.ms": "-1", "segment.ms": "2"}
+    assert world.kafka.topics["orders"].config == {"retention.ms": "-1", "segment.ms": "2"}
     assert world.status(key)["configKeys"] == ["segment.ms"]
     # Its owner gives in: what the spec doesn't name isn't touched.
     topic(world, "orders", config={"segment.ms": "2"})
     await world.settle(key)
-    assert world.kafka.configs["orders"] == {"retention.ms": "-1", "segment.ms": "2"}
+    assert world.kafka.topics["orders"].config == {"retention.ms": "-1", "segment.ms": "2"}
     topic(world, "orders", config={"retention.ms": "1000"}, allowShorterRetention={"retention.ms": "1000"})
     world.events.clear()
     await world.settle(key)
-    assert world.kafka.configs["orders"] == {"retention.ms": "1000"}
+    assert world.kafka.topics["orders"].config == {"retention.ms": "1000"}
     ((_, reason, message),) = world.events
     assert (reason, "retention.ms -1 → 1000" in message) == ("RetentionShortened", True)
 
@@ -191,14 +185,14 @@ async def test_an_adopted_topic_loses_no_records_until_the_spec_allows_the_very_
 async def test_a_retention_that_leaves_the_spec_stays_ours_while_the_default_is_refused(world: World) -> None:
     key = topic(world, "orders", config={"retention.ms": "-1"})
     await world.settle(key)
-    world.kafka.ends[TopicPartition("orders", 0)] = 5
+    world.kafka.produce("orders", 0, *"abcde")
     topic(world, "orders")
     for _ in range(2):
         assert isinstance((await world.reconcile(key))[key], UserError)
-    assert world.kafka.configs["orders"] == {"retention.ms": "-1"}
+    assert world.kafka.topics["orders"].config == {"retention.ms": "-1"}
     topic(world, "orders", allowShorterRetention={"retention.ms": "604800000"})
     await world.settle(key)
-    assert world.kafka.configs["orders"] == {}
+    assert world.kafka.topics["orders"].config == {}
 
 
 async def test_a_consent_to_every_increase_is_told(world: World) -> None:
@@ -209,11 +203,11 @@ async def test_a_consent_to_every_increase_is_told(world: World) -> None:
 
 
 async def test_a_topic_without_a_number_of_partitions_keeps_those_it_has(world: World) -> None:
-    world.kafka.add_topic("orders", 12)
+    world.kafka.create_topic("orders", 12, replicas=1)
     key = topic(world, "orders")
     await world.settle(key)
     assert world.status(key)["partitions"] == 12
-    del world.kafka.topics["orders"]
+    world.kafka.delete_topic("orders")
     await world.settle(key)
     assert len(world.kafka.topics["orders"].partitions) == 12
 
@@ -222,7 +216,7 @@ async def test_a_topic_without_a_number_of_partitions_keeps_those_it_has(world: 
 
 
 async def test_problems_are_told_by_an_event_once(world: World) -> None:
-    world.kafka.add_topic("orders", 3)
+    world.kafka.create_topic("orders", 3, replicas=1)
     key = topic(world, "orders", partitions=1)
     for _ in range(2):
         assert isinstance((await world.reconcile(key))[key], UserError)
@@ -233,9 +227,10 @@ async def test_problems_are_told_by_an_event_once(world: World) -> None:
 async def test_a_topic_that_was_made_anew_is_told_of(world: World, somebody: bool) -> None:
     key = topic(world, "orders")
     await world.settle(key)
-    former = world.kafka.topics.pop("orders").id
+    former = world.kafka.topics["orders"].id
+    world.kafka.delete_topic("orders")
     if somebody:
-        world.kafka.add_topic("orders")
+        world.kafka.create_topic("orders", replicas=1)
     world.restart()
     await world.settle(key)
     ((_, reason, message),) = world.events
@@ -269,9 +264,9 @@ async def test_drift_is_corrected_in_every_namespace(world: World) -> None:
     await world.settle(*keys)
     await scan(world)
     for name in ("a", "b"):
-        world.kafka.configs[name]["retention.ms"] = "1"
+        world.kafka.topics[name].config["retention.ms"] = "1"
     await scan(world)
-    assert world.kafka.configs == {"a": {"retention.ms": "5"}, "b": {"retention.ms": "5"}}
+    assert [world.kafka.topics[name].config for name in "ab"] == [{"retention.ms": "5"}] * 2
 
 
 @pytest.mark.usefixtures("often")
@@ -282,25 +277,25 @@ async def test_scans_go_on_when_the_topic_whose_turn_it_was_is_gone_paused_or_wr
     await world.reconcile(keys[0])
     world.put("Topic", "b", {**ONE, "config": {"retention.ms": "5"}}, annotations={"sluice.dev/paused": "true"})
     world.put("Topic", "c", {**ONE, "partitions": "many"})
-    world.kafka.configs["d"]["retention.ms"] = "1"
+    world.kafka.topics["d"].config["retention.ms"] = "1"
     await scan(world)
     assert set(world.woken) == {keys[3]}
-    assert world.kafka.configs["d"]["retention.ms"] == "5"
+    assert world.kafka.topics["d"].config["retention.ms"] == "5"
 
 
 @pytest.mark.usefixtures("often")
 async def test_a_topic_that_is_refused_for_good_does_not_make_every_scan_a_close_look(world: World) -> None:
     refused, good = topic(world, "refused", config={"no.such": "1"}), topic(world, "good")
-    world.kafka.add_topic("refused")
-    world.kafka.refused["alter refused"] = refusal("INVALID_CONFIG")
+    world.kafka.create_topic("refused", replicas=1)
     await world.reconcile(refused, good)
     await scan(world)
     await world.reconcile(refused)
-    world.kafka.asked.clear()
+    world.asked.clear()
+    fingerprints = spy_on(await world.admin(), "topics_fingerprint")
     await world.reconciler.reconcile([good])
     await pause()
     await world.reconciler.reconcile([good])
-    assert set(world.kafka.asked) == {"fingerprint"}
+    assert world.asked == dict.fromkeys(("Metadata", "DescribeConfigs"), fingerprints.await_count)
 
 
 @pytest.mark.usefixtures("often")
@@ -312,7 +307,7 @@ async def test_an_object_that_was_changed_is_not_taken_for_well_by_a_state_that_
     world.restart()
     await world.settle(other)
     await scan(world)
-    assert world.kafka.configs["a"]["retention.ms"] == "6"
+    assert world.kafka.topics["a"].config["retention.ms"] == "6"
 
 
 @pytest.mark.usefixtures("often")
@@ -324,20 +319,18 @@ async def test_a_spec_that_changes_during_a_look_is_applied_by_the_next_one(
     await scan(world)
     monkeypatch.setattr(drift_scan, "SCAN_SECONDS", 60)
     await scan(world)  # and none for a while
-    alter, later = world.kafka.alter_topic_configs, ["7"]
 
-    async def while_somebody_applies(changes: Any) -> Any:
-        for value in later[:]:
-            later.remove(value)
-            topic(world, "a", config={"segment.ms": value})
-        return await alter(changes)
+    def apply_meanwhile(call):
+        if call.writes:
+            world.kafka.before_request = None
+            topic(world, "a", config={"segment.ms": "7"})
 
-    monkeypatch.setattr(world.kafka, "alter_topic_configs", while_somebody_applies)
+    world.kafka.before_request = apply_meanwhile
     topic(world, "a", config={"segment.ms": "6"})
     await world.settle(key)
-    assert world.kafka.configs["a"] == {"segment.ms": "6"}
+    assert world.kafka.topics["a"].config == {"segment.ms": "6"}
     await world.settle(key)
-    assert world.kafka.configs["a"] == {"segment.ms": "7"}
+    assert world.kafka.topics["a"].config == {"segment.ms": "7"}
 
 
 # Objects that go
@@ -352,8 +345,8 @@ async def test_the_deletion_policy_counts_as_it_is_when_the_object_is_deleted(
     topic(world, "a", deletionPolicy=policy)  # while no operator runs
     world.delete(key)
     await world.settle(key)
-    assert key not in world.kube.objects
-    assert world.kafka.deleted == deleted
+    assert not world.exists(key)
+    assert world.deleted_topics == deleted
 
 
 async def test_a_topic_is_deleted_by_its_id(world: World) -> None:
@@ -361,11 +354,11 @@ async def test_a_topic_is_deleted_by_its_id(world: World) -> None:
     await world.settle(*keys)
     for key in keys:
         world.delete(key)
-    world.kafka.asked.clear()
+    world.asked.clear()
     await world.settle(*keys)
-    assert world.kafka.deleted == ["a", "b"]
-    assert (world.kafka.asked["topics"], world.kafka.asked["delete_topics"]) == (1, 1)
-    assert not set(keys) & set(world.kube.objects)
+    assert world.deleted_topics == ["a", "b"]
+    assert (world.asked["Metadata"], world.asked["DeleteTopics"]) == (1, 1)
+    assert not any(map(world.exists, keys))
 
 
 async def test_deletions_have_a_lane_of_their_own_and_are_tried_again_soon(world: World) -> None:
@@ -374,16 +367,16 @@ async def test_deletions_have_a_lane_of_their_own_and_are_tried_again_soon(world
     assert world.reconciler.lane(key) == world.reconciler.lane(other)
     world.delete(key)
     assert world.reconciler.lane(key) != world.reconciler.lane(other)
-    world.kafka.silent = True
+    world.kafka.unreachable = True
     waiting = (await world.reconcile(key))[key]
     assert isinstance(waiting, WaitingError)
     assert waiting.reason is Reason.KAFKA_UNREACHABLE
     assert waiting.retry_after * 1.2 <= 15
     with pytest.raises(KafkaUnreachableError):
         await world.reconcile(other)
-    world.kafka.silent = False
+    world.kafka.unreachable = False
     await world.settle(key)
-    assert world.kafka.deleted == ["a"]
+    assert world.deleted_topics == ["a"]
 
 
 async def test_a_namespace_that_is_not_allowed_any_more_can_go_and_deletes_nothing(world: World) -> None:
@@ -392,8 +385,8 @@ async def test_a_namespace_that_is_not_allowed_any_more_can_go_and_deletes_nothi
     world.cluster([])
     world.delete(key)
     await world.settle(key)
-    assert key not in world.kube.objects
-    assert not world.kafka.deleted
+    assert not world.exists(key)
+    assert not world.deleted_topics
     assert ("a", "TopicKept") in [event[:2] for event in world.events]
 
 
@@ -404,7 +397,7 @@ async def test_a_topic_that_another_object_wants_is_handed_over(world: World) ->
     heir = topic(world, "heir", topicName="a", day=3)
     world.delete(key)
     await world.settle(key)
-    assert world.kafka.deleted == []
+    assert world.deleted_topics == []
     assert heir in world.woken
 
 
@@ -414,7 +407,7 @@ async def test_who_may_not_use_the_cluster_keeps_no_topic_alive(world: World) ->
     topic(world, "stranger", "stranger", topicName="a", day=2)
     world.delete(key)
     await world.settle(key)
-    assert world.kafka.deleted == ["a"]
+    assert world.deleted_topics == ["a"]
 
 
 @pytest.mark.parametrize(("there", "deleted"), [(True, []), (False, ["a"])])
@@ -424,14 +417,14 @@ async def test_a_topic_that_another_cluster_object_looks_after_stays(
     """Two MessagingClusters may lead to one Kafka, as while somebody moves from one to the other."""
     key = topic(world, "a", deletionPolicy="Delete", day=1)
     await world.settle(key)
-    topic_id = world.kube.objects[key]["status"]["topicId"]
+    topic_id = world.get(key)["status"]["topicId"]
     if there:
         world.put("MessagingCluster", "second", {"external": {"bootstrapServers": ["kafka:9092"]}})
     other = topic(world, "b", topicName="a", clusterRef={"name": "second"}, day=2)
-    world.context.index.put(world.kube.put({**world.kube.objects[other], "status": {"topicId": topic_id}}))
+    world.store({**world.get(other), "status": {"topicId": topic_id}})
     world.delete(key)
     await world.settle(key)
-    assert world.kafka.deleted == deleted
+    assert world.deleted_topics == deleted
 
 
 # Whose a topic is
@@ -449,14 +442,14 @@ async def test_a_namespace_that_is_allowed_later_takes_no_topic_from_the_object_
     assert "belongs to Topic ns/orders, which had it first: delete one" in conflict.message
     assert "create one with another spec.topicName" in conflict.message
     assert isinstance(results[rightful], Outcome)
-    assert world.kafka.moving == {}
+    assert world.asked["AlterPartitionReassignments"] == 0
 
 
 async def test_a_former_owner_whose_status_cant_be_written_holds_up_only_its_heir(world: World) -> None:
     former, heir = topic(world, "orders", "other", day=1), topic(world, "orders", "ns", day=2)
     await world.settle(former)
     world.cluster(["ns"])
-    world.kube.refused[former] = InvalidError(422, "Invalid", "spec.config: not allowed any more")
+    refuse_writes(world.kubernetes, former, 422, "Invalid", "spec.config: not allowed any more")
     other = topic(world, "other")
     results = await world.reconcile(heir, other)
     assert isinstance(results[heir], InvalidError)

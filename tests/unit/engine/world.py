@@ -1,0 +1,293 @@
+"""The engine's unit tests stand on the simulation's two doubles, which they reach through the product's own clients.
+
+`World` has both, and one reconciler that a test calls by hand. `make_context` needs only an `ApiServer`.
+The packages ``tests.simulation.kafka`` and ``tests.simulation.kubernetes`` say how to set up states and faults.
+"""
+
+import asyncio
+import json
+import random
+from collections import Counter
+from contextlib import ExitStack, contextmanager
+from datetime import UTC, datetime
+from types import SimpleNamespace
+from unittest.mock import AsyncMock, patch
+
+from sluice.api.base import API_VERSION
+from sluice.api.objects import KINDS, Key, key_of
+from sluice.api.reasons import Reason
+from sluice.engine.runtime.index import Index
+from sluice.engine.runtime.kafka_clients import Clusters
+from sluice.engine.runtime.reconciler import Context, Outcome
+from sluice.engine.runtime.settings import Settings
+from sluice.journal import audit, internal_topic
+from sluice.kafka import connection_attempt
+from sluice.kafka.admin import requests
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.observability.events import Events
+from sluice.observability.metrics import Metrics
+from tests.simulation.kafka import Kafka, Network
+from tests.simulation.kubernetes import OPERATOR, ApiError, ApiServer
+from tests.unit.patches import UNTIL_TEST_ENDS
+
+NOW = datetime(2026, 11, 24, tzinfo=UTC)
+CLUSTER = Key("MessagingCluster", "kafka", "demo")
+ADDRESS = "a:1"
+SLUICE = "User:ANONYMOUS"
+"""Sluice's principal in a cluster whose spec has no authentication."""
+
+
+def make_context(kubernetes=None, make_admin=None):
+    """A context on an API server. Its index is empty, and its clock stands at `NOW`."""
+    kube, index = (kubernetes or ApiServer(lambda: NOW)).client(), Index()
+    return Context(
+        kube=kube,
+        clusters=Clusters(kube, index, make_admin or _refuse_kafka),
+        index=index,
+        events=Events(kube, instance="test"),
+        metrics=Metrics(),
+        settings=Settings(namespace="sluice", identity="test"),
+        clock=lambda: NOW,
+        enqueue=lambda _: None,
+        fence=lambda: None,
+    )
+
+
+def _refuse_kafka(_):
+    raise AssertionError("no Kafka here")
+
+
+def list_writes(kubernetes):
+    """The journal's entries for the operator's writes that the API server accepted, also for idle ones."""
+    return [entry for entry in kubernetes.journal if entry.user == OPERATOR and entry.code < 300]
+
+
+def refuse_writes(kubernetes, key, code, reason, message):
+    """Have the API server refuse all writes of an object, until ``before_write`` is set again."""
+
+    def refuse(request):
+        if request.key == key:
+            raise ApiError(code, reason, message)
+
+    kubernetes.before_write = refuse
+
+
+def before_next_write(kubernetes, act):
+    """Have somebody else act just before the next write reaches the API server."""
+
+    def act_once(_):
+        kubernetes.before_write = None
+        act()
+
+    kubernetes.before_write = act_once
+
+
+def spy_on(owner, name):
+    """Note the calls of a coroutine method until the test ends; returns the mock that has them."""
+    spy = AsyncMock(wraps=getattr(owner, name))
+    return UNTIL_TEST_ENDS.enter_context(patch.object(owner, name, spy))
+
+
+async def until(holds):
+    """Let others run until something holds, which takes no time worth speaking of."""
+    async with asyncio.timeout(60):
+        while not holds():  # noqa: ASYNC110 - what is waited for tells nobody
+            await asyncio.sleep(0)
+
+
+async def pause():
+    """Let timers that are due run."""
+    await asyncio.sleep(0.02)
+
+
+class World:
+    """Kubernetes with an external cluster, its Kafka of three brokers, and the reconciler that ``make`` returns.
+
+    Nothing watches: the index learns what `put`, `merge`, `delete` and `deliver` tell it, and what is gone after a
+    reconciliation. So a change through ``kubernetes`` is one that the operator hasn't heard of yet.
+
+    Attributes:
+        kubernetes, kafka, network: the doubles. Kafka has an authorizer, and Sluice is a super user.
+        now: the time of the operator and of both doubles.
+        asked: the number of requests of the admin clients, by API, such as ``CreateTopics``.
+        events: the object's name, the reason and the message of each Event, also of repeated ones.
+        woken: the keys that were enqueued.
+    """
+
+    _installed = None
+
+    def __init__(self, make, *, allowed=("ns",)):
+        self.now = NOW
+        self.asked, self.events, self.woken = Counter(), [], []
+        self._chance = random.Random(0)  # noqa: S311 - it has to be repeatable
+        self._uses_of_names, self._gone, self._patches = Counter(), [], ExitStack()
+        self.kubernetes = ApiServer(lambda: self.now, self._chance)
+        self.kubernetes.watch(self._note_change, KINDS)
+        self.network = Network()
+        self.kafka = self.add_kafka(ADDRESS)
+        self.context = make_context(self.kubernetes, self.make_admin)
+        self.context.clock = lambda: self.now
+        self.context.enqueue = self.woken.append
+        self.context.events.publish = self._note_event
+        self.install()
+        self.reconciler = make(self.context)
+        self.cluster(allowed)
+
+    # Kafka
+
+    def add_kafka(self, address, **options):
+        """A Kafka at an address, in place of one that may be there."""
+        kafka = Kafka(lambda: self.now.timestamp(), self._chance, **options)
+        kafka.authorizer, kafka.super_users = True, {SLUICE}
+        self.network.add(address, kafka)
+        return kafka
+
+    def make_admin(self, settings):
+        self.install()
+        return KafkaAdmin(settings, fence=lambda: self.context.fence(), on_request=lambda api: self.asked.update([api]))
+
+    async def admin(self, cluster=CLUSTER):
+        """The operator's client of a cluster."""
+        return await self.context.clusters.admin_of(cluster)
+
+    def install(self):
+        """Lead new connections to this world's Kafkas, until the test ends or another world is used."""
+        if World._installed is self:
+            return
+        if World._installed is not None:
+            World._installed._patches.close()
+        World._installed = self
+        UNTIL_TEST_ENDS.callback(self._patches.close)
+        self._patches.callback(setattr, World, "_installed", None)
+        self._patches.enter_context(self.network.installed())
+        self._patches.enter_context(patch.object(requests, "ATTEMPT_PAUSE_SECONDS", 0))
+        self._patches.enter_context(patch.object(connection_attempt, "SHARED_SECONDS", 0))
+        clock = SimpleNamespace(time=lambda: self.now.timestamp())
+        self._patches.enter_context(patch.object(internal_topic, "time", clock))
+
+    def deny(self, operation, resource, name="kafka-cluster"):
+        """Take one right from Sluice, which keeps all others by ACLs. Returns the ACL, for ``kafka.remove_acl``."""
+        self.kafka.super_users.discard(SLUICE)
+        self.kafka.add_acl(SLUICE, "All", "Cluster")
+        for each in ("Topic", "Group", "TransactionalId"):
+            self.kafka.add_acl(SLUICE, "All", each, "*")
+        return self.kafka.add_acl(SLUICE, operation, resource, name, permission="Deny")
+
+    @property
+    def deleted_topics(self):
+        """The names of the topics that Sluice has deleted, in order."""
+        return [one.subject for one in self.kafka.journal if one.kind == "delete topic" and one.principal]
+
+    def read_audit(self, kafka=None):
+        """The entries of the audit log, as they stand in its topic."""
+        log = (kafka or self.kafka).topics.get(audit.TOPIC)
+        return [json.loads(record.value) for record in log.partitions[0].records()] if log else []
+
+    # Kubernetes
+
+    def cluster(self, allowed):
+        """The MessagingCluster, and the namespaces that it allows."""
+        spec = {"external": {"bootstrapServers": [ADDRESS]}, "allowedNamespaces": list(allowed)}
+        self.put("MessagingCluster", CLUSTER.name, spec, namespace=CLUSTER.namespace)
+        for name in sorted({*allowed, "ns"}):
+            if "*" not in name and self.kubernetes.peek("Namespace", "", name) is None:
+                self.kubernetes.put({"kind": "Namespace", "metadata": {"name": name}})
+
+    @contextmanager
+    def read_only(self):
+        """The cluster is external and read-only for a while."""
+        spec = self.get(CLUSTER)["spec"]
+        watched = {"external": {"bootstrapServers": [ADDRESS], "readOnly": True}, "allowedNamespaces": ["ns"]}
+        self.put("MessagingCluster", CLUSTER.name, watched, namespace=CLUSTER.namespace)
+        yield
+        self.put("MessagingCluster", CLUSTER.name, spec, namespace=CLUSTER.namespace)
+
+    def put(self, kind, name, spec, *, namespace="ns", day=None, **metadata):
+        """Create an object on a day of January, or replace its spec, labels and annotations; without admission."""
+        key = Key(kind, namespace, name)
+        if kind != "MessagingCluster":
+            spec = {"clusterRef": {"namespace": CLUSTER.namespace, "name": CLUSTER.name}, **spec}
+        old = self.kubernetes.peek(*key)
+        if old is None:
+            self._uses_of_names[key] += 1
+            uid = f"uid-{namespace}-{name}" + (f"-{uses}" if (uses := self._uses_of_names[key]) > 1 else "")
+            old = {"metadata": {"uid": uid, "creationTimestamp": "2026-01-01T00:00:00Z"}}
+        kept = {part: value for part, value in old["metadata"].items() if part not in ("labels", "annotations")}
+        kept |= {"creationTimestamp": f"2026-01-{day:02}T00:00:00Z"} if day else {}
+        metadata = {**kept, "namespace": namespace, "name": name, **metadata}
+        self.store({**old, "apiVersion": API_VERSION, "kind": kind, "metadata": metadata, "spec": spec})
+        return key
+
+    def store(self, body):
+        """Store a whole object of Sluice's, with its status, and tell the index."""
+        stored = self.kubernetes.put(body)
+        self.deliver(key_of(stored))
+        return stored
+
+    def merge(self, key, changes):
+        """Change any part of an object by a merge patch, and tell the index."""
+        self.kubernetes.merge(*key, changes)
+        self.deliver(key)
+
+    def delete(self, key, *, force=False):
+        """Delete an object: at once, or when it has no finalizers. ``force``: in spite of them."""
+        self.kubernetes.delete(*key, force=force)
+        self.deliver(key)
+
+    def deliver(self, *keys):
+        """Tell the index which objects are gone, and how these are now, as the watch would."""
+        while self._gone:
+            self.context.index.remove(*self._gone.pop(0))
+        for key in keys:
+            if key.kind in KINDS and (body := self.get(key)) is not None:
+                self.context.index.put(body)
+
+    def get(self, key):
+        """A copy of the stored object, or None."""
+        return self.kubernetes.get(*key)
+
+    def exists(self, key):
+        return self.kubernetes.peek(*key) is not None
+
+    def status(self, key):
+        return self.get(key).get("status") or {}
+
+    def condition(self, key, type_="Ready"):
+        """The status and the reason of one of an object's conditions."""
+        return {one["type"]: (one["status"], one["reason"]) for one in self.status(key).get("conditions", ())}[type_]
+
+    def message(self, key, type_="Ready"):
+        return {one["type"]: one["message"] for one in self.status(key)["conditions"]}[type_]
+
+    @property
+    def writes(self):
+        """See `list_writes`; ``kubernetes.journal.clear()`` forgets them."""
+        return list_writes(self.kubernetes)
+
+    # The operator
+
+    async def reconcile(self, *keys):
+        """Reconcile keys of one lane; returns the outcome or the error of each."""
+        assert len({self.reconciler.lane(key) for key in keys}) == 1
+        self.install()
+        try:
+            return dict(await self.reconciler.reconcile(keys))
+        finally:
+            self.deliver()
+
+    async def settle(self, *keys):
+        """Reconcile, and insist on success."""
+        for key, result in (await self.reconcile(*keys)).items():
+            assert isinstance(result, Outcome), f"{key}: {result!r}"
+
+    def restart(self):
+        """Forget what the reconciler has only in memory."""
+        self.reconciler = type(self.reconciler)(self.context)
+
+    def _note_change(self, change, body):
+        if change == "DELETED":
+            self._gone.append((key_of(body), body["metadata"]["uid"]))
+
+    def _note_event(self, resource, type_, reason, message, **_):
+        self.events.append((resource.name, reason.value if isinstance(reason, Reason) else reason, message))
+        return True
