@@ -10,7 +10,7 @@ from tests.simulation.simulation import OPERATOR_PRINCIPAL
 from tests.simulation.subject import Subject, action
 from tests.simulation.subjects.cluster import CLUSTER
 from tests.simulation.subjects.consumers import INVOICES, SHIPPING, to_group_key
-from tests.simulation.subjects.topics import NAMES, ORDERS
+from tests.simulation.subjects.topics import NAMES, ORDERS, to_topic_key
 
 GROUPS = (INVOICES, SHIPPING)
 LETTERS = "orders-dlq"
@@ -59,6 +59,7 @@ class Positions(Subject):
         self._watched = {}
         self._denials = {}
         self._ends = {}
+        self._skipped = []
         self._changes_read = 0
         self._resets_read = dict.fromkeys(GROUPS, 0)
         self._was_restored = False
@@ -70,6 +71,7 @@ class Positions(Subject):
         for resource in ("Topic", "Group", "TransactionalId"):
             kafka.add_acl(OPERATOR_PRINCIPAL, "All", resource, "*")
         kafka.create_topic(LETTERS, 1, {"retention.ms": "259200000"})
+        self.simulation.cluster.spec["retention"] = {"classes": [{"name": "week", "keep": "7d"}]}
 
     # Acts
 
@@ -82,6 +84,11 @@ class Positions(Subject):
     def list_only_orders(self):
         """Shipping also reads customers."""
         self.simulation.consumers.declare(SHIPPING, topics=[ORDERS])
+
+    @action(1.5, name=GROUPS)
+    def keep_orders_for(self, name):
+        retention = {"class": "week", "untilConsumedBy": {"groups": [name], "atMost": "60d"}}
+        self.simulation.edit(to_topic_key(ORDERS), {"config": None, "retention": retention})
 
     @action(2)
     def watch_dead_letters(self):
@@ -168,6 +175,7 @@ class Positions(Subject):
             for duty in watched.duties.values():
                 if watched.attended >= duty.due:
                     simulation.violate(duty.promise, f"group {name}: {duty.details}")
+        self._check_deletions(changes)
         topics = simulation.kafka.topics
         self._ends = {_identify(log): log.end for name in NAMES if name in topics for log in topics[name].partitions}
 
@@ -196,6 +204,8 @@ class Positions(Subject):
             if change.after is None or change.after == former:
                 continue
             if former is not None:
+                if self._is_kept_for(name, log):
+                    self._skipped.append((name, log, range(former, change.after)))
                 details = f"Sluice has moved it from {former} to {change.after} in {log.place}"
                 self._demand(
                     watched,
@@ -210,6 +220,17 @@ class Positions(Subject):
             ):
                 details = f"Sluice has committed {change.after} in {log.place}, which ends at {log.end}"
                 self._demand(watched, "a group with from: Latest gets no old records without being told", details, told)
+
+    def _check_deletions(self, changes):
+        """Sluice's own deletions of records that it has moved a group over."""
+        for change in changes if self._skipped else ():
+            if change.kind != "remove" or change.principal != OPERATOR_PRINCIPAL:
+                continue
+            for name, log, offsets in self._skipped:
+                gone = [record.offset for record in change.records if record.offset in offsets]
+                if gone and self._find(change.subject) is log and self._is_kept_for(name, log):
+                    details = f"group {name} has never read {gone} of {log.place}"
+                    self.simulation.violate("Sluice deletes no record that is kept for a group", details)
 
     def _check_resets(self, name, watched, spec, resets):
         """Members that skip the first records of a new partition."""
@@ -290,6 +311,10 @@ class Positions(Subject):
             return any(subject in text and word in text for text in texts)
 
         return is_told
+
+    def _is_kept_for(self, name, log):
+        retention = self.simulation.get_status(to_topic_key(log.topic.name)).get("retention", {})
+        return name in retention.get("untilConsumedBy", {}).get("groups", ())
 
     def _is_attended(self, name):
         simulation = self.simulation
