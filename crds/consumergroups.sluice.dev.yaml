@@ -133,9 +133,10 @@ spec:
                 type: object
               startPosition:
                 description: 'Position that Sluice commits in each partition without a committed offset, while the group has
-                  no members. The position applies again where committed offsets have expired, unless `snapshots` is set.
-                  Partitions that are added later start at their first record. While the group has members, their `auto.offset.reset`
-                  decides instead: set it to `earliest`.'
+                  no members. The position applies again where committed offsets have expired, unless `snapshots` is set;
+                  `Latest` then skips no records that a Topic keeps for the group (`untilConsumedBy`). Partitions that are
+                  added later start at their first record. While the group has members, their `auto.offset.reset` decides
+                  instead: set it to `earliest`.'
                 properties:
                   from:
                     description: 'Where the group starts: `Earliest`, `Latest`, `Time` or `Client`. With `Client`, no offset
@@ -751,6 +752,11 @@ spec:
                   type: string
                 description: Topics in which the group has started, with their Kafka ids. A topic that was created again has
                   another id, and the group consumes it from its first record.
+                type: object
+              unstartedTopicIds:
+                additionalProperties:
+                  type: string
+                description: Kafka's ids of the topics in which the group has yet to get an offset.
                 type: object
               partitions:
                 additionalProperties:

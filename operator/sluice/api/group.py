@@ -110,7 +110,7 @@ class ConsumerGroupSpec(Model):
     )
     start_position: StartPosition = Field(
         default=StartPosition(),
-        description="Position that Sluice commits in each partition without a committed offset, while the group has no members. The position applies again where committed offsets have expired, unless `snapshots` is set. Partitions that are added later start at their first record. While the group has members, their `auto.offset.reset` decides instead: set it to `earliest`.",
+        description="Position that Sluice commits in each partition without a committed offset, while the group has no members. The position applies again where committed offsets have expired, unless `snapshots` is set; `Latest` then skips no records that a Topic keeps for the group (`untilConsumedBy`). Partitions that are added later start at their first record. While the group has members, their `auto.offset.reset` decides instead: set it to `earliest`.",
     )
     snapshots: SnapshotSchedule | None = Field(
         default=None,
@@ -187,6 +187,9 @@ class ConsumerGroupStatus(Status):
     topic_ids: dict[str, str] = Field(
         default_factory=dict,
         description="Topics in which the group has started, with their Kafka ids. A topic that was created again has another id, and the group consumes it from its first record.",
+    )
+    unstarted_topic_ids: dict[str, str] = Field(
+        default_factory=dict, description="Kafka's ids of the topics in which the group has yet to get an offset."
     )
     partitions: dict[str, int] = Field(
         default_factory=dict,

@@ -15,6 +15,7 @@ from tests.simulation.subjects.topics import NAMES, ORDERS, to_topic_key
 GROUPS = (INVOICES, SHIPPING)
 LETTERS = "orders-dlq"
 SNAPSHOTS = "sluice-group-snapshots"
+_STILL_LOST = "can't restore them: the group has members"
 PATIENCE_SECONDS = 100
 """Time that a working operator gets: it sees new partitions and members within a minute, and scans every 15 seconds."""
 
@@ -184,10 +185,14 @@ class Positions(Subject):
             self.simulation.wait(PATIENCE_SECONDS + 10)
 
     def expects(self, write):
-        """Scheduled snapshots go on."""
+        """Scheduled snapshots go on, and the advice about offsets that members keep lost names the newest."""
         if isinstance(write, Change):
             return write.kind == "append" and write.subject[0] == SNAPSHOTS
-        return write.key.kind == "ConsumerGroup" and (write.body or {}).get("status", {}).keys() == {"snapshots"}
+        if write.key.kind == "Event":
+            return _STILL_LOST in str(write.body)
+        is_lost = _STILL_LOST in self.simulation.get_condition(write.key, "OffsetsKept").get("message", "")
+        fields = {"snapshots", "notices", "conditions"} if is_lost else {"snapshots"}
+        return write.key.kind == "ConsumerGroup" and set() < (write.body or {}).get("status", {}).keys() <= fields
 
     def _check_commits(self, name, watched, spec, changes):
         """Sluice's own commits: each continues where the group was, or starts as the spec says, or is reported."""

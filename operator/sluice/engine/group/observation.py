@@ -103,7 +103,7 @@ class Observer:
         committed = await offsets.read(admin, groups)
         regular = await _read_surroundings(admin, memory, groups, committed.found, now.timestamp())
         errors = _errors(groups, known, committed)
-        starts = GroupStarts(self._context, admin, cluster_id, known.topics, read_only=is_read_only(cluster))
+        starts = GroupStarts(self._context, admin, cluster, cluster_id, known.topics)
         unstarted = _unstarted([group for group in groups if group.key not in errors], known, committed.found)
         begun = {group.key: begun_before(group, cluster, cluster_id, known.topics) for group in unstarted}
         dead = {group.key for group in unstarted if known.memberships.get(group_id(group)) == DEAD}

@@ -41,7 +41,8 @@ def _needs_check(scan: Scan, observed: Observed) -> bool:
         or not observed.committed.keys() <= observed.lags.keys()
         or not all(lag.in_range for lag in observed.lags.values())
         or any(
-            status.topic_ids.get(name, topic.id) != topic.id or status.partitions.get(name) != len(topic.partitions)
+            status.topic_ids.get(name, status.unstarted_topic_ids.get(name, topic.id)) != topic.id
+            or status.partitions.get(name) != len(topic.partitions)
             for name in observed.group.spec.topics
             if (topic := scan.topics.get(name)) is not None
         )

@@ -6,7 +6,7 @@ import logging
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from sluice.api.objects import ConsumerGroup, Key
+from sluice.api.objects import Cluster, ConsumerGroup, Key
 from sluice.api.reasons import Reason
 from sluice.engine.group.group_offsets import GroupOffsets
 from sluice.engine.group.notices import tell_once
@@ -18,10 +18,19 @@ from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
-from sluice.plan.group.notices import new_notice, started_again
+from sluice.plan.group.notices import new_notice, started_again, started_at_first_record
 from sluice.plan.group.share_groups import wrong_type
-from sluice.plan.group.start_positions import Begun, StartPlan, begun_now, group_id, inexact_starts, plan_start
+from sluice.plan.group.start_positions import (
+    Begun,
+    StartPlan,
+    begun_now,
+    group_id,
+    inexact_starts,
+    kept_partitions,
+    plan_start,
+)
 from sluice.plan.kafka_types import GroupDescription, TopicDescription, TopicPartition
+from sluice.plan.read_only import is_read_only
 from sluice.plan.replay.planning.observed import milliseconds
 
 logger = logging.getLogger(__name__)
@@ -38,14 +47,12 @@ Topics = Mapping[str, TopicDescription]
 class GroupStarts:
     """Start positions of the groups of one cluster."""
 
-    def __init__(
-        self, context: Context, admin: KafkaAdmin, cluster_id: str, topics: Topics, *, read_only: bool
-    ) -> None:
+    def __init__(self, context: Context, admin: KafkaAdmin, cluster: Cluster, cluster_id: str, topics: Topics) -> None:
         self._context = context
         self._admin = admin
+        self._cluster = cluster
         self._cluster_id = cluster_id
         self._topics = topics
-        self._read_only = read_only
         self.withheld: dict[Key, int] = {}
         """Partitions in which a group of a read-only cluster would get a start position."""
 
@@ -80,15 +87,20 @@ class GroupStarts:
         self, group: ConsumerGroup, committed: Committed, begun: Begun, described: GroupDescription | None
     ) -> Committed:
         """Commit start positions where there are none, if the group is empty; the committed offsets afterwards."""
-        plan = plan_start(group.spec, self._topics, committed, begun)
-        if not plan.places or described is None or not described.empty:
+        if described is None or not described.empty:
             return committed
-        if self._read_only:
+        bodies = self._context.index.claiming(self._cluster.key, "Topic", group.spec.topics)
+        kept = kept_partitions(group, bodies, self._topics, committed, begun)
+        plan = plan_start(group.spec, self._topics, committed, begun, kept)
+        if not plan.places:
+            return committed
+        if is_read_only(self._cluster):
             self.withheld[group.key] = len(plan.places)
             return committed
         if changed := (await confirm(self._context, [group])).get(group.key):
             raise changed
-        if message := started_again(group.spec, self._topics, begun, committed):
+        again = started_again(group.spec, self._topics, begun, {**dict.fromkeys(kept, 0), **committed})
+        if message := ". Also, ".join(filter(None, [started_at_first_record(kept) if kept else None, again])):
             notice = new_notice(Reason.NO_OFFSET, message, self._context.clock(), loss=False)
             await tell_once(self._context, group, notice)
         if plan.latest or plan.at_time:
@@ -115,8 +127,8 @@ class GroupStarts:
         now = begun_now(group.spec.topics, self._topics, committed, begun)
         if now.partitions.keys() - begun.partitions.keys() and group.status.cluster_id in (None, self._cluster_id):
             ids = dict.fromkeys(group.status.topic_ids) | dict(now.topic_ids)
-            fields = {"clusterId": self._cluster_id, "topicIds": ids, "partitions": dict(now.partitions)}
-            await write_fields(self._context, group, fields)
+            fields = {"topicIds": ids, "unstartedTopicIds": dict(now.unstarted), "partitions": dict(now.partitions)}
+            await write_fields(self._context, group, {"clusterId": self._cluster_id, **fields})
 
     async def _offsets(self, group: ConsumerGroup, plan: StartPlan) -> dict[TopicPartition, int]:
         admin, topics = self._admin, self._topics

@@ -127,6 +127,7 @@ class StatusWriter:
             group_id=observed.id,
             cluster_id=scan.cluster_id,
             topic_ids=dict(begun.topic_ids),
+            unstarted_topic_ids=dict(begun.unstarted),
             partitions=dict(begun.partitions),
             conditions=self._conditions(observed, content),
             **fields,

@@ -126,6 +126,15 @@ def started_again(
     )
 
 
+def started_at_first_record(kept: Sequence[TopicPartition]) -> str:
+    """The warning about partitions in which ``from: Latest`` gives way to ``untilConsumedBy``."""
+    return (
+        f"the group has no offset in {places_of(kept)}, where records are kept until it has consumed them"
+        " (untilConsumedBy). So Sluice starts it at the first record there, in spite of from: Latest, and the group may"
+        " repeat records. To skip them, rewind the group"
+    )
+
+
 def created_again(spec: ConsumerGroupSpec, topics: Mapping[str, TopicDescription], begun: Begun) -> str | None:
     """The message about topics whose offsets are gone with them."""
     if not (names := sorted(recreated_topics(topics, begun).intersection(spec.topics))):

@@ -71,7 +71,7 @@ def with_finding(status: SnapshotsStatus, finding: Finding, now: datetime, *, co
 
 def with_recreated(begun: Begun, finding: Finding | None) -> Begun:
     """The topics in which a group has started, with those that only its snapshot knows: its status may be lost."""
-    return begun if finding is None else Begun({**finding.recreated, **begun.topic_ids}, begun.partitions)
+    return begun if finding is None else replace(begun, topic_ids={**finding.recreated, **begun.topic_ids})
 
 
 def with_rewinds(snapshot: Snapshot, rewinds: Iterable[Rewound]) -> Snapshot:

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
+from typing import Any
 
 from sluice.api.group import ConsumerGroupSpec, StartFrom
 from sluice.api.objects import Cluster, ConsumerGroup
 from sluice.plan.group.snapshot import places_of
 from sluice.plan.kafka_types import TopicDescription, TopicPartition, shared_partition
+from sluice.plan.ownership import name_in_kafka
 from sluice.plan.start_by_time import TimeStart
 from sluice.plan.status_origin import is_about
 from sluice.plan.times import day
@@ -31,10 +33,12 @@ class Begun:
     Attributes:
         topic_ids: Kafka's ids of the topics in which it has had offsets: one that was created again has another.
         partitions: numbers of partitions that all its topics had, from the first scan on. Higher ones are new.
+        unstarted: Kafka's ids of its other topics.
     """
 
     topic_ids: Mapping[str, str] = field(default_factory=dict)
     partitions: Mapping[str, int] = field(default_factory=dict)
+    unstarted: Mapping[str, str] = field(default_factory=dict)
 
 
 def begun_before(
@@ -44,7 +48,7 @@ def begun_before(
     known = group.status.topic_ids
     about = is_about(group, cluster, cluster_id)
     if about or (about is None and any(topic.id == known.get(name) for name, topic in topics.items())):
-        return Begun(known, group.status.partitions)
+        return Begun(known, group.status.partitions, group.status.unstarted_topic_ids)
     return Begun()
 
 
@@ -67,12 +71,14 @@ def plan_start(
     topics: Mapping[str, TopicDescription],
     committed: Mapping[TopicPartition, int],
     begun: Begun,
+    kept: Collection[TopicPartition] = (),
 ) -> StartPlan:
     """The start position in each partition without a committed offset.
 
     A partition that was added to a topic starts at its beginning, whatever the spec sets for the first start, and so
     does a topic that was created again: none of their records may be missed. In a partition that the group knew, it
-    has never committed, or its offset is gone: there the group starts as if for the first time.
+    has never committed, or its offset is gone: there the group starts as if for the first time, except in
+    the partitions that `kept_partitions` has found.
     """
     missing = frozenset(partitions_of(spec.topics, topics)).difference(committed)
     added = missing.intersection(added_partitions(spec.topics, topics, begun, committed))
@@ -82,13 +88,36 @@ def plan_start(
         case StartFrom.EARLIEST:
             return StartPlan(earliest=missing)
         case StartFrom.LATEST:
-            return StartPlan(earliest=added, latest=missing - added)
+            return StartPlan(earliest=added.union(kept), latest=missing.difference(added, kept))
         case StartFrom.TIME:
             return StartPlan(earliest=added, at_time=missing - added)
 
 
+def kept_partitions(
+    group: ConsumerGroup,
+    bodies: Iterable[Mapping[str, Any]],
+    topics: Mapping[str, TopicDescription],
+    committed: Collection[TopicPartition],
+    begun: Begun,
+) -> list[TopicPartition]:
+    """Partitions without an offset in which ``from: Latest`` must skip nothing, by the bodies of the group's Topics.
+
+    ``untilConsumedBy`` would take the skipped records for consumed, and delete them. Only a first start may do that.
+    """
+    if group.spec.start_position.from_ is not StartFrom.LATEST or group.spec.is_share:
+        return []
+    names = {
+        name_in_kafka(body)
+        for body in bodies
+        for part in (body["spec"], body.get("status") or {})
+        if group_id(group) in (part.get("retention") or {}).get("untilConsumedBy", {}).get("groups", ())
+    }
+    started = {*begun.topic_ids, *(place.topic for place in committed)}
+    return [place for place in partitions_of(sorted(names & started), topics) if place not in committed]
+
+
 def recreated_topics(topics: Mapping[str, TopicDescription], begun: Begun) -> set[str]:
-    """The topics that have another id than they had."""
+    """The topics in which the group has had offsets, and that have another id now."""
     return {name for name, id_ in begun.topic_ids.items() if name in topics and topics[name].id != id_}
 
 
@@ -104,10 +133,10 @@ def _known_partitions(
     names: Iterable[str], topics: Mapping[str, TopicDescription], begun: Begun, committed: Collection[TopicPartition]
 ) -> dict[str, int]:
     """Numbers of partitions that the group knows, by topic. It knows all of a topic that Sluice sees first now."""
-    recreated, known = recreated_topics(topics, begun), {}
+    ids, known = {**begun.unstarted, **begun.topic_ids}, {}
     for name in sorted(name for name in names if name in topics):
         number = len(topics[name].partitions)
-        if name in recreated:
+        if ids.get(name, topics[name].id) != topics[name].id:
             known[name] = 0
         elif name in begun.topic_ids and name not in begun.partitions:
             # The first release recorded no number. It took every partition without an offset beside others for new.
@@ -132,7 +161,9 @@ def begun_now(
     ids |= {name: topics[name].id for name in known if name in standing}
     partitions = {name: number for name, number in before.partitions.items() if name in names}
     partitions |= {name: number if name in waiting else len(topics[name].partitions) for name, number in known.items()}
-    return Begun(dict(sorted(ids.items())), dict(sorted(partitions.items())))
+    seen = {**before.unstarted, **{name: topics[name].id for name in known}}
+    unstarted = {name: seen[name] for name in sorted(names) if name in seen and name not in ids}
+    return Begun(dict(sorted(ids.items())), dict(sorted(partitions.items())), unstarted)
 
 
 def inexact_starts(starts: Mapping[TopicPartition, TimeStart]) -> list[str]:

@@ -91,11 +91,18 @@ def test_the_partitions_in_which_clients_have_committed_don_t_decide_where_the_o
 
 
 def test_what_a_group_has_begun_is_known_while_its_offsets_or_the_topic_are_gone() -> None:
-    both, a = ["a", "b"], Begun({"a": "a"}, {"a": 2, "b": 1})
+    both, a = ["a", "b"], Begun({"a": "a"}, {"a": 2, "b": 1}, {"b": "b"})
     assert begun_now(both, topics(), [A0, A1], NEVER) == a
     assert begun_now(both, topics(), [], a) == a
     assert begun_now(both, {}, [], a) == a
-    assert begun_now(both, topics(b="new"), [B0], Begun({"b": "old"}, {"b": 1})) == Begun({"b": "new"}, a.partitions)
+    again = begun_now(both, topics(b="new"), [B0], Begun({"b": "old"}, {"b": 1}))
+    assert again == Begun({"b": "new"}, a.partitions, {"a": "a"})
+
+
+def test_a_topic_that_is_created_again_before_the_first_commit_is_consumed_from_its_first_record_on() -> None:
+    begun = begun_now(["a", "b"], topics(), [], NEVER)
+    assert plan({}, begun, b="other") == ({B0}, {A0, A1})
+    assert plan({}, begun_now(["a", "b"], topics(b="other"), [], begun), b="other") == ({B0}, {A0, A1})
 
 
 def test_a_partition_is_new_until_the_group_has_an_offset_there() -> None:

@@ -1,0 +1,44 @@
+"""Where groups start, beside topics that are created again or keep records for them."""
+
+from tests.simulation.history import story
+from tests.simulation.subjects.consumers import INVOICES, SHIPPING, to_group_key
+from tests.simulation.subjects.topics import CUSTOMERS, ORDERS
+
+
+def list_warnings(simulation, name):
+    return {one.reason: one.text for one in simulation.find_notices(to_group_key(name)) if one.type == "Warning"}
+
+
+def test_members_that_have_never_committed_are_warned_of_a_topic_that_is_created_again():
+    with story("positions", 1) as simulation:
+        simulation.consumers.start(name=SHIPPING)
+        simulation.consumers.apply(name=SHIPPING, start="Earliest")
+        simulation.positions.create_topic_again(name=CUSTOMERS, then=90)
+        warnings = list_warnings(simulation, SHIPPING)
+        assert list(warnings) == ["StartNotSet"]
+        assert "customers-0, customers-1 appeared" in warnings["StartNotSet"]
+
+
+def test_after_an_expiry_latest_skips_no_records_that_are_kept_for_the_group():
+    with story("positions", 1) as simulation:
+        simulation.positions.keep_orders_for(name=SHIPPING)
+        for name in (SHIPPING, INVOICES):
+            simulation.positions.declare(name=name, start="Latest", every=None)
+        for name in (ORDERS, CUSTOMERS):
+            simulation.topics.produce(name=name, age="now", keys=True)
+        simulation.faults.skip(time="8d", then=90)
+
+        offsets = simulation.consumers.get_offsets
+        assert offsets(SHIPPING) == {(ORDERS, 0): 0, (ORDERS, 1): 0, (CUSTOMERS, 0): 2, (CUSTOMERS, 1): 2}
+        assert offsets(INVOICES) == {(ORDERS, 0): 2, (ORDERS, 1): 2}
+        assert [log.start for log in simulation.kafka.topics[ORDERS].partitions] == [0, 0]
+        assert "no offset in orders-0, orders-1, where records" in list_warnings(simulation, SHIPPING)["NoOffset"]
+
+
+def test_a_first_start_at_latest_skips_records_also_where_they_are_kept_for_the_group():
+    with story("positions", 1) as simulation:
+        simulation.positions.keep_orders_for(name=INVOICES)
+        simulation.topics.produce(name=ORDERS, age="now", keys=True)
+        simulation.positions.declare(name=INVOICES, start="Latest", every=None)
+        assert simulation.consumers.get_offsets(INVOICES) == {(ORDERS, 0): 2, (ORDERS, 1): 2}
+        assert list_warnings(simulation, INVOICES) == {}
