@@ -115,6 +115,12 @@ class AccessPromises(Subject):
         for client in self.clients:
             self._check_announced_end(client.credentials)
 
+    def expects(self, write):
+        """The status has the time at which a former login was last used."""
+        is_status = getattr(write, "subresource", None) == "status" and write.key in USERS.values()
+        status = write.body["status"] if is_status else {}
+        return status.keys() == {"formerLogins"} and any(one.get("inUse") for one in status["formerLogins"] or ())
+
     def _check_foreign(self):
         journal = self.simulation.kafka.journal
         changes, self._read_changes = journal[self._read_changes :], len(journal)
