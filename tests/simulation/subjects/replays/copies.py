@@ -2,9 +2,11 @@
 
 import itertools
 import json
+import random
 import re
 from datetime import UTC, datetime
 
+from sluice.api.objects import Key
 from tests.simulation.kafka import NewRecord
 from tests.simulation.kubernetes.values import merge_patch
 from tests.simulation.subject import Subject, action, to_seconds
@@ -16,6 +18,7 @@ SOURCE, PARTITIONS, DAY = "events", 2, 86_400
 TARGETS = {"plain": "events-copy", "compacted": "events-latest", "elsewhere": "events-test"}
 _OTHER_CLUSTER = {"name": "test", "namespace": "kafka"}
 _OTHER_ADDRESS = "test.example:9092"
+_HOLD = Key("RetentionHold", "kafka", "lawsuit")
 _FOR_EVER = {"retention.ms": "-1"}
 _NEVER_CLEANED = {"cleanup.policy": "compact", "min.compaction.lag.ms": str(10**13)}
 _AMOUNT = "value.amount > 1"
@@ -38,21 +41,40 @@ OPTIONS = {
     "skip superseded": {"ordering": "SkipSuperseded"},
     "accept reordering": {"ordering": "AcceptReordering"},
 }
-_RANGES = (*RANGES, "today", "today", "until tomorrow", "until tomorrow")
+_RELATED_RANGES = (
+    ("all",),
+    ("all", "from offset 3", "to offset 4"),
+    ("all", "partition 0"),
+    ("today", "until tomorrow"),
+    ("today", "last hour", "last 3 days"),
+    (*RANGES, "today", "until tomorrow"),
+)
+_USUAL_OPTIONS = ("none", "slow", "fail at bad values", "skip present")
 
 
 def _has_attempt(copies, **_):
     return copies.last is not None
 
 
+def _list_spans(copies):
+    return copies.spans
+
+
+def _list_options(copies):
+    return copies.options
+
+
 def _has_failed(copies):
-    return _has_attempt(copies) and copies.last.phase in ("Refused", "Failed", "Cancelled")
+    """Whether the last attempt has failed. Nobody tries again after the same answer has come twice."""
+    last = copies.last
+    return last is not None and last.phase in ("Refused", "Failed", "Cancelled") and last.message != copies.advice
 
 
 class Copies(Subject):
     """A target has one ReplayJob at a time, so that each of its records belongs to one attempt.
 
-    Changes and advice concern the ``last`` attempt.
+    Changes and advice concern the ``last`` attempt. A ReplayJob costs as much as twenty other acts, so a history has
+    few, and draws them from few ``spans`` and ``options``: then they meet.
     """
 
     name = "copies"
@@ -60,8 +82,11 @@ class Copies(Subject):
     def prepare(self):
         self._numbers = itertools.count(1)
         self._transaction = None
-        self._log = self.last = None
+        self._log = self.last = self.advice = None
         self.records = {}
+        chance = random.Random(f"copies {self.simulation.seed}")  # noqa: S311 - it has to be repeatable
+        self.spans = chance.choice(_RELATED_RANGES)
+        self.options = [*[chance.choice(_USUAL_OPTIONS)] * 3, *chance.sample(list(OPTIONS), 2)]
         kafka, other = self.simulation.kafka, self.simulation.add_kafka(_OTHER_ADDRESS)
         other.authorizer, other.super_users = True, kafka.super_users
         other.set_password("sluice", "secret")
@@ -86,7 +111,7 @@ class Copies(Subject):
         self.simulation.skip(600, looks=1)
 
     @action(
-        5, always=True, count=(1, 4), age=("0s", "0s", "10m", "2d"), kind=("plain", "plain", "bad", "aborted", "open")
+        14, always=True, count=(1, 1, 4), age=("0s", "0s", "10m", "2d"), kind=("plain", "plain", "bad", "aborted", "open")
     )
     def produce(self, count, age, kind):
         kafka = self.simulation.kafka
@@ -105,47 +130,54 @@ class Copies(Subject):
         kafka.create_topic(SOURCE, PARTITIONS, {"retention.ms": str(30 * DAY * 1000)})
         self._write(8, "0s")
 
-    @action(1, target=TARGETS, key=("a", "c"))
+    @action(2, target=TARGETS, key=("a", "c"))
     def write_to_target(self, target, key):
         for partition in range(PARTITIONS):
             self.logs[target].kafka.produce(TARGETS[target], partition, NewRecord(key.encode(), b"{}"))
 
-    @action(1.5)
+    @action(1.5, when=lambda copies: copies.simulation.get(_HOLD) is None)
     def hold_target(self):
         hold = {"clusterRef": CLUSTER_REF, "topics": [TARGETS["compacted"]], "reason": "a lawsuit"}
-        if self.simulation.apply("RetentionHold", "kafka", "lawsuit", hold):
+        if self.simulation.apply(*_HOLD, hold):
             self.simulation.manifests.popitem()
 
-    @action(3, always=True, target=("plain", "plain", *TARGETS), name=("a", "a", "b"), span=_RANGES, option=OPTIONS)
+    @action(
+        12, always=True, when=lambda copies, **_: not copies.last, target=TARGETS, span=_list_spans, option=_list_options
+    )
+    def copy_first(self, target, span, option):
+        self.copy(target=target, name="a", span=span, option=option, then=0)
+
+    @action(0.5, always=True, target=TARGETS, name=("a", "a", "b"), span=_list_spans, option=_list_options)
     def copy(self, target, name, span, option):
         source = {"topic": SOURCE, "range": self._make_range(span, {})}
         goal = {"topic": TARGETS[target], **({"clusterRef": _OTHER_CLUSTER} if target == "elsewhere" else {})}
         self._apply(self.logs[target], f"{target}-{name}", {"source": source, "target": goal, **OPTIONS[option]})
 
-    @action(5, span=_RANGES, when=_has_attempt)
+    @action(1.4, always=True, span=_list_spans, when=_has_attempt)
     def change_range(self, span):
         last = self.last
         source = {**last.spec["source"], "range": self._make_range(span, last.spec["source"]["range"])}
         self._apply(self._log, last.key.name, {**last.spec, "source": source})
 
-    @action(4, option=OPTIONS, when=_has_attempt)
+    @action(0.6, option=_list_options, when=_has_attempt)
     def add_option(self, option):
         self._change(OPTIONS[option])
 
-    @action(2, when=_has_attempt)
+    @action(0.4, when=_has_attempt)
     def change_on_error(self):
         rule = self.last.spec.get("select", {}).get("value", {})
         self._change(OPTIONS["exclude bad values" if rule.get("onError") == "Fail" else "fail at bad values"])
 
-    @action(3, back=(1, 2, 2), when=_has_attempt)
+    @action(1, back=(1, 2, 2), when=_has_attempt)
     def apply_earlier_spec(self, back):
         earlier = self._log.attempts[-back:][0]
         self._apply(self._log, earlier.key.name, earlier.spec)
 
-    @action(25, always=True, when=_has_failed)
+    @action(10, always=True, when=_has_failed)
     def follow_advice(self):
         """Do what the message says. Advice on how to get the rest has to lead to all that was asked for."""
         log, last = self._log, self.last
+        self.advice = last.message
         others = [one for one in log.attempts if one.run == last.run and one.has_begun and one.spec != last.spec]
         if match := re.search(r"what came later, set spec.source.range.from.time to (\S+Z)", last.message):
             self._change({"source": {"range": {"from": {"time": match[1]}}}}, goal=last)
@@ -215,8 +247,8 @@ class Copies(Subject):
     def _end_transaction(self):
         if self._transaction is not None and self._transaction.open:
             self.simulation.kafka.commit(self._transaction)
+            topic = self.simulation.kafka.topics[SOURCE]
+            for record in (one for partition in topic.partitions for one in partition.records()):
+                if self.records[record.value].stable is None:
+                    self.records[record.value].stable = self.simulation.now
         self._transaction = None
-        topic = self.simulation.kafka.topics[SOURCE]
-        for record in (one for partition in topic.partitions for one in partition.records()):
-            if self.records[record.value].stable is None:
-                self.records[record.value].stable = self.simulation.now

@@ -1,6 +1,7 @@
 """Consumers that write dead letters as Spring and share groups do, and users who send these back, week after week."""
 
 import itertools
+import random
 import struct
 from collections import Counter
 
@@ -27,6 +28,11 @@ def write_letter(kind, topic, record):
     return NewRecord(record.key, record.value, headers) if kind == "copies" else NewRecord(None, None, headers)
 
 
+def _list_kinds(redrives):
+    """One kind in each history, so that its few Redrives meet."""
+    return [random.Random(f"letters {redrives.simulation.seed}").choice(list(FORMATS))]  # noqa: S311 - repeatable
+
+
 class Redrives(Subject):
     """Each kind of dead letters has a topic of tasks and a dead-letter topic. A record's value is its number."""
 
@@ -44,7 +50,7 @@ class Redrives(Subject):
         for kind in FORMATS:
             self.fail(kind=kind, key="a", then=0.01)
 
-    @action(3, kind=FORMATS, key=("a", "b"))
+    @action(8, always=True, kind=_list_kinds, key=("a", "b"))
     def fail(self, kind, key):
         kafka, topic = self.simulation.kafka, f"tasks-{kind}"
         new = NewRecord(key.encode(), str(next(self._numbers)).encode(), _HEADERS, int(self.simulation.now - 60) * 1000)
@@ -52,7 +58,7 @@ class Redrives(Subject):
         kafka.produce(f"{topic}-dlq", 0, write_letter(kind, topic, record))
         self._originals[kind, record.value], self._failed_at[kind, record.value] = record, self.simulation.now
 
-    @action(5, kind=FORMATS, which=("all", "waiting", "key a"))
+    @action(2.5, kind=_list_kinds, which=("all", "waiting", "waiting", "key a"))
     def redrive(self, kind, which):
         workers, attempts, topic = self.simulation.workers, self._attempts[kind], f"tasks-{kind}"
         if attempts and not workers.remove(attempts[-1]):

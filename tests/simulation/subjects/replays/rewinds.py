@@ -26,7 +26,7 @@ class Rewinds(Subject):
     def is_idle(self, **_):
         return not self._attempts or self._attempts[-1].is_judged
 
-    @action(2, when=is_idle, count=(1, 3))
+    @action(6, when=is_idle, count=(1, 3))
     def consume(self, count):
         self._read(TOPIC, count)
 
@@ -43,7 +43,7 @@ class Rewinds(Subject):
         self._read(INTERNAL, 2)
 
     @action(
-        4,
+        3,
         when=is_idle,
         to=(*GOALS, "the last snapshot", "the first snapshot"),
         named=(False, True),
