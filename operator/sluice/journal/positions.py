@@ -9,6 +9,7 @@ from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
 from typing import Final, TypeVar
 
+from sluice.concurrent_tasks import paced
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.group_offsets import OffsetAndMetadata, in_parts, offset_commit
 from sluice.kafka.admin.requests import MOVING
@@ -19,7 +20,6 @@ from sluice.plan.replay.position.hold import Hold
 from sluice.plan.replay.position.owner import Owner
 from sluice.plan.replay.progress import Committed
 from sluice.worker.assignment import Limits, transactional_id
-from sluice.worker.concurrent_tasks import paced
 from sluice.worker.errors import DeniedError, DoubtError, RefusedError, ReplayError
 from sluice.worker.protocol.cluster import TRANSACTION, ReplayCluster
 from sluice.worker.protocol.hanging_transactions import end_everywhere

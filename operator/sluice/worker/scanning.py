@@ -9,9 +9,9 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
+from sluice.concurrent_tasks import run_concurrently
 from sluice.plan.kafka_types import TopicPartition, kafka_uuid
 from sluice.worker.assignment import Limits
-from sluice.worker.concurrent_tasks import run_concurrently
 from sluice.worker.errors import GaveUpError
 from sluice.worker.protocol.cluster import ReplayCluster, raise_for
 from sluice.worker.protocol.connection import REQUEST_SECONDS

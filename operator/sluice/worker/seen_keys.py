@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
+from sluice.concurrent_tasks import run_concurrently
 from sluice.plan.kafka_types import TopicPartition
 from sluice.worker.assignment import Limits
-from sluice.worker.concurrent_tasks import run_concurrently
 from sluice.worker.partition import PartitionCopy
 from sluice.worker.protocol.cluster import ReplayCluster
 from sluice.worker.protocol.offsets import EARLIEST, LATEST, offset_at

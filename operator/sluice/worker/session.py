@@ -14,11 +14,11 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from sluice.concurrent_tasks import run_concurrently
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.replay.position.counts import Counts
 from sluice.worker.assignment import Assignment
-from sluice.worker.concurrent_tasks import run_concurrently
 from sluice.worker.errors import DoubtError, FencedError, GaveUpError, RangeLostError, ReplayError
 from sluice.worker.pace.rate import RateLimit
 from sluice.worker.partition import PartitionCopy, next_due

@@ -12,11 +12,11 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Final
 
+from sluice.concurrent_tasks import run_concurrently
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.kafka_types import kafka_uuid
 from sluice.worker.assignment import Limits
 from sluice.worker.compaction import only_cleaned
-from sluice.worker.concurrent_tasks import run_concurrently
 from sluice.worker.errors import DeniedError, DoubtError, RangeLostError
 from sluice.worker.pace.rate import RateLimit
 from sluice.worker.partition import PartitionCopy

@@ -10,11 +10,11 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from sluice.concurrent_tasks import run_concurrently
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.counts import Counts
 from sluice.worker.assignment import Limits
-from sluice.worker.concurrent_tasks import run_concurrently
 from sluice.worker.errors import DamagedError, DeniedError, DoubtError, RefusedError
 from sluice.worker.pace.rate import RateLimit
 from sluice.worker.pace.send_window import Pace

@@ -7,9 +7,9 @@ from typing import Final
 
 from sluice.api.base import ConditionType
 from sluice.api.objects import ConsumerGroup, Key
+from sluice.concurrent_tasks import paced
 from sluice.engine.group.objective import metric_labels, report_of
 from sluice.engine.group.step import Departure, Observed, Report, Reports, Scan
-from sluice.engine.runtime.bulk import paced
 from sluice.engine.runtime.conditions import write_fields
 from sluice.engine.runtime.reconciler import Context
 from sluice.plan.group.budget import WINDOWS, breaches_after, budget_of, budget_verdict

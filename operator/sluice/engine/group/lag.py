@@ -9,9 +9,10 @@ from datetime import datetime
 from typing import Final
 
 from sluice.api.objects import ConsumerGroup, Key
+from sluice.concurrent_tasks import paced
 from sluice.engine.group.runs import read_runs
 from sluice.engine.group.surroundings import Surroundings
-from sluice.engine.runtime.bulk import each, paced
+from sluice.engine.runtime.bulk import each
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.glimpses import ANSWER_BYTES, Glimpse

@@ -10,9 +10,9 @@ from sluice.api.base import ConditionType
 from sluice.api.group_lag import MembershipStatus
 from sluice.api.objects import ConsumerGroup, Key
 from sluice.api.reasons import Reason
+from sluice.concurrent_tasks import paced
 from sluice.engine.group.lag_report import is_requested
 from sluice.engine.group.step import Departure, Observed, Report, Reports, Scan
-from sluice.engine.runtime.bulk import paced
 from sluice.engine.runtime.conditions import condition
 from sluice.engine.runtime.reconciler import Context
 from sluice.plan.group.lag import condition_of

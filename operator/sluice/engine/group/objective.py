@@ -7,8 +7,8 @@ from typing import Literal
 
 from sluice.api.base import ConditionType
 from sluice.api.objects import ConsumerGroup, Key, cluster_key
+from sluice.concurrent_tasks import paced
 from sluice.engine.group.step import Departure, Observed, Report, Reports, Scan
-from sluice.engine.runtime.bulk import paced
 from sluice.engine.runtime.conditions import condition
 from sluice.engine.runtime.reconciler import Context
 from sluice.plan.group.lag import Verdict, condition_of

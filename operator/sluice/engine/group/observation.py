@@ -7,6 +7,7 @@ from dataclasses import dataclass, field, replace
 from typing import Final, NamedTuple
 
 from sluice.api.objects import Cluster, ConsumerGroup, Key
+from sluice.concurrent_tasks import paced
 from sluice.engine.group.group_offsets import GroupOffsets
 from sluice.engine.group.lag import LagMeter
 from sluice.engine.group.position_checks import check_positions
@@ -14,7 +15,6 @@ from sluice.engine.group.protection import Protection, Unstarted
 from sluice.engine.group.start_positions import GroupStarts
 from sluice.engine.group.step import Observed, Scan
 from sluice.engine.group.surroundings import Surroundings
-from sluice.engine.runtime.bulk import paced
 from sluice.engine.runtime.kafka_id import kafka_id
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.admin.client import KafkaAdmin

@@ -6,10 +6,11 @@ from dataclasses import replace
 
 from sluice.api.group import StartFrom
 from sluice.api.reasons import Reason
+from sluice.concurrent_tasks import paced
 from sluice.engine.group.notices import notices_of, publish, record, tell_once
 from sluice.engine.group.start_positions import ACTIVE
 from sluice.engine.group.step import Observed, Scan
-from sluice.engine.runtime.bulk import confirm, each, paced
+from sluice.engine.runtime.bulk import confirm, each
 from sluice.engine.runtime.errors import ChangedError
 from sluice.engine.runtime.reconciler import Context
 from sluice.journal.rewind_positions import MARK

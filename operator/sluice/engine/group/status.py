@@ -13,10 +13,11 @@ from sluice.api.group import ConsumerGroupStatus
 from sluice.api.group_lag import REPORT_ANNOTATION
 from sluice.api.objects import ConsumerGroup, Key
 from sluice.api.reasons import Reason
+from sluice.concurrent_tasks import paced
 from sluice.engine.group.observation import Observation
 from sluice.engine.group.step import Observed, Report, Scan
 from sluice.engine.runtime import conditions
-from sluice.engine.runtime.bulk import each, paced
+from sluice.engine.runtime.bulk import each
 from sluice.engine.runtime.reconciler import Context
 from sluice.plan.group.readiness import Readiness, readiness
 from sluice.plan.group.start_positions import begun_before, begun_now

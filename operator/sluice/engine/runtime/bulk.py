@@ -11,7 +11,6 @@ from sluice.api.objects import InvalidSpecError, Key, Resource
 from sluice.engine.runtime.errors import ChangedError, NotLeaderError
 from sluice.engine.runtime.finalizers import fresh
 from sluice.engine.runtime.reconciler import Context
-from sluice.worker.concurrent_tasks import paced as paced
 
 AnyResource = Resource[Any, Any]
 ResourceT = TypeVar("ResourceT", bound=AnyResource)

@@ -13,8 +13,9 @@ from typing import Any, Final
 
 from sluice.api.objects import InvalidSpecError, Key, Resource, parse
 from sluice.api.reasons import Reason
+from sluice.concurrent_tasks import paced
 from sluice.engine.runtime import conditions as status
-from sluice.engine.runtime.bulk import each, in_pieces, paced
+from sluice.engine.runtime.bulk import each, in_pieces
 from sluice.engine.runtime.errors import NotLeaderError, UserError, WaitingError
 from sluice.engine.runtime.finalizers import remove_finalizer
 from sluice.engine.runtime.queue import Batch, Lane, Schedule

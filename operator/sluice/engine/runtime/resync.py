@@ -11,7 +11,7 @@ from typing import Final
 
 from sluice.api.base import API_VERSION
 from sluice.api.objects import KINDS, Key, key_of
-from sluice.engine.runtime.bulk import paced
+from sluice.concurrent_tasks import paced
 from sluice.engine.runtime.index import Index
 from sluice.engine.runtime.loop import Workers
 from sluice.engine.runtime.queue import backoff

@@ -10,7 +10,8 @@ from dataclasses import dataclass, field, replace
 from sluice.api.objects import Cluster, Key, Topic
 from sluice.api.reasons import Reason
 from sluice.api.topic import RETENTION_KEYS, DeletionPolicy
-from sluice.engine.runtime.bulk import PLANNED_AT_ONCE, confirm, each, paced
+from sluice.concurrent_tasks import paced
+from sluice.engine.runtime.bulk import PLANNED_AT_ONCE, confirm, each
 from sluice.engine.runtime.conditions import write_fields
 from sluice.engine.runtime.deletion import Errors
 from sluice.engine.runtime.errors import ChangedError

@@ -6,7 +6,8 @@ import asyncio
 from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 
 from sluice.api.objects import Key, Topic, cluster_key
-from sluice.engine.runtime.bulk import PLANNED_AT_ONCE, each, paced, readable
+from sluice.concurrent_tasks import paced
+from sluice.engine.runtime.bulk import PLANNED_AT_ONCE, each, readable
 from sluice.engine.runtime.claims import Claims, check_owner
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.finalizers import finalizer_of

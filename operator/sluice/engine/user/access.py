@@ -11,8 +11,9 @@ from collections.abc import Mapping, Sequence
 
 from sluice.api.objects import Cluster, InvalidSpecError, Key, User, cluster_key, parse
 from sluice.api.reasons import Reason
+from sluice.concurrent_tasks import paced
 from sluice.engine.runtime import conditions
-from sluice.engine.runtime.bulk import PLANNED_AT_ONCE, each, paced, readable
+from sluice.engine.runtime.bulk import PLANNED_AT_ONCE, each, readable
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.finalizers import fresh
 from sluice.engine.runtime.kafka_id import kafka_id

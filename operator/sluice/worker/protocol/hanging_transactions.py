@@ -18,9 +18,9 @@ from collections.abc import Iterable, Mapping
 
 from kafka.protocol.admin import DescribeProducersRequest
 
+from sluice.concurrent_tasks import run_concurrently
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.kafka_types import TopicPartition
-from sluice.worker.concurrent_tasks import run_concurrently
 from sluice.worker.errors import DeniedError, RefusedError
 from sluice.worker.protocol.cluster import ReplayCluster, raise_for
 from sluice.worker.protocol.transaction import Identity, Transactions, by_topic

@@ -23,6 +23,7 @@ from kafka.protocol.producer import (
     TxnOffsetCommitRequest,
 )
 
+from sluice.concurrent_tasks import paced
 from sluice.kafka.admin.group_offsets import OffsetAndMetadata, in_parts
 from sluice.kafka.errors import code_name
 from sluice.plan.kafka_types import TopicPartition
@@ -36,7 +37,6 @@ from sluice.plan.replay.position.counts import (
     transaction_of,
 )
 from sluice.plan.replay.position.owner import Owner
-from sluice.worker.concurrent_tasks import paced
 from sluice.worker.errors import DoubtError, FencedError, PositionLostError
 from sluice.worker.protocol.cluster import GROUP, TRANSACTION, ReplayCluster, Response, raise_for
 from sluice.worker.records.leader_epochs import UNKNOWN

@@ -111,7 +111,11 @@ class Copies(Subject):
         self.simulation.skip(600, looks=1)
 
     @action(
-        14, always=True, count=(1, 1, 4), age=("0s", "0s", "10m", "2d"), kind=("plain", "plain", "bad", "aborted", "open")
+        14,
+        always=True,
+        count=(1, 1, 4),
+        age=("0s", "0s", "10m", "2d"),
+        kind=("plain", "plain", "bad", "aborted", "open"),
     )
     def produce(self, count, age, kind):
         kafka = self.simulation.kafka
@@ -142,7 +146,12 @@ class Copies(Subject):
             self.simulation.manifests.popitem()
 
     @action(
-        12, always=True, when=lambda copies, **_: not copies.last, target=TARGETS, span=_list_spans, option=_list_options
+        12,
+        always=True,
+        when=lambda copies, **_: not copies.last,
+        target=TARGETS,
+        span=_list_spans,
+        option=_list_options,
     )
     def copy_first(self, target, span, option):
         self.copy(target=target, name="a", span=span, option=option, then=0)

@@ -9,6 +9,7 @@ from datetime import datetime
 
 from sluice.api.objects import ReplayJob, cluster_key
 from sluice.api.replay import Ordering
+from sluice.concurrent_tasks import run_concurrently
 from sluice.engine.replay.clusters import Kafkas
 from sluice.engine.replay.planning.continuation import rest_of, take_over
 from sluice.engine.replay.planning.live_writers import written_since_plan
@@ -30,7 +31,6 @@ from sluice.plan.replay.planning.topics import parts_of
 from sluice.plan.replay.position.counts import Counts
 from sluice.plan.schema.schema import Schemas
 from sluice.plan.topic.until_consumed import trimmed_after
-from sluice.worker.concurrent_tasks import run_concurrently
 
 
 @dataclass(frozen=True)

@@ -6,7 +6,7 @@ import asyncio
 
 import pytest
 
-from sluice.worker.concurrent_tasks import run_concurrently
+from sluice.concurrent_tasks import run_concurrently
 
 
 async def fail() -> None:

@@ -1,4 +1,4 @@
-"""Run coroutines concurrently: the first failure cancels the others."""
+"""Tasks that share an event loop: several at once, and long loops that give the others their turn."""
 
 from __future__ import annotations
 
