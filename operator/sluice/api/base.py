@@ -21,6 +21,8 @@ CLI_FIELD_MANAGER: Final = "sluice-cli"
 """Field manager of what a human asks for through the CLI; GitOps tools don't own these fields."""
 PAUSED_ANNOTATION: Final = f"{GROUP}/paused"
 """``"true"`` on any object suspends its reconciliation."""
+DRY_RUN_OF: Final = f"{GROUP}/dry-run-of"
+"""On a dry run: the name of the ReplayJob that it stands for. Its plan doesn't warn of that ReplayJob's own copies."""
 
 
 class Model(BaseModel):

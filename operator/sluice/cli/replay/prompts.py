@@ -7,7 +7,6 @@ shows what a replay would do.
 from __future__ import annotations
 
 import asyncio
-import re
 import secrets
 import sys
 import time
@@ -16,7 +15,7 @@ from typing import Any, Final
 
 import typer
 
-from sluice.api.base import ConditionType
+from sluice.api.base import DRY_RUN_OF, ConditionType
 from sluice.api.objects import ReplayJob
 from sluice.api.replay import ENDED, Mode
 from sluice.cli.kubernetes import one
@@ -33,7 +32,7 @@ _PATIENCE: Final = 20.0
 _EVERY: Final = 0.5
 _KEPT: Final = 60
 """Seconds after which the operator deletes a dry run that this command couldn't delete any more."""
-_WHAT_MATTERS: Final = ("clusterRef", "mode", "source", "target", "redrive", "rewind")
+_WHAT_MATTERS: Final = ("clusterRef", "mode", "source", "target", "redrive", "rewind", "runId")
 
 
 def interactive() -> bool:
@@ -44,7 +43,8 @@ def interactive() -> bool:
 async def dry_run(kube: Kube, body: Mapping[str, Any]) -> ReplayJob:
     """A dry run of a replay, with its plan, or with why there is none."""
     name = f"{body['metadata']['name'][:40].rstrip('.-')}-look-{secrets.token_hex(3)}"
-    metadata = {"namespace": body["metadata"]["namespace"], "name": name}
+    annotations = {DRY_RUN_OF: body["metadata"]["name"]}
+    metadata = {"namespace": body["metadata"]["namespace"], "name": name, "annotations": annotations}
     spec = {field: body["spec"][field] for field in _WHAT_MATTERS if field in body["spec"]}
     spec |= {"dryRun": True, "ttlSecondsAfterFinished": _KEPT}
     if spec.get("mode") != Mode.REWIND:
@@ -127,10 +127,7 @@ async def may_repeat(kube: Kube, body: Mapping[str, Any]) -> bool:
             return True  # the Redrive's own condition says why it waits or is refused
         lines = [f"Sluice can't tell whether dead letters would be sent a second time: {sentence(job)}"]
     else:
-        # With its own name and runId, a ReplayJob goes on where it was.
-        run = f" (runId {spec['runId']})" if "runId" in spec else ""
-        own = re.compile(re.escape(f"ReplayJob {job.namespace}/{name}{run} ") + r"(?!\()")
-        lines = [text for text in find_repeats(job.status.plan) if not own.match(text)]
+        lines = find_repeats(job.status.plan)
     if not lines:
         return True
     for line in lines:

@@ -12,6 +12,7 @@ import pytest
 import yaml
 from typer.testing import CliRunner, Result
 
+from sluice.api.base import DRY_RUN_OF
 from sluice.api.replay_rewind import Rewind
 from sluice.cli.main import app
 from sluice.cli.replay import create, prompts
@@ -34,8 +35,8 @@ class Operator:
     present: bool = True
     """Whether it plans at all."""
     may_delete: bool = True
-    sent_by: str = "n/last-week"
-    """The Redrive that has sent dead letters before."""
+    sent_by: tuple[str, str | None] = ("last-week", None)
+    """Name and runId of the Redrive that has sent dead letters before."""
     objects: dict[str, dict[str, Any]] = field(default_factory=dict)
 
     @property
@@ -49,23 +50,24 @@ class Operator:
 
     async def get(self, _version: str, _kind: str, _namespace: str, name: str) -> dict[str, Any]:
         body = self.objects[name]
-        return {**body, "status": self.status(body["spec"]) if self.present else {}}
+        name = body["metadata"]["annotations"][DRY_RUN_OF]
+        return {**body, "status": self.status(body["spec"], name) if self.present else {}}
 
     async def delete(self, _version: str, _kind: str, _namespace: str, name: str) -> None:
         if not self.may_delete:
             raise ForbiddenError(403, "Forbidden", "DELETE is forbidden")
         del self.objects[name]
 
-    def status(self, spec: Mapping[str, Any]) -> dict[str, Any]:
+    def status(self, spec: Mapping[str, Any], name: str) -> dict[str, Any]:
         assert spec["dryRun"]
         if "rewind" not in spec:
             start = spec["source"]["range"]["from"]
             offsets = max(0, self.end - start.get("offset", 0))
             ids = {"sourceTopicId": "s", "targetTopicId": "t"}
             plan = {"hash": "h", "plannedAt": "2026-11-24T00:00:00Z", "offsets": offsets, "partitions": [], **ids}
-            if "redrive" in spec and start != {"at": "Waiting"}:
+            if "redrive" in spec and start != {"at": "Waiting"} and self.sent_by != (name, spec.get("runId")):
                 again = "copied 12 of these offsets to sales by then: this replay copies them again"
-                plan["warnings"] = [f"ReplayJob {self.sent_by} {again}"]
+                plan["warnings"] = [f"ReplayJob n/{self.sent_by[0]} {again}"]
             return {"phase": "Planned", "plan": plan}
         place = TopicPartition("sales", 0)
         topics = {"sales": TopicDescription("sales", "id", (PartitionDescription(0, 0, 0, (0,), (0,)),))}
@@ -240,18 +242,19 @@ def test_dead_letters_are_sent_a_second_time_only_after_a_yes(
 @pytest.mark.parametrize(
     ("more", "sent_by", "present", "code"),
     [
-        ("", "n/last-week", True, 0),
-        ("", "n/last-week", False, 0),
-        ("--from Earliest", "n/last-week", False, 1),
-        ("--from Earliest --yes", "n/last-week", True, 0),
-        ("--from Earliest --dry-run", "n/last-week", True, 0),
-        ("--from Earliest", "n/back", True, 0),
-        ("--from Earliest", "n/back (runId 1)", True, 1),
-        ("--from Earliest --run-id 2", "n/back", True, 1),
+        ("", ("last-week", None), True, 0),
+        ("", ("last-week", None), False, 0),
+        ("--from Earliest", ("last-week", None), False, 1),
+        ("--from Earliest --yes", ("last-week", None), True, 0),
+        ("--from Earliest --dry-run", ("last-week", None), True, 0),
+        ("--from Earliest", ("back", None), True, 0),
+        ("--from Earliest", ("back", "1"), True, 1),
+        ("--from Earliest --run-id 1", ("back", "1"), True, 0),
+        ("--from Earliest --run-id 2", ("back", None), True, 1),
     ],
 )
 def test_nobody_is_asked_if_no_dead_letter_can_be_sent_twice(
-    operator: Operator, more: str, sent_by: str, present: bool, code: int
+    operator: Operator, more: str, sent_by: tuple[str, str | None], present: bool, code: int
 ) -> None:
     operator.sent_by, operator.present = sent_by, present
     assert run(f"{REDRIVE} {more}").exit_code == code

@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from sluice.api.base import DRY_RUN_OF
 from sluice.api.reasons import Reason
 from sluice.engine.replay import running
 from sluice.engine.runtime.errors import WaitingError
@@ -312,6 +313,32 @@ async def test_the_plan_says_who_has_copied_the_same_under_another_name(here: St
         "ReplayJob shop/rf copied 300 of these offsets to target by 2026-11-24T00:00:00Z: this replay copies them again"
         in here.status["plan"]["warnings"]
     )
+
+
+@pytest.mark.parametrize(
+    ("spec", "name", "is_told"),
+    [
+        ({"dryRun": True}, "first", False),
+        ({"dryRun": True}, "second", True),
+        ({"dryRun": True, "runId": "2"}, "first", True),
+        ({}, "first", True),
+    ],
+)
+async def test_a_dry_run_does_not_warn_of_the_replay_that_it_stands_for(
+    here: Stage, spec: dict[str, Any], name: str, is_told: bool
+) -> None:
+    await completed(here)
+    entries = here.kafka.entries.pop(here.kafka.key)
+    there = "ns/first/v1/0123"
+    here.kafka.entries[there] = {state: replace(one, key=there) for state, one in entries.items()}
+    await delete(here)
+    here.kafka.audit.clear()
+    here.apply(uid="1", **spec)
+    body = here.kube.objects[JOB]
+    metadata = {**body["metadata"], "annotations": {DRY_RUN_OF: name}}
+    here.context.index.put(here.kube.put({**body, "metadata": metadata}))
+    await here.reconcile()
+    assert any("ReplayJob ns/first copied 300" in text for text in here.status["plan"]["warnings"]) == is_told
 
 
 async def test_of_two_that_run_side_by_side_the_second_says_so(here: Stage) -> None:

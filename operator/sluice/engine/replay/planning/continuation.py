@@ -18,6 +18,7 @@ from contextlib import aclosing
 from dataclasses import dataclass, replace
 from typing import Final, TypeVar
 
+from sluice.api.base import DRY_RUN_OF
 from sluice.api.objects import Key, ReplayJob, parse
 from sluice.api.replay import ENDED, Ordering
 from sluice.api.replay_plan import Place, ReplayPlan
@@ -28,7 +29,7 @@ from sluice.journal.ledger import Known, Ledger, LedgerEntry, LedgerState, Unrea
 from sluice.journal.positions import hand_over, read_positions
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.replay.ledger_key import run_name
+from sluice.plan.replay.ledger_key import ledger_key, run_name
 from sluice.plan.replay.planning.continuation import describe_missing, frozen_first, in_the_way, out_of_order, rest
 from sluice.plan.replay.planning.earlier_replays import Earlier, Likeness, judged_otherwise, same_run
 from sluice.plan.replay.planning.frozen_plan import Planned, topics_of
@@ -102,8 +103,14 @@ def _source_ids(plan: ReplayPlan) -> set[str]:
 
 async def _warn_of_repeats(context: Context, admin: KafkaAdmin, job: ReplayJob, plan: ReplayPlan) -> list[str]:
     repeats, key = await asyncio.to_thread(Repeats, job.spec, plan), key_of(job)
-    ledger = Ledger(admin, context.fence)
-    async with aclosing(ledger.written_to(target_ids(plan), lambda other: other != key)) as entries:
+    name = job.annotations.get(DRY_RUN_OF) if job.spec.dry_run else None
+    meant = ledger_key(job.namespace, name, job.spec) if name else key
+
+    def counts(other: str) -> bool:
+        """With its own name and runId, the ReplayJob that a dry run stands for goes on where it was."""
+        return other != meant and not (name and same_run(meant, other))
+
+    async with aclosing(Ledger(admin, context.fence).written_to(target_ids(plan), counts)) as entries:
         async for one in entries:
             if isinstance(one, UnreadableEntry):
                 repeats.add_unreadable(one.key)

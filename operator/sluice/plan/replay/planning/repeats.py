@@ -76,7 +76,7 @@ class Repeats:
 
 
 def find_repeats(plan: ReplayPlan) -> list[str]:
-    """The warnings of a plan that name a replay which has copied some of its records, each beginning with that name."""
+    """The warnings of a plan that name a replay which has copied some of its records."""
     return [text for text in plan.warnings if text.endswith(_AGAIN)]
 
 
