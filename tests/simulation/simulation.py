@@ -5,10 +5,12 @@ import logging
 import random
 from contextlib import ExitStack
 from datetime import UTC, datetime
+from functools import cache
 from typing import NamedTuple
 from unittest.mock import patch
 
-from typer.testing import CliRunner
+from typer import testing as typer_testing
+from typer.main import get_command
 
 from sluice.api.objects import KINDS, Key
 from sluice.cli import kubernetes as cli_kubernetes
@@ -24,6 +26,8 @@ OPERATOR_PRINCIPAL = "User:sluice"
 _CONTEXT = {"name": "simulation", "context": {"namespace": "default"}}
 _RESTART_SECONDS = 5
 _CALM_ROUNDS = 4
+_build_commands = cache(get_command)
+"""Typer builds all commands at each call, which takes longer than most of them run."""
 
 
 class ViolationError(AssertionError):
@@ -224,9 +228,10 @@ class Simulation:
         with (
             patch.object(asyncio, "run", self.run),
             patch.object(Kube, "connect", connect),
+            patch.object(typer_testing, "_get_command", _build_commands),
             patch.object(cli_kubernetes, "list_kube_config_contexts", lambda _: ([_CONTEXT], _CONTEXT)),
         ):
-            result = CliRunner().invoke(app, list(arguments), input=answers, catch_exceptions=False)
+            result = typer_testing.CliRunner().invoke(app, list(arguments), input=answers, catch_exceptions=False)
         self._tell("command", None, str(result.exit_code), " ".join(arguments), result.output)
         return result
 

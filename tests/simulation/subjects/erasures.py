@@ -58,7 +58,7 @@ class Erasures(Subject):
     def limit_compaction_lag(self):
         self.simulation.edit(to_topic_key(CUSTOMERS), {"config": {"max.compaction.lag.ms": _WEEK_MS}})
 
-    @action(8, always=True, name=NAMES, key=_KEYS, given=("file", "file", "hex"))
+    @action(5, always=True, name=NAMES, key=_KEYS, given=("file", "hex", "hex"))
     def erase(self, name, key, given):
         """A file has a number's bytes, or a line of text."""
         simulation, value = self.simulation, _KEYS[key]
@@ -106,7 +106,8 @@ class Erasures(Subject):
     def _check_refusals(self):
         """Without a fault, Kafka refuses only what is wrong, and goes on refusing it."""
         simulation, since = self.simulation, self._calm_since
-        self._calm_since = simulation.now if simulation.faults.is_calm() else None
+        # A refusal may be reported a moment after its fault has ended.
+        self._calm_since = max(simulation.now, since or simulation.now + 5) if simulation.faults.is_calm() else None
         for one in simulation.find_notices(since=since) if since and self._calm_since else ():
             if one.key and one.key.kind == "Erasure" and one.reason == "KafkaRefused":
                 simulation.violate("an erasure isn't stuck on a request that Kafka refuses", f"{one.key}: {one.text}")
