@@ -42,7 +42,12 @@ class Moment(NamedTuple):
     backlog: int | None
     idle: bool
     writes: bool
+    in_transaction: bool
     quota: float | None
+
+
+def _is_uneventful(moment):
+    return moment.share is not None and moment.share < 0.85 and not moment.quota and not moment.in_transaction
 
 
 class Lag(Subject):
@@ -121,7 +126,10 @@ class Lag(Subject):
 
     @action(3, always=True, when=lambda lag, **_: lag._is_watched(), time=("2m", "4m", "7m"))
     def watch(self, time):
-        self.simulation.wait(to_seconds(time))
+        """Let time pass. It ends early for consumers that have kept up for long, since time is what costs."""
+        end = self.simulation.now + to_seconds(time)
+        while (left := end - self.simulation.now) > 0.01 and not self._has_been(AFTER + 30, _is_uneventful):
+            self.simulation.wait(min(left, 30))
 
     # The producer
 
@@ -201,6 +209,7 @@ class Lag(Subject):
                 sum(log.end - offset for log, offset in positions.items()) if application.running else None,
                 application.running and not any(map(any, can_get)),
                 bool(self._partitions) and not self._is_in_transaction(),
+                self._is_in_transaction(),
                 self._get_quota(),
             )
         )
@@ -220,9 +229,8 @@ class Lag(Subject):
             if arrived < watched_since + 30:
                 arrived = max(arrived, stamp) if surely else min(arrived, stamp)
             seconds = max(seconds, now - arrived)
-        if "maxRecords" in objective:
-            return records / objective["maxRecords"]
-        return (seconds + (0 if surely else 20)) / objective["maxSeconds"]
+        lags = {"maxRecords": records, "maxSeconds": seconds + (0 if surely else 20)}
+        return max(lag / objective[limit] for limit, lag in lags.items() if limit in objective)
 
     def _list_moments(self, seconds):
         """The moments of the last seconds, if all of that time was steady."""

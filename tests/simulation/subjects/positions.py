@@ -37,6 +37,7 @@ class Watched:
         old: the partitions that existed before the object.
         known: those that existed when it was first ready; None until then.
         had: the last offset in each partition, of those that Sluice has had the time to see.
+        lost_at: when an offset vanished that the group hasn't got back.
         attended: seconds for which the operator could look after the group.
     """
 
@@ -44,6 +45,7 @@ class Watched:
     old: set
     known: set | None = None
     had: dict = field(default_factory=dict)
+    lost_at: dict = field(default_factory=dict)
     attended: float = 0.0
     duties: dict = field(default_factory=dict)
     watches_letters: bool = False
@@ -200,6 +202,9 @@ class Positions(Subject):
             if change.kind != "offset" or change.subject[0] != name or (log := self._find(change.subject[1:])) is None:
                 continue
             partition = _identify(log)
+            since = watched.lost_at.pop(partition, change.time) - 60
+            if change.after is None:
+                watched.lost_at[partition] = change.time
             if change.principal != OPERATOR_PRINCIPAL:
                 if change.after is not None:
                     watched.had.pop(partition, None)
@@ -216,7 +221,7 @@ class Positions(Subject):
                     watched,
                     "no group is moved without being told",
                     details,
-                    self._await_warning(name, "", change.time - 60),
+                    self._await_warning(name, "", since),
                 )
             elif (
                 _get_start(spec) == "Latest"
