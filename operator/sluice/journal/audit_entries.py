@@ -46,6 +46,8 @@ class Fact(StrEnum):
     """A User got a new login (`job` is the User)."""
     LOGINS_REVOKED = "LoginsRevoked"
     LOGIN_ENDED = "LoginEnded"
+    PASSWORD_CHANGED = "PasswordChanged"  # noqa: S105 - a name
+    """A login gets a password that somebody has written into the Secret (`job` is the User)."""
     KEYS_ROTATED = "KeysRotated"
     """A CA or the brokers' certificates are replaced (`job` is the MessagingCluster)."""
     WINDOW_OPENED = "WindowOpened"

@@ -210,7 +210,7 @@ class Metrics:
         self.audit_failures = Counter(
             "sluice_audit_failures_total",
             "Gaps in a cluster's audit log, by cause: FactsLost (somebody shortened, emptied or deleted its topic),"
-            " NotRecorded (records were deleted, and the entry couldn't be written).",
+            " NotRecorded (Sluice has acted, and the entry couldn't be written).",
             ["namespace", "cluster", "cause"],
             registry=registry,
         )

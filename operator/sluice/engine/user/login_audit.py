@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Sequence
+from dataclasses import replace
 from datetime import datetime
 from typing import Final
 
 from sluice.api.keys import Cause, NextLogin
 from sluice.api.objects import Cluster, User
 from sluice.engine.runtime.reconciler import Context
+from sluice.engine.user.credentials import Held
 from sluice.journal.audit_entries import AuditEntry, Fact
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError
@@ -39,6 +41,15 @@ async def audit_revocation(
     act = Act(cause=asked.cause, login=successor.name, at=context.clock(), why=asked.why, by=asked.by)
     record = _of_act(user, act, issued=False)
     return await _write(context, cluster, admin, user, [record], [True]) if context.audit.lacks(user, record) else None
+
+
+async def audit_password(context: Context, cluster: Cluster, admin: KafkaAdmin, user: User, secret: Held) -> None:
+    """Record that Kafka is about to get a password that somebody has written into the Secret."""
+    login = secret.data["username"]
+    message = f"the login {login} gets the password that somebody has written into Secret {secret.name}"
+    record = _record(user, Fact.PASSWORD_CHANGED, context.clock(), login, message, None)
+    record = replace(record, distinct=(secret.body or {})["metadata"]["resourceVersion"])
+    await context.audit.try_write([(user, record)], cluster, admin)
 
 
 async def _write(

@@ -30,7 +30,7 @@ from sluice.engine.user.credentials import (
     digest_of,
     store,
 )
-from sluice.engine.user.login_audit import audit
+from sluice.engine.user.login_audit import audit, audit_password
 from sluice.engine.user.login_brokers import LoginBrokers
 from sluice.engine.user.rights import end_logins, record_revocation
 from sluice.kafka.admin.client import KafkaAdmin
@@ -199,16 +199,20 @@ class UserLogins:
             return Replacement(Cause.ROTATION, f"its credentials were {in_words(now - issued.since)} old")
         return None
 
-    def _check_password(self, access: ClientAccess, *, revoked: bool) -> None:
-        """Refuse a password that somebody else has written after a revocation: it may be the leaked one."""
-        if revoked and access.password and not self.secret.password_is_applied:
+    async def _check_password(self, access: ClientAccess, *, revoked: bool) -> None:
+        """Audit a password that somebody else has written. After a revocation, refuse it: it may be the leaked one."""
+        if not access.password or self.secret.password_is_applied:
+            return
+        if revoked:
             raise UserError(Reason.CONFLICT, rotation.foreign_password(self.user, self.secret.name))
+        if self.secret.applied is not None:  # without it, Sluice was interrupted before it had set its own
+            await audit_password(self.context, self.cluster, self.admin, self.user, self.secret)
 
     async def _keep(self, found: Found, issued: Issued, origin: UserOrigin | None) -> Present:
         """Keep the login in the Secret; Kafka gets whatever it lacks of it."""
         login, name = issued.login, user_name(self.user)
         access, times = await access_of(self.context, self.cluster, self.user, self.secret, login)
-        self._check_password(access, revoked=found.revoked)
+        await self._check_password(access, revoked=found.revoked)
         passwords = self.observed.scram if login == name else self.observed.logins.get(login, {})
         known = set_by_sluice(login, passwords) and self.secret.kafka_has_password(access, self.cluster_id)
         unknown = bool(access.password) and not known

@@ -166,7 +166,7 @@ class UserPrincipals(UserLogins):
     async def _maintain(self, issued: Issued, former: Sequence[str], origin: UserOrigin | None) -> Present:
         """Keep the principal in the Secret; Kafka gets whatever it and the former one lack."""
         login, access = issued.login, await self._access(issued.login)
-        self._check_password(access, revoked=bool(issued.revoke or self.user.status.revoke))
+        await self._check_password(access, revoked=bool(issued.revoke or self.user.status.revoke))
         lacks, unwanted = self._lacks_password(access), sorted(self._of(login).scram.keys() - {SCRAM})
         changes = map(self._changes, [login, *former])
         if lacks or unwanted or any(rights.create or rights.delete or quotas for rights, quotas in changes):

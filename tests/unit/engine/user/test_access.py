@@ -242,12 +242,14 @@ async def test_a_leaked_password_that_comes_back_into_the_secret_is_refused(wher
 
 
 @anywhere
-async def test_a_user_that_was_never_revoked_may_choose_its_password(where: str) -> None:
+async def test_a_user_that_was_never_revoked_may_choose_its_password_and_that_is_audited(where: str) -> None:
     world = with_keys(where)
     first = await world.apply(**SPEC)
     world.kube.objects[world.secret_key]["data"] |= encode({"password": "chosen"})
     await world.look()
+    await world.look()
     assert world.works(first | {"password": "chosen"})
+    assert world.facts.count("PasswordChanged") == 1
 
 
 @anywhere
