@@ -36,7 +36,13 @@ from sluice.plan.user.login_names import (
     revocations_principal,
     stem_of,
 )
-from sluice.plan.user.principals import allowances, may_have_principals, named_in_status, without_stranger
+from sluice.plan.user.principals import (
+    allowances,
+    lost_password,
+    may_have_principals,
+    named_in_status,
+    without_stranger,
+)
 from sluice.plan.user.token_acls import cutoff_acl, holder_acl, holder_principal, subjects_in
 
 logger = logging.getLogger(__name__)
@@ -69,7 +75,11 @@ async def observe(admin: KafkaAdmin, users: Sequence[User], cluster: Cluster) ->
         )
         for name in who
     }
-    if rotating := [user for user in users if may_have_principals(user, cluster)]:
+    if rotating := [
+        user
+        for user in users
+        if may_have_principals(user, cluster) or lost_password(user, cluster, by_name[user_name(user)])
+    ]:
         by_name |= await _with_principals(admin, rotating, by_name)
     return {user.key: by_name[user_name(user)] for user in users} | {
         user.key: without_stranger(user, by_name[user_name(user)]) for user in rotating

@@ -32,6 +32,12 @@ def may_have_principals(user: User, cluster: Cluster) -> bool:
     return cluster.spec.external is not None and (cluster.spec.keys is not None or known is not None)
 
 
+def lost_password(user: User, cluster: Cluster, observed: ObservedUser) -> bool:
+    """Whether an external Kafka lacks the password that Sluice set. A backup may be older than its revocation."""
+    had = user.status.user_name == user_name(user) and user.spec.authentication is AuthenticationType.SCRAM_SHA_512
+    return cluster.spec.external is not None and had and not set_by_sluice(user_name(user), observed.scram)
+
+
 def rotates_by_principals(user: User, cluster: Cluster) -> bool:
     """Whether the User's logins are principals."""
     return may_have_principals(user, cluster) and user.spec.authentication is AuthenticationType.SCRAM_SHA_512
@@ -195,9 +201,15 @@ def with_changes(quotas: Mapping[str, float], changes: Mapping[str, float | None
 
 
 def left_unmanaged(user: User, observed: ObservedUser) -> str | None:
-    """The reason to refuse another authentication for a User that has further principals; None if it has none."""
+    """The reason to refuse a User that has further principals, and isn't rotated any more; None if it has none."""
     if not (names := sorted(name for name, one in observed.principals.items() if is_left_over(one))):
         return None
+    if user.spec.authentication is AuthenticationType.SCRAM_SHA_512:
+        return (
+            f"Kafka has this User's rights under {some(names)}, from a rotation that its status lacks, as after a"
+            " restore. The password in the Secret has ended, and may have been revoked. Set keys: {} in the"
+            " MessagingCluster: the User then gets a new password"
+        )
     return (
         f"Kafka has this User's rights under {some(names)}, from a rotation, and they would stay there unmanaged with"
         f" authentication: {user.spec.authentication.value}. Set authentication: SCRAM-SHA-512, or create a User with"

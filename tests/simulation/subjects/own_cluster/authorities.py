@@ -67,6 +67,8 @@ class Authorities(Subject):
     def put_own(self, authority, file):
         """The company's PKI has issued a CA for Kafka."""
         self._count += 1
+        if authority == "ca" and self.simulation.get(_to_key("ca"))["data"] == self._first["data"]:
+            self._leaked = False  # Sluice hasn't replaced it, and won't.
         issuer = self._root if file == "chain" else None
         certificate, key = _create_authority(f"Kafka {self._count}", self.simulation.now, issuer)
         key_pem = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()).decode()

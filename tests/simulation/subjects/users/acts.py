@@ -60,20 +60,25 @@ class Users(AccessPromises):
 
     @action(3, always=True, policy=_POLICIES)
     def set_keys(self, policy):
-        simulation = self.simulation
-        for user, time in self._early_requests.items():
-            if not any("no effect" in one.text for one in simulation.find_notices(user, time)):
-                self.upset(user)  # The operator can't know that the request came first.
-        self._early_requests.clear()
-        simulation.edit(CLUSTER, {"keys": {"users": _POLICIES[policy]} if _POLICIES[policy] else {}})
+        self._edit_cluster({"keys": {"users": _POLICIES[policy]} if _POLICIES[policy] else {}})
 
     @action(1.5, allowed=("shop", "billing", "shop billing", "shop billing"), tenants=(True, False))
     def allow(self, allowed, tenants):
-        for team in set(NAMESPACES) - set(allowed.split()):
+        listed = [{"namespace": team, "prefixes": [f"{team}."]} for team in NAMESPACES] if tenants else None
+        self._edit_cluster({"allowedNamespaces": allowed.split(), "tenants": listed})
+
+    def _edit_cluster(self, changes):
+        """After a restore, any edit may bring ``spec.keys`` back from Git."""
+        simulation = self.simulation
+        simulation.edit(CLUSTER, changes)
+        for team in set(NAMESPACES) - set(self.cluster_spec["allowedNamespaces"]):
             self.upset(USERS[team])
             self.forget_revocations(USERS[team])
-        listed = [{"namespace": team, "prefixes": [f"{team}."]} for team in NAMESPACES] if tenants else None
-        self.simulation.edit(CLUSTER, {"allowedNamespaces": allowed.split(), "tenants": listed})
+        if "keys" in self.cluster_spec:
+            for user, time in self._early_requests.items():
+                if not any("no effect" in one.text for one in simulation.find_notices(user, time)):
+                    self.upset(user)  # The operator can't know that the request came first.
+            self._early_requests.clear()
 
     @action(3, when=lambda users: users.simulation.faults.is_calm())
     def review_access(self):
@@ -139,6 +144,8 @@ class Users(AccessPromises):
         user = USERS[team]
         if password := self.list_issued(user)[0].password:
             self.upset(user)
+            if "revoke" not in self.simulation.get_status(user):  # as after a restore
+                self.forget_revocations(user)
             patch = {"data": encode_values({"password": password})}
             self.simulation.kubectl("patch", *to_secret_key(user), patch, manager="external-secrets")
 

@@ -12,6 +12,7 @@ from tests.simulation.subjects.users.credentials import Credentials, read_certif
 
 REVOKE = "sluice.dev/revoke"
 USERS = {namespace: Key("User", namespace, f"{namespace}.app") for namespace in NAMESPACES}
+_RETRIES = 10
 
 
 def to_secret_key(user):
@@ -81,9 +82,13 @@ class AccessPromises(Subject):
         self.requests.clear()
         self._check_foreign()
         self.foreign.clear()  # A status may claim a name again that was free in between.
-        # A status from a time without a principal doesn't know later ones: they are principals without a User.
+        # Later principals stay, as the manual says, if the backup has a User without any, or a cluster without keys.
         unaware = [user for user in USERS.values() if "userName" not in self.simulation.get_status(user)]
-        self.issued = [replace(one, uid=None) if one.user in unaware else one for one in self.issued]
+        lacks_keys = self.is_external and "keys" not in self.cluster_spec
+        self.issued = [
+            replace(one, uid=None) if one.user in unaware or (lacks_keys and one.login != one.user.name) else one
+            for one in self.issued
+        ]
 
     def check(self):
         self._check_foreign()
@@ -97,23 +102,41 @@ class AccessPromises(Subject):
                 self._check_warned(client)
 
     def check_calm(self):
+        simulation = self.simulation
+        for _ in range(_RETRIES):  # Nodes may have been restarted, and the operator waits before it tries again.
+            if not any(self._list_omissions()):
+                break
+            simulation.wait(30)
+        for check, details in self._list_omissions():
+            simulation.violate(check, details)
+        self._upset = {user: None for user in self._upset if not self._is_settled(user)}
+
+    def _is_settled(self, user):
+        """Whether the operator has nothing left to do that may cut off clients."""
+        simulation = self.simulation
+        is_revoked = self._list_annotations(user).get(REVOKE) not in self.requests
+        return simulation.is_ready(user) and not self._is_paused(user) and is_revoked
+
+    def _list_omissions(self):
+        """Promises that are broken unless the operator is about to act, each with details."""
         simulation, spec = self.simulation, self.cluster_spec
-        self._upset = {user: None for user in self._upset if not simulation.is_ready(user) or self._is_paused(user)}
-        for value, ending in self.requests.items():
+        if not self.is_external and simulation.cluster.list_advised_pods():
+            return  # The brokers refuse the operator, and the cluster says what to do.
+        can_revoke = self.is_external or simulation.get_status(CLUSTER).get("logins") or simulation.is_ready(CLUSTER)
+        for value, ending in self.requests.items() if can_revoke else ():
             for one in ending:
                 is_asked = self._is_owned(one) and self._list_annotations(one.user).get(REVOKE) == value
                 if is_asked and not self._is_paused(one.user) and one.find_principal(simulation):
-                    details = f"{one.login} works: {simulation.get_condition(one.user)}"
-                    simulation.violate("a revocation is carried out", details)
+                    yield "a revocation is carried out", f"{one.login} works: {simulation.get_condition(one.user)}"
         for one in filter(self._is_owned, self.issued):
             if not (principal := one.find_principal(simulation)):
                 continue
             if one.user.namespace not in spec.get("allowedNamespaces", ()):
-                simulation.violate("a namespace that isn't allowed has no rights", f"{one.login} works")
+                yield "a namespace that isn't allowed has no rights", f"{one.login} works"
             if spec.get("tenants") and simulation.kafka.allows(principal, "Read", "Topic", "others.secrets"):
-                simulation.violate("nobody has a right outside his prefixes", f"{principal} reads others.secrets")
+                yield "nobody has a right outside his prefixes", f"{principal} reads others.secrets"
         for client in self.clients:
-            self._check_announced_end(client.credentials)
+            yield from self._list_untold_ends(client.credentials)
 
     def expects(self, write):
         """The status has the time at which a former login was last used."""
@@ -136,14 +159,14 @@ class AccessPromises(Subject):
             credentials.certificate
             and read_certificate(credentials.certificate).not_valid_after_utc.timestamp() <= simulation.now
         ):
-            return  # No operator can prevent that; `_check_announced_end` has the rest.
+            return  # No operator can prevent that; `_list_untold_ends` has the rest.
         told = [
             one.text for one in simulation.find_notices(credentials.user, client.started) if one.source == "condition"
         ]
         if not any(f" {credentials.login} " in text and "former" in text for text in told):
             simulation.violate("a working client is named before it is cut off", f"{credentials.login} is refused")
 
-    def _check_announced_end(self, credentials):
+    def _list_untold_ends(self, credentials):
         simulation, user = self.simulation, credentials.user
         if not credentials.certificate or not simulation.is_ready(user) or self._is_paused(user):
             return
@@ -152,7 +175,7 @@ class AccessPromises(Subject):
             end = former.get("endsAtLatest")
             if former["name"] == credentials.login and (end is None or datetime.fromisoformat(end) > expiry):
                 details = f"{credentials.login} expires at {expiry}: {simulation.get_condition(user)['message']}"
-                simulation.violate("the status tells when a login in use ends", details)
+                yield "the status tells when a login in use ends", details
 
     def _note_change(self, change, body):
         meta = body["metadata"]
