@@ -301,8 +301,8 @@ async def test_retention_and_compaction_leave_the_same_records(tmp_path, own, dr
         {"cleanup.policy": "delete", "retention.bytes": "1500"},
         {"cleanup.policy": "compact"},
         {"cleanup.policy": "compact", "min.compaction.lag.ms": str(6 * HOUR)},
-        {"cleanup.policy": "compact,delete", "retention.ms": str(9 * HOUR)},
         {"retention.ms": "1"},
+        {"cleanup.policy": "delete", "retention.ms": str(9 * HOUR)},
     ]
     names, now = [f"{own}-{number}" for number in range(len(policies))], int(time.time() * 1000)
     with start_cluster(tmp_path / "cluster", config=dict.fromkeys(eager, "100")) as cluster:
@@ -320,3 +320,8 @@ async def test_retention_and_compaction_leave_the_same_records(tmp_path, own, dr
             assert {change.cause for change in pair.double.journal} >= {"retention", "compaction"}
             for name, policy in zip(names, policies, strict=True):
                 await pair.read(f"log with {policy}", lambda c, name=name: requests.read_log(c.admin, name))
+            # Given both at once, a broker's two threads race, and the log's start depends on which is first.
+            both = {names[-1]: {"cleanup.policy": "compact,delete"}}
+            await pair.write("alter", lambda c: c.admin.alter_topic_configs(both))
+            pair.double.clean()
+            await pair.read("log with both", lambda c: requests.read_log(c.admin, names[-1]))
