@@ -11,6 +11,7 @@ import json
 import os
 import subprocess
 import sys
+import time
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -23,7 +24,7 @@ ROOT: Final = Path(__file__).parents[2]
 RESULTS: Final = ROOT / "bench" / "results" / "simulation.json"
 AT_LEAST: Final = {"histories": 10_000, "findings_rediscovered": 25}
 AT_MOST: Final = {"violations": 0, "plan_10000_stall_ms": 100, "history_10000_extra_mb": 50}
-_SEEDS_PER_PROCESS: Final = 100
+_SEEDS_PER_PROCESS: Final = 90
 
 Part = tuple[dict[str, float], object]
 
@@ -34,7 +35,10 @@ def _hash_sources() -> str:
     return hashlib.sha256(b"".join(path.read_bytes() for path in paths)).hexdigest()[:16]
 
 
-def _run_histories(seeds: range) -> Any:
+def _run_histories(seeds: range, end: float) -> Any:
+    """The counts and violations of these seeds; None if the time for beginning is over."""
+    if time.monotonic() > end:
+        return None
     command = [sys.executable, "-m", "tests.simulation", "--json", f"--seed={seeds.start}", f"--histories={len(seeds)}"]
     ended = subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, check=False)
     if not ended.stdout:
@@ -50,12 +54,14 @@ def _measure_histories(options: argparse.Namespace) -> Part:
         total = {"sources": _hash_sources(), "last_seed": 0, "cpu_seconds": 0, "violations": {}}
     seeds = range(total["last_seed"] + 1, total["last_seed"] + 1 + options.histories)
     pieces = [seeds[start : start + _SEEDS_PER_PROCESS] for start in range(0, len(seeds), _SEEDS_PER_PROCESS)]
+    end = time.monotonic() + 60 * options.minutes
     with ThreadPoolExecutor(os.cpu_count()) as pool:
-        for result in pool.map(_run_histories, pieces):
+        for result in filter(None, pool.map(_run_histories, pieces, [end] * len(pieces))):
             total["last_seed"] += result["histories"]
             total["cpu_seconds"] += round(result["cpu_seconds"])
             for check, failed in result["violations"].items():
                 total["violations"].setdefault(check, []).extend(failed)
+                print(f"{check}: {' '.join(failed)}", flush=True)
     return {"histories": total["last_seed"], "violations": sum(map(len, total["violations"].values()))}, total
 
 
@@ -80,6 +86,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     parser = argparse.ArgumentParser(prog="python -m bench.simulation", description=__doc__)
     parser.add_argument("--only", action="append", choices=PARTS, help="this part; can be given several times")
     parser.add_argument("--histories", type=int, default=AT_LEAST["histories"], help="how many to add in this run")
+    parser.add_argument("--minutes", type=float, default=float("inf"), help="begin no more histories after this time")
     parser.add_argument("--output", type=Path, default=RESULTS)
     options = parser.parse_args(arguments)
     missed = False

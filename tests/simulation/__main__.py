@@ -1,6 +1,7 @@
 """Run drawn histories, and print the first that breaks each promise as a story. The exit code is 1 if any does."""
 
 import argparse
+import gc
 import json
 import os
 import sys
@@ -35,6 +36,8 @@ def main():
     options, begun = parse_arguments(), time.monotonic()
     themes = [options.theme] if options.theme else list(THEMES)
     failures, count = defaultdict(list), 0
+    gc.freeze()  # what was imported stays, and needn't be searched for garbage again and again
+    gc.set_threshold(50_000)
     while count < options.histories and time.monotonic() - begun < options.seconds:
         seed = options.seed + count
         history = draw(themes[seed % len(themes)], seed, options.acts)
