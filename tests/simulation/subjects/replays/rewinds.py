@@ -44,6 +44,7 @@ class Rewinds(Subject):
 
     @action(
         3,
+        always=True,
         when=is_idle,
         to=(*GOALS, "the last snapshot", "the first snapshot"),
         named=(False, True),
