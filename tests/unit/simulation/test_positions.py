@@ -42,3 +42,19 @@ def test_a_first_start_at_latest_skips_records_also_where_they_are_kept_for_the_
         simulation.positions.declare(name=INVOICES, start="Latest", every=None)
         assert simulation.consumers.get_offsets(INVOICES) == {(ORDERS, 0): 2, (ORDERS, 1): 2}
         assert list_warnings(simulation, INVOICES) == {}
+
+
+def test_a_group_that_sluice_may_not_move_stays_ready_and_its_loss_is_counted_once():
+    with story("positions", 1) as simulation:
+        key = to_group_key(INVOICES)
+        simulation.positions.declare(name=INVOICES, start="Earliest", every=None)
+        simulation.topics.produce(name=ORDERS, age="now", keys=True)
+        simulation.kafka.refuses["OffsetCommit"] = "GROUP_AUTHORIZATION_FAILED"
+        simulation.kafka.delete_records(ORDERS, 0, 2)
+        simulation.wait(120)
+        assert simulation.is_ready(key)
+        assert "unless you set the group's offsets" in simulation.get_condition(key, "OffsetsKept")["message"]
+
+        simulation.faults.mend(then=60)
+        assert simulation.consumers.get_offsets(INVOICES)[ORDERS, 0] == 2
+        assert [notice["records"] for notice in simulation.get_status(key)["notices"]] == [2]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 from dataclasses import replace
 
 from sluice.api.group import StartFrom
@@ -21,6 +22,8 @@ from sluice.plan.group.notices import new_notice
 from sluice.plan.group.protection import Finding, with_recreated
 from sluice.plan.group.snapshot import Positions
 from sluice.plan.group.start_positions import begun_before
+
+logger = logging.getLogger(__name__)
 
 
 async def check_positions(context: Context, scan: Scan, watched: float) -> list[Observed | Exception]:
@@ -58,8 +61,7 @@ async def _check(context: Context, scan: Scan, observed: Observed, watched: floa
         return message is not None and await tell_once(context, group, new_notice(reason, message, scan.now, loss=loss))
 
     if strays := _strays(scan, observed):
-        message = astray(sorted({place.topic for place in strays}))
-        await tell(Reason.POSITION_OUT_OF_RANGE, message, loss=notices.is_loss(strays, scan.ends))
+        await tell(Reason.POSITION_OUT_OF_RANGE, _describe(strays), loss=notices.is_loss(strays, scan.ends))
     begun = with_recreated(begun_before(group, scan.cluster, scan.cluster_id, scan.topics), finding)
     recreated = notices.created_again(group.spec, scan.topics, begun)
     if await tell(Reason.TOPIC_RECREATED, recreated) and recreated and group.spec.snapshots is not None:
@@ -81,6 +83,10 @@ def _strays(scan: Scan, observed: Observed) -> Positions:
     }
 
 
+def _describe(strays: Positions) -> str:
+    return astray(sorted({place.topic for place in strays}))
+
+
 async def _keep_in_range(context: Context, scan: Scan, observed: Observed, watched: float) -> Observed:
     """Move offsets that are before a partition's start up to it. A client would apply ``auto.offset.reset`` there."""
     group, name = observed.group, observed.id
@@ -99,9 +105,12 @@ async def _keep_in_range(context: Context, scan: Scan, observed: Observed, watch
         raise changed
     former = notices_of(context, group)
     notice = notices.moved_to_start(behind, scan.ends, former, scan.now)
-    await record(context, group, notice)
-    if not any(one.records and one.loss >= notice.loss for one in former):
-        publish(context, group, notice)
+    # After a commit that was refused, the status has the loss already, and no further try may count it again.
+    is_told = any(one.message == _describe(_strays(scan, observed)) and one.loss >= notice.loss for one in former)
+    if not is_told:
+        await record(context, group, notice)
+        if not any(one.records and one.loss >= notice.loss for one in former):
+            publish(context, group, notice)
     # Since the scan, a short job or a Rewind may have committed, or the topic may have been deleted.
     committed = (await scan.admin.each_group_offsets({name: None})).all()[name]
     if is_being_rewound() or not behind.items() <= committed.items():
@@ -110,9 +119,11 @@ async def _keep_in_range(context: Context, scan: Scan, observed: Observed, watch
     try:
         await scan.admin.alter_group_offsets(name, starts)
     except KafkaRefusedError as error:
-        if error.code in ACTIVE:
-            return observed
-        raise
+        if error.code not in ACTIVE:
+            logger.warning("%s stays before the first record: %s", group.key, error)
+        return observed
+    if is_told:
+        await record(context, group, notice)
     lags = {**observed.lags, **{place: observed.lags[place]._replace(in_range=True) for place in starts}}
     verdict = verdict_on(group, lags, scan.topics, watched)
     return replace(observed, committed={**observed.committed, **starts}, lags=lags, verdict=verdict)
