@@ -205,8 +205,10 @@ class Look:
     async def _decide_for(self, window: DeletedTopic, topic: Topic, found: TopicDescription) -> DeletedTopic:
         """Decide for the restore: from here on it is completed. With its finalizer the Topic gets a window again."""
         await hold(self.context, topic)
-        first = (await self.admin.each_batch_time(self.seen.first_offsets(found), {found.name: found})).all()
-        oldest_ms = min((batch.timestamp_ms for batch in first.values()), default=None)
+        starts = self.seen.first_offsets(found)
+        first = (await self.admin.each_batch_time(starts, {found.name: found})).all()
+        # Records that a broker doesn't return, as from slow tiered storage, may be of any age.
+        oldest_ms = min((first[place].timestamp_ms if place in first else 0 for place in starts), default=None)
         restored = keeping.restoration(window, topic, self.now, oldest_ms)
         return await self._write_noted(window, window.status.model_copy(update={"restored": restored}))
 
