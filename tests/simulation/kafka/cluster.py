@@ -40,7 +40,7 @@ class Change(NamedTuple):
 
 @dataclass
 class Broker:
-    """``config`` has its own dynamic settings."""
+    """``config`` has its own dynamic settings. ``other_bytes`` is the room that other files take on its disk."""
 
     id: int
     host: str
@@ -48,6 +48,7 @@ class Broker:
     rack: str | None = None
     fenced: bool = False
     disk_bytes: int = 100 * 2**30
+    other_bytes: int = 0
     config: dict[str, str] = field(default_factory=dict)
 
 

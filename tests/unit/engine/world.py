@@ -5,13 +5,20 @@ The packages ``tests.simulation.kafka`` and ``tests.simulation.kubernetes`` say 
 """
 
 import asyncio
+import base64
+import copy
 import json
 import random
 from collections import Counter
 from contextlib import ExitStack, contextmanager
 from datetime import UTC, datetime
+from functools import cache
 from types import SimpleNamespace
 from unittest.mock import AsyncMock, patch
+
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
 
 from sluice.api.base import API_VERSION
 from sluice.api.objects import KINDS, Key, key_of
@@ -20,14 +27,15 @@ from sluice.engine.runtime.index import Index
 from sluice.engine.runtime.kafka_clients import Clusters
 from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.engine.runtime.settings import Settings
-from sluice.journal import audit, internal_topic
+from sluice.journal import audit, internal_topic, ledger
 from sluice.kafka import connection_attempt
 from sluice.kafka.admin import requests
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.observability.events import Events
 from sluice.observability.metrics import Metrics
-from tests.simulation.kafka import Kafka, Network
+from tests.simulation.kafka import Acl, Kafka, Network
 from tests.simulation.kubernetes import OPERATOR, ApiError, ApiServer
+from tests.simulation.kubernetes.values import copy_value
 from tests.unit.patches import UNTIL_TEST_ENDS
 
 NOW = datetime(2026, 11, 24, tzinfo=UTC)
@@ -35,6 +43,9 @@ CLUSTER = Key("MessagingCluster", "kafka", "demo")
 ADDRESS = "a:1"
 SLUICE = "User:ANONYMOUS"
 """Sluice's principal in a cluster whose spec has no authentication."""
+OWN_SLUICE = "User:sluice-operator"
+"""Sluice's principal in a cluster with node pools."""
+_JOURNAL = (audit.TOPIC, ledger.TOPIC)
 
 
 def make_context(kubernetes=None, make_admin=None):
@@ -53,6 +64,14 @@ def make_context(kubernetes=None, make_admin=None):
     )
 
 
+@cache
+def _create_operator_certificate():
+    key = ec.generate_private_key(ec.SECP256R1())
+    name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, OWN_SLUICE.removeprefix("User:"))])
+    builder = x509.CertificateBuilder(name, name, key.public_key(), 1, NOW, NOW.replace(year=2036))
+    return builder.sign(key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM).decode()
+
+
 def _refuse_kafka(_):
     raise AssertionError("no Kafka here")
 
@@ -60,6 +79,11 @@ def _refuse_kafka(_):
 def list_writes(kubernetes):
     """The journal's entries for the operator's writes that the API server accepted, also for idle ones."""
     return [entry for entry in kubernetes.journal if entry.user == OPERATOR and entry.code < 300]
+
+
+def list_events(kubernetes):
+    """The Events that the operator has written, in order."""
+    return [entry.body for entry in list_writes(kubernetes) if entry.key.kind == "Event"]
 
 
 def refuse_writes(kubernetes, key, code, reason, message):
@@ -72,6 +96,13 @@ def refuse_writes(kubernetes, key, code, reason, message):
     kubernetes.before_write = refuse
 
 
+def keep_unknown_fields(kubernetes, kind):
+    """Serve a kind with any field, as the CRD of another release may have it."""
+    served = copy.copy(kubernetes.kinds[kind])
+    served.crd, served.schema = None, kubernetes.kinds["ConfigMap"].schema
+    kubernetes.kinds[kind] = kubernetes._routes[served.api_version, served.plural] = served
+
+
 def before_next_write(kubernetes, act):
     """Have somebody else act just before the next write reaches the API server."""
 
@@ -80,6 +111,61 @@ def before_next_write(kubernetes, act):
         act()
 
     kubernetes.before_write = act_once
+
+
+def edit_replies(kafka, api, edit):
+    """Have ``edit(reply, node)`` change the replies to an API in place, until ``del kafka.answer``."""
+    answer = kafka.answer
+
+    def answer_edited(request, version, principal, node):
+        reply = answer(request, version, principal, node)
+        if request.name == f"{api}Request":
+            edit(reply, node)
+        return reply
+
+    kafka.answer = answer_edited
+
+
+def hide_disk_sizes(kafka):
+    """Have brokers answer as they do when they can't tell the size of their disks."""
+    edit_replies(
+        kafka, "DescribeLogDirs", lambda reply, _: vars(reply.results[0]).update(total_bytes=-1, usable_bytes=-1)
+    )
+
+
+def delay_acls(kafka, times):
+    """Have brokers know of no ACLs for so many more answers, by their ids. ``times`` is counted down."""
+
+    def forget(reply, node):
+        if times.get(node):
+            times[node] -= 1
+            reply.resources = []
+
+    edit_replies(kafka, "DescribeAcls", forget)
+    return times
+
+
+def once_at(server, hook, api, act):
+    """Call ``act`` at the next request of an API; ``hook`` is Kafka's ``before_request`` or ``after_write``."""
+
+    def act_once(call):
+        if call.api == api:
+            setattr(server, hook, None)
+            act()
+
+    setattr(server, hook, act_once)
+
+
+class KilledError(BaseException):
+    """The operator dies."""
+
+
+def die(*_):
+    raise KilledError
+
+
+def lose_connection(*_):
+    raise ConnectionResetError
 
 
 def spy_on(owner, name):
@@ -124,7 +210,7 @@ class World:
         self.kubernetes = ApiServer(lambda: self.now, self._chance)
         self.kubernetes.watch(self._note_change, KINDS)
         self.network = Network()
-        self.kafka = self.add_kafka(ADDRESS)
+        self.kafka = self.add_kafka(ADDRESS, cluster_id="cluster")
         self.context = make_context(self.kubernetes, self.make_admin)
         self.context.clock = lambda: self.now
         self.context.enqueue = self.woken.append
@@ -167,11 +253,32 @@ class World:
 
     def deny(self, operation, resource, name="kafka-cluster"):
         """Take one right from Sluice, which keeps all others by ACLs. Returns the ACL, for ``kafka.remove_acl``."""
-        self.kafka.super_users.discard(SLUICE)
-        self.kafka.add_acl(SLUICE, "All", "Cluster")
+        principal = SLUICE if "external" in self.get(CLUSTER)["spec"] else OWN_SLUICE
+        self.kafka.super_users.discard(principal)
+        self.kafka.add_acl(principal, "All", "Cluster")
         for each in ("Topic", "Group", "TransactionalId"):
-            self.kafka.add_acl(SLUICE, "All", each, "*")
-        return self.kafka.add_acl(SLUICE, operation, resource, name, permission="Deny")
+            self.kafka.add_acl(principal, "All", each, "*")
+        return self.kafka.add_acl(principal, operation, resource, name, permission="Deny")
+
+    @property
+    def acls(self):
+        """Kafka's ACLs, without those that guard the journal's topics and those of `deny`."""
+        return {
+            acl for acl in self.kafka.acls if acl.name not in _JOURNAL and acl.principal not in (SLUICE, OWN_SLUICE)
+        }
+
+    def add_acls(self, acls):
+        for acl in sorted(acls):
+            self.kafka.store_acl(Acl(*acl))
+
+    def remove_acls(self, acls):
+        for acl in sorted(acls):
+            self.kafka.remove_acl(acl)
+
+    @property
+    def topic_names(self):
+        """The names of Kafka's topics, without its own and the journal's."""
+        return {name for name in self.kafka.topics if name not in _JOURNAL and not name.startswith("__")}
 
     @property
     def deleted_topics(self):
@@ -183,6 +290,19 @@ class World:
         log = (kafka or self.kafka).topics.get(audit.TOPIC)
         return [json.loads(record.value) for record in log.partitions[0].records()] if log else []
 
+    def read_facts(self):
+        """The entries of the audit log as its readers take them: the first of each id."""
+        first = {}
+        for entry in self.read_audit():
+            first.setdefault(entry["id"], entry)
+        return list(first.values())
+
+    def read_ledger(self):
+        """The last value of each key of the ledger that still has one."""
+        log = self.kafka.topics.get(ledger.TOPIC)
+        last = {record.key.decode(): record.value for record in log.partitions[0].records()} if log else {}
+        return {key: value.decode() for key, value in last.items() if value}
+
     # Kubernetes
 
     def cluster(self, allowed):
@@ -192,6 +312,26 @@ class World:
         for name in sorted({*allowed, "ns"}):
             if "*" not in name and self.kubernetes.peek("Namespace", "", name) is None:
                 self.kubernetes.put({"kind": "Namespace", "metadata": {"name": name}})
+
+    def start_nodes(self):
+        """Give a cluster with node pools what Sluice needs to reach it: ready nodes, and the operator's certificate."""
+        pool = self.get(CLUSTER)["spec"]["nodePools"][0]["name"]
+        nodes = [
+            {"id": n, "name": f"{CLUSTER.name}-{pool}-{n}", "pool": pool, "ready": True, "current": True}
+            for n in self.kafka.brokers
+        ]
+        self.merge(CLUSTER, {"status": {"nodes": nodes}})
+        ca = _create_operator_certificate()
+        self.put_secret(CLUSTER.namespace, f"{CLUSTER.name}-operator", {"ca.crt": ca, "tls.crt": ca, "tls.key": "key"})
+        self.network.add(f".{CLUSTER.name}-nodes.{CLUSTER.namespace}.svc", self.kafka)
+        self.kafka.super_users.add(OWN_SLUICE)
+        self.context.clusters.changed(CLUSTER)
+
+    def put_secret(self, namespace, name, texts, **metadata):
+        data = {key: base64.b64encode(text.encode()).decode() for key, text in texts.items()}
+        self.kubernetes.put(
+            {"kind": "Secret", "metadata": {"namespace": namespace, "name": name, **metadata}, "data": data}
+        )
 
     @contextmanager
     def read_only(self):
@@ -205,7 +345,9 @@ class World:
     def put(self, kind, name, spec, *, namespace="ns", day=None, **metadata):
         """Create an object on a day of January, or replace its spec, labels and annotations; without admission."""
         key = Key(kind, namespace, name)
-        if kind != "MessagingCluster":
+        if kind == "MessagingCluster":
+            self.context.clusters.changed(key)
+        else:
             spec = {"clusterRef": {"namespace": CLUSTER.namespace, "name": CLUSTER.name}, **spec}
         old = self.kubernetes.peek(*key)
         if old is None:
@@ -246,11 +388,19 @@ class World:
         """A copy of the stored object, or None."""
         return self.kubernetes.get(*key)
 
+    def find_keys(self, kind, namespace=None):
+        return [key_of(body) for body in self.kubernetes.peek_all(kind, namespace)]
+
+    def relist(self, *kinds):
+        """Tell the index all that there is of these kinds, as a LIST does."""
+        for kind in kinds:
+            self.context.index.replace(kind, self.kubernetes.peek_all(kind))
+
     def exists(self, key):
         return self.kubernetes.peek(*key) is not None
 
     def status(self, key):
-        return self.get(key).get("status") or {}
+        return copy_value(self.kubernetes.peek(*key).get("status") or {})
 
     def condition(self, key, type_="Ready"):
         """The status and the reason of one of an object's conditions."""
@@ -279,6 +429,11 @@ class World:
         """Reconcile, and insist on success."""
         for key, result in (await self.reconcile(*keys)).items():
             assert isinstance(result, Outcome), f"{key}: {result!r}"
+
+    def around_writes(self, before, after):
+        """Call two functions around each write of the operator, to Kafka or to Kubernetes."""
+        self.kubernetes.before_write, self.kubernetes.after_write = lambda _: before(), lambda _: after()
+        self.kafka.before_request, self.kafka.after_write = lambda call: call.writes and before(), lambda _: after()
 
     def restart(self):
         """Forget what the reconciler has only in memory."""

@@ -13,7 +13,8 @@ from sluice.engine.runtime.resync import Resync
 from sluice.handlers import dispatch
 from sluice.handlers.admission_server import JUDGED, answering
 from sluice.kube.errors import InvalidError
-from tests.unit.engine.engine_fakes import FakeKube, topic
+from tests.simulation.kubernetes import ApiServer
+from tests.unit.engine.bodies import topic
 
 
 class Edge:
@@ -61,19 +62,19 @@ async def test_a_refusal_tells_the_user_all_that_is_wrong() -> None:
 
 
 async def test_a_class_that_was_applied_a_moment_ago_counts_before_the_watch_tells_of_it() -> None:
-    kube, index = FakeKube(), Index()
+    kubernetes, index = ApiServer(), Index()
     cluster = {
         **topic("demo"),
         "kind": "MessagingCluster",
         "spec": {"external": {"bootstrapServers": ["a:1"]}, "retention": {"classes": [{"name": "old", "keep": "7d"}]}},
     }
-    index.put(kube.put(cluster))
+    index.put(kubernetes.put(cluster))
     nobody = Mock()
-    edge = dispatch.Edge(index, nobody, nobody, Resync(kube, index, nobody, namespaces=(), interval=600))
+    edge = dispatch.Edge(index, nobody, nobody, Resync(kubernetes.client(), index, nobody, namespaces=(), interval=600))
     classed = {**topic("a"), "spec": {"clusterRef": {"name": "demo"}, "retention": {"class": "new"}}}
     assert not (await answer(edge, object=classed))["allowed"]
     cluster["spec"]["retention"]["classes"].append({"name": "new", "keep": "1d"})
-    kube.put(cluster)
+    kubernetes.put(cluster)
     assert (await answer(edge, object=classed))["allowed"]
 
 

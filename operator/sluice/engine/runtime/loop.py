@@ -350,9 +350,11 @@ class Workers:
         shared: dict[tuple[type[Exception], str], list[Key]] = {}
         for key, result in results.items():
             if isinstance(result, Exception) and not isinstance(result, _TOLD):
-                shared.setdefault((type(result), str(result)), []).append(key)
-        for (kind, text), keys in shared.items():
-            first = keys[0]
+                # An error of the API server begins with the request, which names the object.
+                cause = str(result).split(": ", 1)[-1] if isinstance(result, KubeError) else str(result)
+                shared.setdefault((type(result), cause), []).append(key)
+        for (kind, _), keys in shared.items():
+            first, text = keys[0], str(results[keys[0]])
             extra = {"kind": first.kind, "namespace": first.namespace, "object": first.name, "count": len(keys)}
             if issubclass(kind, (KafkaUnreachableError, KubeError, TimeoutError)):
                 _LOG.warning("%s: %s", first, text or kind.__name__, extra=extra)

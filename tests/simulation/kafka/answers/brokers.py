@@ -176,7 +176,7 @@ def describe_log_dirs(kafka, request, call):
         ]
         if partitions:
             topics.append(Reply(name=name, partitions=partitions))
-    total = kafka.brokers[call.node].disk_bytes
-    free = max(0, total - sum(one.partition_size for topic in topics for one in topic.partitions))
+    total, other = kafka.brokers[call.node].disk_bytes, kafka.brokers[call.node].other_bytes
+    free = max(0, total - other - sum(one.partition_size for topic in topics for one in topic.partitions))
     folder = Reply(error_code=0, log_dir="/var/lib/kafka", topics=topics, total_bytes=total, usable_bytes=free)
     return Reply(error_code=0, results=[folder])

@@ -11,7 +11,13 @@ from sluice.api.storage_status import BrokerStorage, Room
 from sluice.engine.cluster.disks import AGAIN, Disks
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.kafka_types import LogDir, LogDirReplica
-from tests.unit.engine.engine_fakes import NOW, FakeKube, make_context
+from tests.simulation.kubernetes import ApiServer
+from tests.unit.engine.bodies import namespace
+from tests.unit.engine.world import (
+    NOW,
+    list_events,
+    make_context,
+)
 
 GIB = 2**30
 
@@ -40,8 +46,9 @@ class Brokers:
 class Rig:
     def __init__(self) -> None:
         self.now = NOW
-        self.kube = FakeKube()
-        self.context = dataclasses.replace(make_context(self.kube), clock=lambda: self.now)
+        self.kubernetes = ApiServer()
+        self.kubernetes.put(namespace("ns"))
+        self.context = dataclasses.replace(make_context(self.kubernetes), clock=lambda: self.now)
         self.metrics = self.context.metrics
         self.brokers = Brokers()
         self.disks = Disks(self.context)
@@ -130,7 +137,7 @@ async def test_free_bytes_are_metrics_and_the_status_changes_only_when_a_disk_is
     rig.now += AGAIN
     await rig.measure()
     await rig.context.events.flush()
-    ((_, _, event),) = rig.kube.writes
+    (event,) = list_events(rig.kubernetes)
     assert event["reason"] == "DiskFilling"
     assert "the disk of broker 1 may run out of room (91Gi of 100Gi used)" in event["note"]
 

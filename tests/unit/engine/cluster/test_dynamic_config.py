@@ -8,9 +8,7 @@ import pytest
 
 from sluice.engine.cluster.dynamic_config import Configured, configure
 from sluice.engine.topic.reconciler import TopicReconciler
-from sluice.plan.kafka_types import TopicPartition
-from tests.unit.engine.audit_fakes import collect_entries
-from tests.unit.engine.kafka_fakes import CLUSTER, World, refusal
+from tests.unit.engine.world import CLUSTER, World
 
 WEEK, DAY = "604800000", "86400000"
 POOL = {"name": "n", "roles": ["controller", "broker"], "replicas": 3, "storage": {"size": "1Gi"}}
@@ -21,8 +19,8 @@ OURS = {"min.insync.replicas": "2", "unclean.leader.election.enable": "false"}
 def world() -> World:
     """A cluster with one topic, which was written to and says nothing of what it keeps."""
     made = World(TopicReconciler)
-    made.kafka.add_topic("orders")
-    made.kafka.ends[TopicPartition("orders", 0)] = 5
+    made.kafka.create_topic("orders", replicas=1)
+    made.kafka.produce("orders", 0, *"abcde")
     return made
 
 
@@ -30,51 +28,50 @@ async def look(world: World, config: dict[str, str], **spec: Any) -> Configured:
     """What one look at the cluster does."""
     full = {"nodePools": [POOL], "config": config, **spec}
     world.put("MessagingCluster", CLUSTER.name, full, namespace=CLUSTER.namespace)
+    world.start_nodes()
     cluster: Any = world.context.index.resource(CLUSTER)
-    return await configure(world.context, cluster, world.kafka, 3)  # type: ignore[arg-type]
+    return await configure(world.context, cluster, await world.admin(), 3)
 
 
-async def test_a_shorter_default_waits_for_its_consent_and_nothing_else_waits_for_it(world: World, monkeypatch) -> None:
-    audited = collect_entries(monkeypatch)
+async def test_a_shorter_default_waits_for_its_consent_and_nothing_else_waits_for_it(world: World) -> None:
     config = {"log.retention.hours": "24", "log.cleaner.threads": "2"}
     for _ in range(2):
         (problem,) = (await look(world, config)).problems
         assert 'log.retention.hours: "24" in spec.allowShorterRetention' in problem.message
-        assert world.kafka.defaults == {**OURS, "log.cleaner.threads": "2", "log.retention.ms": WEEK}
-    assert world.kafka.asked["alter_brokers"] == 3, "it isn't written again and again"
+        assert world.kafka.default_config == {**OURS, "log.cleaner.threads": "2", "log.retention.ms": WEEK}
+    assert world.asked["IncrementalAlterConfigs"] == 3, "it isn't written again and again"
     assert not world.events
     allowed = {"log.retention.hours": "24"}
     assert not (await look(world, config, allowShorterRetention=allowed)).problems
-    assert world.kafka.defaults["log.retention.ms"] == DAY
+    assert world.kafka.default_config["log.retention.ms"] == DAY
     ((_, reason, message),) = world.events
     assert (reason, "log.retention.hours 168 → 24" in message) == ("RetentionShortened", True)
     await look(world, config, allowShorterRetention=allowed)
     assert len(world.events) == 1
-    assert [entry.detail["changes"] for entry in audited] == [["log.retention.hours 168 → 24"]]
+    assert [entry["changes"] for entry in world.read_audit()] == [["log.retention.hours 168 → 24"]]
     (problem,) = (await look(world, {"log.retention.hours": "1"}, allowShorterRetention=allowed)).problems
-    assert world.kafka.defaults["log.retention.ms"] == DAY
+    assert world.kafka.default_config["log.retention.ms"] == DAY
 
 
 async def test_a_new_cluster_and_a_longer_default_need_no_consent(world: World) -> None:
     assert not (await look(world, {"log.retention.hours": "200"})).problems
-    assert world.kafka.defaults["log.retention.ms"] == "720000000"
+    assert world.kafka.default_config["log.retention.ms"] == "720000000"
     (problem,) = (await look(world, {})).problems
     assert 'set log.retention.ms: "720000000" in spec.config' in problem.message
-    assert world.kafka.defaults["log.retention.ms"] == "720000000"
-    world.kafka.topics.clear()
+    assert world.kafka.default_config["log.retention.ms"] == "720000000"
+    world.kafka.delete_topic("orders")
     assert not (await look(world, {"log.retention.hours": "1"})).problems
-    assert world.kafka.defaults["log.retention.ms"] == "3600000"
+    assert world.kafka.default_config["log.retention.ms"] == "3600000"
 
 
 async def test_topics_are_asked_for_only_when_what_they_keep_is_to_change(world: World) -> None:
     await look(world, {"log.retention.hours": "200"})
-    world.kafka.asked.clear()
+    world.asked.clear()
     await look(world, {"log.retention.hours": "200", "log.cleaner.threads": "2"})
-    assert world.kafka.asked == {"alter_brokers": 1}
+    assert world.asked == {"DescribeConfigs": 1, "IncrementalAlterConfigs": 1}
 
 
 async def test_a_value_that_kafka_refuses_is_told_and_holds_up_no_other(world: World) -> None:
-    world.kafka.refused["alter log.retention.ms"] = refusal("INVALID_CONFIG")
     (problem,) = (await look(world, {"log.retention.hours": "a day", "log.cleaner.threads": "2"})).problems
     assert "Kafka refuses spec.config" in problem.message
-    assert world.kafka.defaults == {**OURS, "log.cleaner.threads": "2"}
+    assert world.kafka.default_config == {**OURS, "log.cleaner.threads": "2"}

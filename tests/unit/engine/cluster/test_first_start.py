@@ -18,7 +18,9 @@ from sluice.plan.cluster.identity import Identity
 from sluice.plan.cluster.nodes import begun_otherwise
 from sluice.plan.cluster.volumes import waits_for_another_class
 from tests.unit.engine.cluster.test_objects import Api
-from tests.unit.engine.engine_fakes import FakeKube, make_context
+from tests.unit.engine.world import (
+    make_context,
+)
 
 
 class Kubernetes(Api):
@@ -54,7 +56,7 @@ async def looked_at(api: Kubernetes, *pools: dict[str, Any]) -> Identity:
     spec, kube = cluster(*pools), api
     objects = ClusterObjects(kube, spec)  # type: ignore[arg-type]
     await objects.load()
-    found = await ensure_identity(make_context(FakeKube()), objects)
+    found = await ensure_identity(make_context(), objects)
     for node in identity.nodes_of("demo", "here", spec.spec.node_pools or [], found.pools):
         await api.create_if_absent(volume_claim(node, cluster_id=found.cluster_id, format_version=found.format_version))
     return found

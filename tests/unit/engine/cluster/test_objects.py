@@ -15,7 +15,9 @@ from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.kube.errors import ForbiddenError, InvalidError, KubeError
 from sluice.manifests import labels, names
-from tests.unit.engine.engine_fakes import FakeKube, make_context
+from tests.unit.engine.world import (
+    make_context,
+)
 
 OURS = labels.of_cluster("demo")
 REFUSAL = InvalidError(422, "Invalid", "spec.template.spec.tolerations[0].tollerate: field not declared in schema")
@@ -155,7 +157,7 @@ async def test_what_the_api_server_refuses_is_a_persons_to_correct(refusal: Kube
 async def test_nothing_that_outlives_the_cluster_looks_like_a_part_of_an_argo_application() -> None:
     api = Api()
     objects = await loaded(api)
-    context = make_context(FakeKube())
+    context = make_context()
     await ensure_identity(context, objects)
     await Keys(context, objects).ensure_authorities()
     kept = {name: body for (_, name), body in api.bodies.items() if "ownerReferences" not in body["metadata"]}

@@ -21,7 +21,9 @@ from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from sluice.kafka.settings import ConnectionSettings
 from sluice.observability.probe_metrics import ProbeMetrics
 from sluice.plan.kafka_types import PartitionDescription, TopicDescription
-from tests.unit.engine.engine_fakes import until
+from tests.unit.engine.world import (
+    until,
+)
 
 CLUSTER = Key("MessagingCluster", "ns", "demo")
 SETTINGS = ConnectionSettings(("k:9092",))

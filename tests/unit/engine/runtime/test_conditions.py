@@ -12,7 +12,15 @@ from sluice.api.reasons import Reason
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.index import Change
 from sluice.kube.errors import ConflictError
-from tests.unit.engine.engine_fakes import NOW, FakeKube, make_context, topic, topic_key
+from tests.simulation.kubernetes import ApiServer
+from tests.unit.engine.bodies import topic, topic_key
+from tests.unit.engine.world import (
+    NOW,
+    before_next_write,
+    keep_unknown_fields,
+    list_writes,
+    make_context,
+)
 
 
 def conditions_of(built: list[Condition]) -> dict[str, tuple[str, str]]:
@@ -52,37 +60,37 @@ def test_a_condition_of_the_kinds_own_is_dated_too() -> None:
 
 
 async def test_the_same_status_is_written_once() -> None:
-    kube = FakeKube()
-    context = make_context(kube)
-    context.index.put(kube.put(topic("a")))
+    kubernetes = ApiServer()
+    context = make_context(kubernetes)
+    context.index.put(kubernetes.put(topic("a")))
     for expected in (True, False, False):
         resource = context.index.resource(topic_key("a"))
         assert resource is not None
         new = resource.status.model_copy(update={"conditions": conditions.ready(resource, context.clock())})
         assert await conditions.write_status(context, resource, new) is expected
-    assert len(kube.writes) == 1
+    assert len(list_writes(kubernetes)) == 1
 
 
 async def test_only_what_changed_is_in_the_patch_and_what_is_gone_is_removed() -> None:
-    kube = FakeKube()
-    context = make_context(kube)
+    kubernetes = ApiServer()
+    context = make_context(kubernetes)
     body = topic("a")
     body["status"] = {"observedGeneration": 1, "topicId": "x", "partitions": 3}
-    context.index.put(kube.put(body))
+    context.index.put(kubernetes.put(body))
     resource = context.index.resource(topic_key("a"))
     assert resource is not None
     new = resource.status.model_copy(update={"topic_id": None, "partitions": 4})
     assert await conditions.write_status(context, resource, new)
-    assert kube.writes[0][2]["status"] == {"topicId": None, "partitions": 4}
+    assert list_writes(kubernetes)[0].body["status"] == {"topicId": None, "partitions": 4}
 
 
 async def test_the_status_of_a_predecessor_is_not_written_on_its_successor() -> None:
-    kube = FakeKube()
-    context = make_context(kube)
-    context.index.put(kube.put(topic("a", uid="old")))
+    kubernetes = ApiServer()
+    context = make_context(kubernetes)
+    context.index.put(kubernetes.put(topic("a", uid="old")))
     resource = context.index.resource(topic_key("a"))
     assert resource is not None
-    successor = kube.put(topic("a", uid="new"))
+    successor = kubernetes.put(topic("a", uid="new"))
     for known in (False, True):
         if known:
             context.index.put(successor)
@@ -90,34 +98,34 @@ async def test_the_status_of_a_predecessor_is_not_written_on_its_successor() -> 
             await conditions.write_conditions(context, resource, conditions.ready(resource, context.clock()))
         with pytest.raises(ConflictError):
             await conditions.write_fields(context, resource, {"topicId": "x"})
-    assert kube.writes == []
+    assert list_writes(kubernetes) == []
 
 
 async def test_a_status_is_written_though_the_object_changes_at_the_same_time() -> None:
-    kube = FakeKube()
-    context = make_context(kube)
-    context.index.put(kube.put(topic("a")))
+    kubernetes = ApiServer()
+    context = make_context(kubernetes)
+    context.index.put(kubernetes.put(topic("a")))
     resource = context.index.resource(topic_key("a"))
     assert resource is not None
-    kube.put(topic("a", labels={"changed": "meanwhile"}))
+    kubernetes.put(topic("a", labels={"changed": "meanwhile"}))
     assert await conditions.write_conditions(context, resource, conditions.ready(resource, context.clock()))
-    assert kube.objects[topic_key("a")]["status"]["conditions"]
+    assert kubernetes.get(*topic_key("a"))["status"]["conditions"]
 
 
 async def test_a_status_of_an_object_that_is_gone_is_nothing() -> None:
-    context = make_context(FakeKube())
+    context = make_context()
     resource = parse(topic("a"))
     assert not await conditions.write_conditions(context, resource, conditions.ready(resource, context.clock()))
 
 
 async def test_conditions_of_the_kinds_own_survive_an_error_of_the_engine() -> None:
-    kube = FakeKube()
-    context = make_context(kube)
+    kubernetes = ApiServer()
+    context = make_context(kubernetes)
     body = topic("a")
     resource = parse(body)
     own = conditions.condition(ConditionType.PLANNED, True, Reason.PLANNED)
     body["status"] = {"conditions": [c.manifest() for c in conditions.ready(resource, NOW, own=[own])]}
-    context.index.put(kube.put(body))
+    context.index.put(kubernetes.put(body))
     known = context.index.resource(topic_key("a"))
     assert known is not None
     await conditions.write_conditions(context, known, conditions.stalled(known, NOW, Reason.CONFLICT, "m"))
@@ -131,12 +139,12 @@ async def test_conditions_of_the_kinds_own_survive_an_error_of_the_engine() -> N
 
 
 async def test_a_paused_object_keeps_its_readiness_and_its_observed_generation() -> None:
-    kube = FakeKube()
-    context = make_context(kube)
+    kubernetes = ApiServer()
+    context = make_context(kubernetes)
     body = topic("a", generation=2)
     built = conditions.ready(parse(topic("a")), NOW)
     body["status"] = {"observedGeneration": 1, "conditions": [c.manifest() for c in built]}
-    context.index.put(kube.put(body))
+    context.index.put(kubernetes.put(body))
     resource = context.index.resource(topic_key("a"))
     assert resource is not None
     assert await conditions.write_paused(context, resource)
@@ -148,8 +156,8 @@ async def test_a_paused_object_keeps_its_readiness_and_its_observed_generation()
 
 
 async def test_an_object_that_is_gone_is_not_known_any_more() -> None:
-    kube = FakeKube()
-    context = make_context(kube)
+    kubernetes = ApiServer()
+    context = make_context(kubernetes)
     context.index.put(topic("a"))
     resource = context.index.resource(topic_key("a"))
     assert resource is not None
@@ -158,25 +166,25 @@ async def test_an_object_that_is_gone_is_not_known_any_more() -> None:
 
 
 async def test_an_answer_that_comes_after_the_deletion_does_not_bring_the_object_back() -> None:
-    kube = FakeKube()
-    context = make_context(kube)
-    context.index.put(kube.put(topic("a")))
+    kubernetes = ApiServer()
+    context = make_context(kubernetes)
+    context.index.put(kubernetes.put(topic("a")))
     resource = context.index.resource(topic_key("a"))
     assert resource is not None
-    kube.before_patch = lambda: context.index.remove(topic_key("a"), resource.uid) and None
+    before_next_write(kubernetes, lambda: context.index.remove(topic_key("a"), resource.uid))
     assert await conditions.write_conditions(context, resource, conditions.ready(resource, context.clock()))
     assert context.index.get(topic_key("a")) is None
 
 
 async def test_a_change_that_the_answer_to_a_write_tells_of_first_is_news() -> None:
-    kube = FakeKube()
-    context = make_context(kube)
-    context.index.put(kube.put(topic("a")))
+    kubernetes = ApiServer()
+    context = make_context(kubernetes)
+    context.index.put(kubernetes.put(topic("a")))
     resource = context.index.resource(topic_key("a"))
     assert resource is not None
     heard: list[Change] = []
     context.index.subscribe(lambda _, change, *__: heard.append(change))
-    kube.before_patch = lambda: kube.put(topic("a", generation=2, labels={"changed": "meanwhile"})) and None
+    before_next_write(kubernetes, lambda: kubernetes.put(topic("a", generation=2, labels={"changed": "meanwhile"})))
     await conditions.write_conditions(context, resource, conditions.ready(resource, context.clock()))
     assert heard[0] is Change.OBJECT
 
@@ -197,16 +205,17 @@ def test_a_status_of_a_later_release_loses_only_what_this_one_does_not_know() ->
 
 
 async def test_what_only_a_later_release_knows_of_a_status_outlives_the_writing_of_this_one() -> None:
-    kube = FakeKube()
-    context = make_context(kube)
+    kubernetes = ApiServer()
+    context = make_context(kubernetes)
     body = topic("a")
     same = {"type": "Planned", "status": "True", "reason": "Planned", "lastTransitionTime": "", "later": "same"}
+    keep_unknown_fields(kubernetes, "Topic")
     body["status"] = {"usedToken": "t", "partitions": "many", "replicas": 3, "conditions": [same]}
-    context.index.put(kube.put(body))
+    context.index.put(kubernetes.put(body))
     resource = context.index.resource(topic_key("a"))
     assert resource is not None
     await conditions.write_conditions(context, resource, conditions.ready(resource, NOW))
-    written = kube.objects[topic_key("a")]["status"]
+    written = kubernetes.get(*topic_key("a"))["status"]
     assert written["usedToken"] == "t"
     assert written["partitions"] == "many"
     assert same in written["conditions"]

@@ -8,28 +8,29 @@ import pytest
 
 from sluice.api.objects import Key
 from sluice.engine.topic.reconciler import TopicReconciler
-from tests.unit.engine.kafka_fakes import CLUSTER, World
-from tests.unit.engine.user.user_fakes import UsersWorld
+from tests.unit.engine.user.users_world import UsersWorld
+from tests.unit.engine.world import CLUSTER, World
 
 SCRAM = {"authentication": "SCRAM-SHA-512"}
 DELETE = {"replicas": 1, "deletionPolicy": "Delete"}
 
 
-async def delete_after_its_cluster(world: World, kind: str, spec: dict[str, Any]) -> list[str]:
+async def delete_after_its_cluster(world: World, kind: str, spec: dict[str, Any], *with_it: Key) -> list[str]:
     """Reasons of the Events about an object that was looked after, and went after its cluster had gone."""
     key = world.put(kind, "shop", spec)
     await world.settle(key)
     world.delete(CLUSTER)
-    world.delete(key)
+    for one in (*with_it, key):
+        world.delete(one)
     await world.settle(key)
-    assert key not in world.kube.objects
+    assert not world.exists(key)
     return [reason for name, reason, _ in world.events if name == "shop"]
 
 
 async def test_rights_that_a_user_keeps_since_its_cluster_went_first_are_told() -> None:
     world = UsersWorld()
     assert await delete_after_its_cluster(world, "User", SCRAM) == ["PrincipalKept"]
-    assert "shop" in world.kafka.scram
+    assert "shop" in world.kafka.credentials
     (said,) = [text for _, reason, text in world.events if reason == "PrincipalKept"]
     assert said.startswith("MessagingCluster ")
     assert "To remove that, apply both objects again, and delete the User first. Its Secret stays too" in said
@@ -39,10 +40,9 @@ async def test_rights_that_a_user_keeps_since_its_cluster_went_first_are_told() 
 async def test_a_topic_that_should_have_gone_with_its_object_is_told(spec: dict[str, Any], told: list[str]) -> None:
     world = World(TopicReconciler)
     assert await delete_after_its_cluster(world, "Topic", spec) == told
-    assert world.kafka.deleted == []
+    assert world.deleted_topics == []
 
 
 async def test_nothing_is_told_into_a_namespace_that_goes_with_everything() -> None:
     world = UsersWorld()
-    world.kube.objects[Key("Namespace", "", "ns")]["metadata"]["deletionTimestamp"] = "2026-02-01T00:00:00Z"
-    assert await delete_after_its_cluster(world, "User", SCRAM) == []
+    assert await delete_after_its_cluster(world, "User", SCRAM, Key("Namespace", "", "ns")) == []

@@ -25,7 +25,7 @@ from sluice.plan.importing.inventory import (
     TopicFacts,
     inventory_name,
 )
-from tests.unit.engine.kafka_fakes import CLUSTER, World
+from tests.unit.engine.world import CLUSTER, World
 
 PLACE = Key("ConfigMap", CLUSTER.namespace, inventory_name(CLUSTER.name))
 
@@ -36,20 +36,13 @@ def world(monkeypatch: pytest.MonkeyPatch) -> World:
         return Inventory(cluster_id="cluster")
 
     monkeypatch.setattr(import_requests, "take_inventory", take)
-    made = World(TopicReconciler)
-
-    async def ensure(desired: dict[str, Any]) -> bool:
-        made.kube.put({**desired, "metadata": {"uid": "ours", **desired["metadata"]}})
-        return True
-
-    made.kube.ensure = ensure  # type: ignore[method-assign]
-    return made
+    return World(TopicReconciler)
 
 
 async def ask(world: World, answering: Inventories, token: str | None) -> None:
     """Look at the cluster while it has the annotation with this token, or has none."""
     annotations = {} if token is None else {IMPORT_ANNOTATION: token}
-    spec = world.kube.objects[CLUSTER]["spec"]
+    spec = world.get(CLUSTER)["spec"]
     world.put("MessagingCluster", CLUSTER.name, spec, namespace=CLUSTER.namespace, annotations=annotations)
     cluster: Any = world.context.index.resource(CLUSTER)
     await answering.answer(cluster)
@@ -59,19 +52,19 @@ async def test_an_answer_goes_with_its_question_also_after_a_restart(world: Worl
     for again in (False, True):
         answering = Inventories(world.context)
         await ask(world, answering, "now")
-        assert INVENTORY_KEY in world.kube.objects[PLACE]["binaryData"]
+        assert INVENTORY_KEY in world.get(PLACE)["binaryData"]
         await ask(world, Inventories(world.context) if again else answering, None)
-        assert PLACE not in world.kube.objects
+        assert not world.exists(PLACE)
 
 
 async def test_a_configmap_of_that_name_that_is_somebody_elses_stays_as_it_is(world: World) -> None:
     metadata = {"name": PLACE.name, "namespace": PLACE.namespace, "uid": "theirs"}
-    world.kube.put({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": {"stock": "42"}})
-    before = dict(world.kube.objects[PLACE])
+    world.kubernetes.put({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": {"stock": "42"}})
+    before = dict(world.get(PLACE))
     answering = Inventories(world.context)
     await ask(world, answering, "now")
     await ask(world, answering, None)
-    assert world.kube.objects[PLACE] == before
+    assert world.get(PLACE) == before
 
 
 async def test_the_answer_has_the_settings_that_an_erasure_remembers(
@@ -87,7 +80,7 @@ async def test_the_answer_has_the_settings_that_an_erasure_remembers(
     status = {"plan": {"topicId": "id-1"}, "formerSettings": former}
     world.context.index.put({"kind": "Erasure", "metadata": metadata, "spec": {}, "status": status}, quietly=True)
     await ask(world, Inventories(world.context), "now")
-    packed = base64.b64decode(world.kube.objects[PLACE]["binaryData"][INVENTORY_KEY])
+    packed = base64.b64decode(world.get(PLACE)["binaryData"][INVENTORY_KEY])
     answer = Inventory.model_validate_json(gzip.decompress(packed))
     assert answer.topics["orders"].config == {"min.compaction.lag.ms": "5"}
 
@@ -113,9 +106,9 @@ async def test_who_asks_for_a_kafka_that_cant_be_read_is_told_why_at_once(
             await reconciler.reconcile([CLUSTER])
 
     await look({IMPORT_ANNOTATION: "now"})
-    assert world.kube.objects[PLACE]["data"] == {ERROR_KEY: error.message}
+    assert world.get(PLACE)["data"] == {ERROR_KEY: error.message}
     await look({})
-    assert PLACE not in world.kube.objects
+    assert not world.exists(PLACE)
 
 
 async def test_who_asks_for_an_own_cluster_whose_spec_is_refused_is_told_why_at_once(
@@ -131,6 +124,6 @@ async def test_who_asks_for_an_own_cluster_whose_spec_is_refused_is_told_why_at_
             await reconciler.reconcile([CLUSTER])
 
     await look({IMPORT_ANNOTATION: "now"})
-    assert world.kube.objects[PLACE]["data"] == {ERROR_KEY: error.message}
+    assert world.get(PLACE)["data"] == {ERROR_KEY: error.message}
     await look({})
-    assert PLACE not in world.kube.objects
+    assert not world.exists(PLACE)

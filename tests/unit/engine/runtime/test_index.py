@@ -8,7 +8,7 @@ import pytest
 
 from sluice.api.objects import InvalidSpecError, Key
 from sluice.engine.runtime.index import Change, Index
-from tests.unit.engine.engine_fakes import topic, topic_key
+from tests.unit.engine.bodies import topic, topic_key
 
 
 def test_a_new_object_is_news() -> None:

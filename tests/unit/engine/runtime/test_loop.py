@@ -8,6 +8,7 @@ from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager
 from datetime import UTC, datetime, timedelta
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
@@ -17,8 +18,14 @@ from sluice.engine.runtime.errors import NotLeaderError, UserError, WaitingError
 from sluice.engine.runtime.loop import FAILURES_TOLD, Workers, refused_retry
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
-from sluice.kube.errors import InvalidError, UnavailableError
-from tests.unit.engine.engine_fakes import FakeKube, make_context, topic, topic_key, until
+from tests.simulation.kubernetes import ApiError, ApiServer
+from tests.unit.engine.bodies import topic, topic_key
+from tests.unit.engine.world import (
+    list_writes,
+    make_context,
+    refuse_writes,
+    until,
+)
 
 Result = Outcome | Exception
 NOW = datetime(2026, 12, 24, tzinfo=UTC)
@@ -51,14 +58,14 @@ class Rig:
     """Workers with one reconciler over the fake API server."""
 
     def __init__(self) -> None:
-        self.kube = FakeKube()
-        self.context = make_context(self.kube)
+        self.kubernetes = ApiServer()
+        self.context = make_context(self.kubernetes)
         self.reconciler = Recorder()
         self.workers = Workers(concurrency=4, queue_limit=100, chance=random.Random(1))  # noqa: S311
         self.workers.equip(self.context, [self.reconciler])
 
     def put(self, body: dict[str, Any]) -> None:
-        self.context.index.put(self.kube.put(body))
+        self.context.index.put(self.kubernetes.put(body))
 
     async def settle(self) -> None:
         """Until nothing runs and nothing is due."""
@@ -68,7 +75,7 @@ class Rig:
                 return
 
     def ready(self, name: str) -> tuple[str, str] | None:
-        status = self.kube.objects[topic_key(name)].get("status", {})
+        status = self.kubernetes.get(*topic_key(name)).get("status", {})
         found = [(c["status"], c["reason"]) for c in status.get("conditions", []) if c["type"] == "Ready"]
         return found[0] if found else None
 
@@ -164,7 +171,7 @@ async def test_a_status_that_cannot_be_written_is_not_its_neighbours_trouble() -
         rig.reconciler.answer = lambda _: UserError(Reason.CONFLICT, "delete one of them")
         for name in ("a1", "a2", "a3"):
             rig.put(topic(name))
-        rig.kube.refused[topic_key("a1")] = InvalidError(422, "Invalid", "no such field")
+        refuse_writes(rig.kubernetes, topic_key("a1"), 422, "Invalid", "no such field")
         for attempt in range(1, 4):
             for name in ("a1", "a2", "a3"):
                 rig.workers.enqueue(topic_key(name))
@@ -179,9 +186,9 @@ async def test_a_status_that_cannot_be_written_is_not_its_neighbours_trouble() -
 async def test_statuses_that_cannot_be_written_are_one_line_of_the_log(caplog: pytest.LogCaptureFixture) -> None:
     async with running() as rig:
         rig.reconciler.answer = lambda _: UserError(Reason.CONFLICT, "delete one of them")
+        rig.kubernetes.before_write = Mock(side_effect=ApiError(503, "", "etcd is away"))
         for number in range(50):
             rig.put(topic(f"a{number}"))
-            rig.kube.refused[topic_key(f"a{number}")] = UnavailableError(503, "", "etcd is away")
             rig.workers.enqueue(topic_key(f"a{number}"))
         await rig.settle()
         lines = [r for r in caplog.records if "etcd is away" in r.getMessage()]
@@ -196,8 +203,8 @@ async def test_a_users_error_is_told_once_and_not_retried() -> None:
             rig.workers.enqueue(topic_key("a"))
             await rig.settle()
         await rig.context.events.flush()
-        patches = [w for w in rig.kube.writes if w[0] == "patch"]
-        events = [w for w in rig.kube.writes if w[0] == "create"]
+        patches = [w for w in list_writes(rig.kubernetes) if w.verb == "patch"]
+        events = [w for w in list_writes(rig.kubernetes) if w.verb == "create"]
         assert len(patches) == 1
         assert len(events) == 1
         assert rig.workers._schedule.next_due(0.0) is None
@@ -256,7 +263,7 @@ async def test_a_lag_that_can_not_be_read_is_not_said_to_be_within_its_objective
         rig.put(topic("a") | {"status": {"conditions": [kept]}})
         rig.workers.enqueue(topic_key("a"))
         await rig.settle()
-        told = {c["type"]: c for c in rig.kube.objects[topic_key("a")]["status"]["conditions"]}
+        told = {c["type"]: c for c in rig.kubernetes.get(*topic_key("a"))["status"]["conditions"]}
         lag = told["LagWithinObjective"]
         assert (lag["status"], lag["reason"]) == ("Unknown", "LagUnknown")
         assert "no right to see the group" in lag["message"]
@@ -294,7 +301,7 @@ async def test_the_text_of_an_unforeseen_error_stays_in_the_log() -> None:
             rig.workers.enqueue(topic_key("a"))
             await rig.settle()
         assert rig.ready("a") == ("False", "InternalError")
-        assert "hunter2" not in str(rig.kube.writes)
+        assert "hunter2" not in str(list_writes(rig.kubernetes))
 
 
 async def test_an_error_that_many_objects_share_is_one_line_of_the_log(caplog: pytest.LogCaptureFixture) -> None:
@@ -424,7 +431,7 @@ async def test_a_spec_that_cannot_be_read_is_told_and_never_wedges_a_deletion() 
         await rig.settle()
         assert rig.reconciler.batches == []
         assert rig.ready("a") == ("False", "InvalidSpec")
-        assert rig.kube.objects[topic_key("b")]["metadata"]["finalizers"] == []
+        assert rig.kubernetes.get(*topic_key("b")) is None
 
 
 async def test_what_an_object_has_in_kafka_is_taken_back_by_what_can_be_read_of_it() -> None:
@@ -444,7 +451,7 @@ async def test_a_lost_lead_is_no_objects_fault() -> None:
         for _ in range(5):
             rig.workers.enqueue(topic_key("a"))
             await rig.settle()
-        assert rig.kube.writes == []
+        assert list_writes(rig.kubernetes) == []
 
 
 async def test_a_full_queue_slows_whoever_fills_it_and_drops_nothing() -> None:
@@ -482,13 +489,8 @@ async def test_stopping_lets_what_runs_finish_and_starts_nothing_new() -> None:
 
 async def test_conditions_of_objects_whose_cluster_is_away_are_written_side_by_side() -> None:
     async with running() as rig:
-        names, patch, together = ("a1", "a2", "a3"), rig.kube.patch, asyncio.Barrier(3)
-
-        async def slow(*arguments: Any, **options: Any) -> Any:
-            await together.wait()
-            return await patch(*arguments, **options)
-
-        rig.kube.patch = slow  # type: ignore[method-assign]
+        names, together = ("a1", "a2", "a3"), asyncio.Barrier(3)
+        rig.kubernetes.before_write = lambda request: request.verb == "patch" and together.wait()
         rig.reconciler.answer = lambda _: KafkaUnreachableError("no broker answers")
         for name in names:
             rig.put(topic(name))

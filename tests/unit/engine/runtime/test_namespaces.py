@@ -11,44 +11,56 @@ from sluice.engine.runtime import namespaces
 from sluice.engine.runtime.namespaces import NoNamespaceError, watch_for_return, without_absent
 from sluice.engine.runtime.settings import Settings
 from sluice.kube.namespaces import absence
-from tests.unit.engine.engine_fakes import FakeKube, namespace, until
+from tests.simulation.kubernetes import ApiServer
+from tests.unit.engine.bodies import namespace
+from tests.unit.engine.runtime.listing_faults import ListingFaults
+from tests.unit.engine.world import (
+    until,
+)
 
 SETTINGS = Settings(namespace="sluice", identity="one", watch_namespaces=("a", "b"))
 GOING = {"deletionTimestamp": "2026-11-25T00:00:00Z"}
 
 
 @pytest.fixture
-def kube() -> Any:
+def kubernetes() -> ApiServer:
     """An API server that has both namespaces."""
-    found = FakeKube()
+    found = ApiServer()
     for name in ("a", "b"):
         found.put(namespace(name))
     return found
 
 
-def remove(kube: FakeKube, name: str) -> None:
-    kube.objects = {key: body for key, body in kube.objects.items() if key.name != name}
-    kube.closed.add(name)
+@pytest.fixture
+def faults(kubernetes: ApiServer) -> ListingFaults:
+    return ListingFaults(kubernetes)
 
 
-async def test_what_is_there_is_kept_and_what_is_gone_is_left_out(kube: Any) -> None:
-    assert await without_absent(SETTINGS, kube) == SETTINGS
-    remove(kube, "b")
-    left = await without_absent(SETTINGS, kube)
+def remove(kubernetes: ApiServer, faults: ListingFaults, name: str) -> None:
+    kubernetes.delete("Namespace", "", name)
+    faults.closed.add(name)
+
+
+async def test_what_is_there_is_kept_and_what_is_gone_is_left_out(kubernetes: ApiServer, faults: ListingFaults) -> None:
+    assert await without_absent(SETTINGS, kubernetes.client()) == SETTINGS
+    remove(kubernetes, faults, "b")
+    left = await without_absent(SETTINGS, kubernetes.client())
     assert (left.watch_namespaces, left.left_out) == (("a",), ("b",))
 
 
-async def test_an_empty_list_is_never_made_of_one_that_names_namespaces(kube: Any) -> None:
+async def test_an_empty_list_is_never_made_of_one_that_names_namespaces(
+    kubernetes: ApiServer, faults: ListingFaults
+) -> None:
     """It would mean all of them."""
-    remove(kube, "a")
-    kube.closed.add("b")
+    remove(kubernetes, faults, "a")
+    faults.closed.add("b")
     with pytest.raises(NoNamespaceError, match="a: it doesn't exist; b: the operator has no rights in it"):
-        await without_absent(SETTINGS, kube)
+        await without_absent(SETTINGS, kubernetes.client())
 
 
-async def test_who_gets_no_answer_leaves_nothing_out(kube: Any) -> None:
-    kube.unreachable = 2
-    assert await without_absent(SETTINGS, kube) == SETTINGS
+async def test_who_gets_no_answer_leaves_nothing_out(kubernetes: ApiServer, faults: ListingFaults) -> None:
+    faults.unanswered = 2
+    assert await without_absent(SETTINGS, kubernetes.client()) == SETTINGS
 
 
 @pytest.mark.parametrize(
@@ -60,27 +72,30 @@ async def test_who_gets_no_answer_leaves_nothing_out(kube: Any) -> None:
     ],
 )
 async def test_a_namespace_that_exists_is_left_out_only_if_the_operator_may_see_nothing_in_it(
-    kube: Any, meta: dict[str, Any], closed: bool, why: str | None
+    kubernetes: ApiServer, faults: ListingFaults, meta: dict[str, Any], closed: bool, why: str | None
 ) -> None:
-    kube.put(namespace("b", **meta))
-    kube.closed |= {"b"} if closed else set()
-    found = await absence(kube, "b")
+    kubernetes.runs_controllers = False
+    kubernetes.merge("Namespace", "", "b", {"metadata": meta})
+    faults.closed |= {"b"} if closed else set()
+    found = await absence(kubernetes.client(), "b")
     assert (found is None) == (why is None)
     if found is not None:
         assert why in found.why
         assert not found.gone
 
 
-async def test_the_return_of_a_namespace_is_told(kube: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_the_return_of_a_namespace_is_told(
+    kubernetes: ApiServer, faults: ListingFaults, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(namespaces, "_PAUSE", 0.0)
-    kube.closed.add("b")
+    faults.closed.add("b")
     back: list[bool] = []
-    task = asyncio.create_task(watch_for_return(kube, ["b"], lambda: back.append(True)))
+    task = asyncio.create_task(watch_for_return(kubernetes.client(), ["b"], lambda: back.append(True)))
     try:
         await asyncio.sleep(0.01)
         assert not back
-        kube.unreachable = 1
-        kube.closed.clear()
+        faults.unanswered = 1
+        faults.closed.clear()
         await until(lambda: bool(back))
     finally:
         task.cancel()

@@ -6,7 +6,7 @@ from typing import Any
 
 from sluice.api.objects import Key, key_of
 from sluice.engine.runtime.index import Index
-from tests.unit.engine.engine_fakes import topic, topic_key
+from tests.unit.engine.bodies import topic, topic_key
 
 DEMO, OTHER = Key("MessagingCluster", "ns", "demo"), Key("MessagingCluster", "ns", "other")
 

@@ -15,7 +15,12 @@ from sluice.engine.runtime import resync
 from sluice.engine.runtime.index import Index
 from sluice.engine.runtime.resync import Resync
 from sluice.kube.errors import ForbiddenError
-from tests.unit.engine.engine_fakes import FakeKube, namespace, topic, topic_key, until
+from tests.simulation.kubernetes import ApiServer
+from tests.unit.engine.bodies import namespace, topic, topic_key
+from tests.unit.engine.runtime.listing_faults import ListingFaults
+from tests.unit.engine.world import (
+    until,
+)
 
 NEVER = 3600.0
 
@@ -34,10 +39,11 @@ class Looks:
 
 
 class Rig:
-    """A resync over the fake API server."""
+    """A resync over the API server."""
 
     def __init__(self, *namespaces: str) -> None:
-        self.kube = FakeKube()
+        self.kubernetes = ApiServer()
+        self.faults, self.kube = ListingFaults(self.kubernetes), self.kubernetes.client()
         self.absent: list[str] = []
         self.restored = 0
         self.index = Index()
@@ -64,8 +70,7 @@ class Rig:
 
     def delete(self, name: str) -> None:
         """As another client does, in a moment in which nothing is watched."""
-        del self.kube.objects[topic_key(name)]
-        self.kube.version += 1
+        self.kubernetes.delete(*topic_key(name))
 
 
 @pytest.fixture(autouse=True)
@@ -80,7 +85,7 @@ async def running() -> AsyncIterator[Rig]:
     """A rig that knows two topics, and runs."""
     rig = Rig()
     for name in ("kept", "gone"):
-        rig.kube.put(topic(name))
+        rig.kubernetes.put(topic(name))
     await rig.resync.first()
     assert len(rig.known) == 2
     task = asyncio.create_task(rig.resync.run())
@@ -110,16 +115,16 @@ async def test_a_comparison_that_fails_is_tried_again_and_not_put_off_to_the_nex
     async with running() as rig:
         await asyncio.sleep(0.01)
         rig.delete("gone")
-        rig.kube.unreachable = 3
+        rig.faults.unanswered = 3
         rig.resync.relisted()
         await until(lambda: rig.known == [topic_key("kept")])
-        assert rig.kube.unreachable == 0
+        assert rig.faults.unanswered == 0
 
 
 async def test_the_index_is_filled_as_soon_as_the_api_server_answers() -> None:
     rig = Rig()
-    rig.kube.put(topic("kept"))
-    rig.kube.unreachable = 3
+    rig.kubernetes.put(topic("kept"))
+    rig.faults.unanswered = 3
     assert not rig.resync.synced
     await rig.resync.first()
     assert rig.resync.synced
@@ -129,7 +134,7 @@ async def test_the_index_is_filled_as_soon_as_the_api_server_answers() -> None:
 async def test_what_happens_while_it_is_listed_is_neither_lost_nor_undone() -> None:
     rig = Rig()
     for name in ("kept", "gone"):
-        rig.kube.put(topic(name))
+        rig.kubernetes.put(topic(name))
     await rig.resync.first()
     listing = rig.kube.listing
 
@@ -137,7 +142,7 @@ async def test_what_happens_while_it_is_listed_is_neither_lost_nor_undone() -> N
         listed = await listing(api_version, kind, namespace, **how)
         if kind == "Topic":
             rig.index.remove(topic_key("gone"), "uid-gone")
-            rig.index.put(rig.kube.put(topic("made")))
+            rig.index.put(rig.kubernetes.put(topic("made")))
         return listed
 
     rig.kube.listing = meanwhile  # type: ignore[method-assign]
@@ -150,51 +155,55 @@ async def two() -> Rig:
     """A rig of two namespaces, which knows a topic in each."""
     rig = Rig("ns", "other")
     for space in ("ns", "other"):
-        rig.kube.put(namespace(space))
-        rig.kube.put(topic(f"in-{space}", namespace=space))
+        rig.kubernetes.put(namespace(space))
+        rig.kubernetes.put(topic(f"in-{space}", namespace=space))
     await rig.resync.once()
     assert len(rig.known) == 2
     return rig
 
 
 async def test_a_namespace_that_is_gone_is_forgotten_and_the_others_are_compared(two: Rig) -> None:
-    two.kube.closed.add("other")
-    two.kube.objects = {k: body for k, body in two.kube.objects.items() if "other" not in (k.namespace, k.name)}
-    two.kube.put(topic("made"))
+    two.faults.closed.add("other")
+    two.kubernetes.delete("Namespace", "", "other")
+    two.kubernetes.put(topic("made"))
     assert await two.resync.once() == 1
     assert two.known == [topic_key("in-ns"), topic_key("made")]
     assert two.absent == ["other"]
 
 
 async def test_nothing_is_forgotten_of_a_namespace_that_is_closed_for_now(two: Rig) -> None:
-    two.kube.closed.add("other")
+    two.faults.closed.add("other")
     assert await two.resync.once() == 0
     assert len(two.known) == 2
     assert two.absent == ["other"]
-    two.kube.closed.clear()
+    two.faults.closed.clear()
     assert await two.resync.once() == 0
     assert two.absent == []
 
 
 async def test_who_is_refused_everything_knows_nothing_and_asks_again(two: Rig) -> None:
-    two.kube.closed |= {"ns", "other"}
+    two.faults.closed |= {"ns", "other"}
     with pytest.raises(ForbiddenError):
         await two.resync.once()
     assert len(two.known) == 2
 
 
-def restore(kube: FakeKube, version: int, *bodies: dict[str, Any]) -> None:
+def restore(kubernetes: ApiServer, version: int, *bodies: dict[str, Any]) -> None:
     """Bring back a backup of etcd: the objects of then, and their versions."""
-    kube.objects.clear()
-    kube.version = version
+    kubernetes.restore(ApiServer().snapshot()._replace(version=version))
     for body in bodies:
-        kube.put(body)
+        kubernetes.put(body)
+
+
+def set_version(kubernetes: ApiServer, version: int) -> None:
+    """As after many writes of other objects."""
+    kubernetes.restore(kubernetes.snapshot(), bump=version - kubernetes.version)
 
 
 async def rig_before_a_restore() -> Rig:
     rig = Rig()
-    rig.kube.version = 90_000
-    rig.kube.put(topic("orders"))
+    set_version(rig.kubernetes, 90_000)
+    rig.kubernetes.put(topic("orders"))
     await rig.resync.first()
     await rig.resync.once()
     assert rig.restored == 0, "nothing has gone back yet"
@@ -203,22 +212,22 @@ async def rig_before_a_restore() -> Rig:
 
 async def test_a_restored_etcd_has_the_replica_restarted() -> None:
     rig = await rig_before_a_restore()
-    restore(rig.kube, 50_000, topic("orders", generation=2))
+    restore(rig.kubernetes, 50_000, topic("orders", generation=2))
     await rig.resync.once()
     assert rig.restored
 
 
 async def test_a_restored_etcd_is_noticed_when_its_versions_have_caught_up_already() -> None:
     rig = await rig_before_a_restore()
-    restore(rig.kube, 50_000, topic("orders", generation=2))
-    rig.kube.version = 95_000
+    restore(rig.kubernetes, 50_000, topic("orders", generation=2))
+    set_version(rig.kubernetes, 95_000)
     await rig.resync.once()
     assert rig.restored
 
 
 async def test_a_restored_etcd_without_any_object_is_noticed() -> None:
     rig = await rig_before_a_restore()
-    restore(rig.kube, 50_000)
+    restore(rig.kubernetes, 50_000)
     await rig.resync.once()
     assert rig.restored
 
@@ -229,7 +238,7 @@ async def test_news_that_come_while_the_api_server_lists_are_no_restore() -> Non
 
     async def slow(*question: Any, **how: Any) -> Any:
         found = await answer(*question, **how)
-        rig.index.put(rig.kube.put(topic("orders", generation=2)))
+        rig.index.put(rig.kubernetes.put(topic("orders", generation=2)))
         return found
 
     rig.kube.listing = slow  # type: ignore[method-assign]

@@ -8,7 +8,7 @@ from sluice.engine.runtime import rewording
 from sluice.engine.runtime.rewording import MOST_AT_ONCE, Rewordings
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.kube.errors import UnavailableError
-from tests.unit.engine.engine_fakes import topic, topic_key
+from tests.unit.engine.bodies import topic, topic_key
 from tests.unit.engine.runtime.test_loop import Rig, running
 
 NAMES = [f"a{number}" for number in range(MOST_AT_ONCE + 50)]
@@ -20,7 +20,7 @@ async def fail(rig: Rig, error: Exception) -> int:
     for name in NAMES:
         rig.workers.enqueue(topic_key(name))
     await rig.settle()
-    statuses = [rig.kube.objects[topic_key(name)]["status"] for name in NAMES]
+    statuses = [rig.kubernetes.get(*topic_key(name))["status"] for name in NAMES]
     return sum(str(error) in status["conditions"][0]["message"] for status in statuses)
 
 

@@ -10,8 +10,7 @@ from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import UserError
 from sluice.engine.topic.reconciler import TopicReconciler
-from sluice.plan.kafka_types import TopicPartition
-from tests.unit.engine.kafka_fakes import CLUSTER, World
+from tests.unit.engine.world import CLUSTER, World
 
 DAY = 86_400_000
 PAYMENTS = {"name": "payments", "keep": "400d", "atLeast": "365d"}
@@ -39,26 +38,26 @@ def topic(world: World, of: str | None = "standard", **spec: Any) -> Key:
 
 
 def written(world: World) -> None:
-    world.kafka.ends[TopicPartition("orders", 0)] = 5
+    world.kafka.produce("orders", 0, *"abcde")
 
 
 async def refused(world: World, key: Key) -> str:
     """The message of a topic that keeps what it has."""
-    before = dict(world.kafka.configs["orders"])
+    before = dict(world.kafka.topics["orders"].config)
     result = (await world.reconcile(key))[key]
     assert isinstance(result, UserError)
-    assert world.kafka.configs["orders"] == before
+    assert world.kafka.topics["orders"].config == before
     return result.message
 
 
 def days(world: World) -> float:
-    return int(world.kafka.configs["orders"]["retention.ms"]) / DAY
+    return int(world.kafka.topics["orders"].config["retention.ms"]) / DAY
 
 
 async def test_a_new_topic_is_created_with_the_settings_of_its_class(world: World) -> None:
     key = topic(world, "payments", config={"min.insync.replicas": "1"})
     await world.settle(key)
-    assert world.kafka.configs["orders"] == {
+    assert world.kafka.topics["orders"].config == {
         "cleanup.policy": "delete",
         "retention.ms": str(400 * DAY),
         "retention.bytes": "-1",
@@ -95,7 +94,7 @@ async def test_a_topic_moves_to_a_shorter_class_by_its_own_consent_only(world: W
     assert world.status(key)["retention"]["class"] == "payments"
     topic(world, allowShorterRetention={"retention.ms": str(30 * DAY)})
     await world.settle(key)
-    assert world.kafka.configs["orders"] == {"cleanup.policy": "delete", "retention.ms": str(30 * DAY)}
+    assert world.kafka.topics["orders"].config == {"cleanup.policy": "delete", "retention.ms": str(30 * DAY)}
     assert world.status(key)["retention"]["class"] == "standard"
 
 
@@ -115,7 +114,7 @@ async def test_a_topic_that_leaves_its_class_gets_the_clusters_defaults(world: W
     await world.settle(key)
     topic(world, None)
     await world.settle(key)
-    assert world.kafka.configs["orders"] == {}
+    assert world.kafka.topics["orders"].config == {}
     assert "retention" not in world.status(key)
 
 

@@ -34,7 +34,7 @@ async def compacted(of: str | None, policy: str = "compact", *, written: bool = 
 async def test_a_class_keeps_the_policy_and_has_compaction_wait(
     of: str, policy: str, lag_days: int, promised_days: int
 ) -> None:
-    config = (await compacted(of, policy)).kafka.configs["orders"]
+    config = (await compacted(of, policy)).kafka.topics["orders"].config
     assert (config[POLICY], int(config.get(MIN_LAG, 0))) == (policy, lag_days * DAY)
     span = lifetime(config, Brokers())
     assert (span.shortest, span.longest) == (promised_days * DAY, float("inf"))
@@ -55,15 +55,15 @@ async def test_a_class_ends_no_compaction_unless_the_topic_says_so(of: str | Non
     assert f'To keep it compacted, set cleanup.policy: "{policy}" in spec.config' in await stage.refused()
     stage.topic("standard", config={POLICY: "delete"})
     await stage.look()
-    assert stage.kafka.configs["orders"][POLICY] == "delete"
+    assert stage.kafka.topics["orders"].config[POLICY] == "delete"
 
 
 async def test_compaction_that_somebody_switches_on_in_kafka_is_drift() -> None:
     stage = await compacted("standard", "delete")
     stage.topic("standard")
-    stage.kafka.configs["orders"][POLICY] = "compact,delete"
+    stage.kafka.topics["orders"].config[POLICY] = "compact,delete"
     await stage.look()
-    assert stage.kafka.configs["orders"][POLICY] == "delete"
+    assert stage.kafka.topics["orders"].config[POLICY] == "delete"
 
 
 @pytest.mark.parametrize("policy", ["compact", "compact,delete"])
@@ -83,7 +83,7 @@ async def test_earlier_compaction_by_a_lower_class_needs_consent() -> None:
     assert "This deletes up to 2 records" in told
     stage.classes(STANDARD | {"keep": "3d", "allowShorterKeep": "3d"})
     await stage.look()
-    assert stage.kafka.configs["orders"][MIN_LAG] == str(3 * DAY)
+    assert stage.kafka.topics["orders"].config[MIN_LAG] == str(3 * DAY)
 
 
 async def test_a_floor_keeps_the_lag_of_a_topic_that_has_left_its_class() -> None:
@@ -96,4 +96,4 @@ async def test_a_floor_keeps_the_lag_of_a_topic_that_has_left_its_class() -> Non
         else:
             assert "retention class payments guarantees" in await stage.refused()
     await stage.look(366)
-    assert stage.kafka.configs["orders"][MIN_LAG] == "0"
+    assert stage.kafka.topics["orders"].config[MIN_LAG] == "0"

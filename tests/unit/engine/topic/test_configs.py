@@ -11,7 +11,7 @@ from sluice.engine.runtime.errors import UserError
 from sluice.engine.topic import propagation
 from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.kafka.errors import KafkaRefusedError
-from tests.unit.engine.kafka_fakes import World, refusal
+from tests.unit.engine.world import World
 
 SPEC: dict[str, Any] = {"replicas": 1}
 
@@ -23,15 +23,14 @@ def world(monkeypatch: pytest.MonkeyPatch) -> World:
 
 
 async def test_a_brokers_key_is_named_with_the_topics_own_and_the_rest_is_applied(world: World) -> None:
-    world.kafka.add_topic("mixed")
-    world.kafka.refused["alter mixed log.retention.hours"] = refusal("INVALID_CONFIG")
+    world.kafka.create_topic("mixed", replicas=1)
     config = {"max.message.bytes": "2097152", "log.retention.hours": "48", "segment.ms": "5"}
     key = world.put("Topic", "mixed", {**SPEC, "config": config})
     refused = (await world.reconcile(key))[key]
     assert isinstance(refused, KafkaRefusedError)
     assert 'log.retention.hours is a setting of brokers: in a topic, set retention.ms: "172800000".' in refused.message
     assert refused.message.endswith("The rest of spec.config is applied.")
-    assert world.kafka.configs["mixed"] == {"max.message.bytes": "2097152", "segment.ms": "5"}
+    assert world.kafka.topics["mixed"].config == {"max.message.bytes": "2097152", "segment.ms": "5"}
     assert world.condition(key) == ("False", "KafkaRefused")
     status = world.status(key)
     assert (status["topicName"], status["origin"]) == ("mixed", "Adopted")
@@ -39,7 +38,6 @@ async def test_a_brokers_key_is_named_with_the_topics_own_and_the_rest_is_applie
 
 
 async def test_a_topic_is_not_created_without_a_key_that_may_keep_its_records(world: World) -> None:
-    world.kafka.refused["create mixed"] = refusal("INVALID_CONFIG")
     key = world.put("Topic", "mixed", {**SPEC, "config": {"log.cleanup.policy": "compact"}})
     refused = (await world.reconcile(key))[key]
     assert isinstance(refused, KafkaRefusedError)
@@ -49,38 +47,43 @@ async def test_a_topic_is_not_created_without_a_key_that_may_keep_its_records(wo
 
 
 async def test_what_topics_keep_is_changed_as_a_whole_or_not_at_all(world: World) -> None:
-    world.kafka.add_topic("orders")
-    world.kafka.refused["alter orders retention.bytes"] = refusal("INVALID_CONFIG")
+    world.kafka.create_topic("orders", replicas=1)
     config = {"cleanup.policy": "compact", "retention.bytes": "many", "segment.ms": "5"}
     key = world.put("Topic", "orders", {**SPEC, "config": config})
     assert isinstance((await world.reconcile(key))[key], KafkaRefusedError)
-    assert world.kafka.configs["orders"] == {"segment.ms": "5"}
+    assert world.kafka.topics["orders"].config == {"segment.ms": "5"}
 
 
 async def test_a_change_that_kafka_ignores_is_told_and_sent_once_for_each_spec(world: World) -> None:
-    world.kafka.add_topic("orders")
-    world.kafka.ignored = {"segment.ms"}
+    world.kafka.create_topic("orders", replicas=1)
+
+    def ignore_key(call):
+        if call.api == "IncrementalAlterConfigs":
+            for resource in call.request.resources:
+                resource.configs = [one for one in resource.configs if one.name != "segment.ms"]
+
+    world.kafka.before_request = ignore_key
     config = {"segment.ms": "5", "max.message.bytes": "7"}
     key = world.put("Topic", "orders", {**SPEC, "config": config})
     first = (await world.reconcile(key))[key]
     assert isinstance(first, KafkaRefusedError)
     assert first.reason is Reason.CONFIG_IGNORED
-    assert "segment.ms is still default" in first.message
+    assert "segment.ms is still 604800000" in first.message
     assert world.condition(key) == ("False", "ConfigIgnored")
-    assert world.kafka.configs["orders"] == {"max.message.bytes": "7"}
+    assert world.kafka.topics["orders"].config == {"max.message.bytes": "7"}
     # Later looks, also by another process, say the same, correct other keys and don't try this one again.
     world.restart()
-    world.kafka.configs["orders"]["max.message.bytes"] = "8"
+    world.kafka.topics["orders"].config["max.message.bytes"] = "8"
     for changes in (1, 0):
-        world.kafka.asked.clear()
+        world.asked.clear()
         again = (await world.reconcile(key))[key]
         assert isinstance(again, UserError)
         assert (again.reason, again.message) == (first.reason, first.message)
-        assert world.kafka.asked["alter_configs"] == changes
-    assert world.kafka.configs["orders"] == {"max.message.bytes": "7"}
+        assert world.asked["IncrementalAlterConfigs"] == changes
+    assert world.kafka.topics["orders"].config == {"max.message.bytes": "7"}
     # The provider allows it, and the spec is changed.
-    world.kafka.ignored = set()
+    world.kafka.before_request = None
     world.put("Topic", "orders", {**SPEC, "config": {**config, "flush.ms": "9"}})
     await world.settle(key)
     assert world.condition(key) == ("True", "Ready")
-    assert world.kafka.configs["orders"] == {"max.message.bytes": "7", "segment.ms": "5", "flush.ms": "9"}
+    assert world.kafka.topics["orders"].config == {"max.message.bytes": "7", "segment.ms": "5", "flush.ms": "9"}

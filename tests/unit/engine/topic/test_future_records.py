@@ -17,6 +17,7 @@ async def joined(*ages_in_days: float) -> Stage:
     stage.classes(STANDARD, {"name": "personal", "keep": "7d", "atMost": "10d"})
     stage.topic()
     await stage.look()
+    stage.kafka.set_broker_config({"log.message.timestamp.after.max.ms": 2**63 - 1})  # the default before Kafka 4
     stage.write(*ages_in_days)
     stage.topic("personal")
     return stage
@@ -36,8 +37,8 @@ async def test_a_record_of_next_year_is_named_until_it_is_deleted() -> None:
     assert "beyond atMost: 10d of retention class personal" in told
     assert f"(offset 1 of {PLACE})" in told
     facts = RetentionFacts(topics={"orders": KeptTopic(keeps="7d", shortest_ms=0, longest_ms=1, oldest_ms=None)})
-    assert with_broken_ceilings(facts, [stage.kube.objects[KEY]]).topics["orders"].longest_ms is None
-    stage.kafka.starts[PLACE] = 2
+    assert with_broken_ceilings(facts, [stage.get(KEY)]).topics["orders"].longest_ms is None
+    stage.expire(2)
     await stage.look()
     assert TYPE not in types(stage)
 
@@ -46,15 +47,15 @@ async def test_a_record_of_next_year_is_named_until_it_is_deleted() -> None:
 async def test_records_that_break_nothing_are_searched_once(age: float) -> None:
     stage = await joined(age)
     await stage.look()
-    searches = stage.kafka.asked["older"]
+    searches = stage.asked["ListOffsets"]
     stage.restart()
     assert (await stage.reconcile(KEY))[KEY] == Outcome()
-    assert (TYPE in types(stage), stage.kafka.asked["older"]) == (False, searches)
+    assert (TYPE in types(stage), stage.asked["ListOffsets"]) == (False, searches)
 
 
 async def test_a_topic_that_can_not_be_searched_says_so() -> None:
     stage = await joined(-365)
-    stage.kafka.leaderless("orders", 0)
+    stage.kafka.offline.add(("orders", 0))
     await stage.look()
     assert stage.condition(KEY, TYPE) == ("Unknown", "KafkaUnreachable")
 

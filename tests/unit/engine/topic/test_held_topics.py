@@ -10,7 +10,7 @@ from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.topic.reconciler import TopicReconciler
-from tests.unit.engine.kafka_fakes import CLUSTER, World
+from tests.unit.engine.world import CLUSTER, World
 
 POLICY = "cleanup.policy"
 
@@ -18,7 +18,7 @@ POLICY = "cleanup.policy"
 @pytest.fixture
 def world() -> World:
     made = World(TopicReconciler, allowed=["ns"])
-    made.kafka.add_topic("orders", **{POLICY: "compact"})
+    made.kafka.create_topic("orders", config={POLICY: "compact"}, replicas=1)
     return made
 
 
@@ -38,15 +38,14 @@ def hold(world: World) -> Key:
     key = world.put("RetentionHold", "case", {"topics": ["orders"], "reason": "r"}, namespace="legal")
     found = world.kafka.topics["orders"]
     memory = {"name": "orders", "topicId": found.id, "cleanupPolicy": "compact", "overridden": True}
-    body = world.kube.objects[key] | {"status": {"topics": [memory]}}
-    world.context.index.put(world.kube.put(body))
-    world.kafka.configs["orders"][POLICY] = ""
+    world.merge(key, {"status": {"topics": [memory]}})
+    world.kafka.topics["orders"].config[POLICY] = ""
     return key
 
 
 def end(world: World, key: Key) -> None:
     """The hold is gone, and the topic is as it was."""
-    world.kafka.configs["orders"][POLICY] = "compact"
+    world.kafka.topics["orders"].config[POLICY] = "compact"
     world.delete(key)
 
 
@@ -55,7 +54,7 @@ async def test_the_topics_own_object_does_not_undo_the_hold(world: World) -> Non
     hold(world)
     world.restart()
     await world.settle(key)
-    assert world.kafka.configs["orders"][POLICY] == ""
+    assert world.kafka.topics["orders"].config[POLICY] == ""
     assert world.condition(key) == ("True", "Ready")
 
 
@@ -67,25 +66,25 @@ async def test_a_new_policy_waits_for_the_end_of_the_hold_and_a_longer_retention
     assert isinstance(error, WaitingError)
     assert error.reason is Reason.HELD
     assert "cleanup.policy of topic orders can't be changed, because RetentionHold legal/case" in error.message
-    assert world.kafka.configs["orders"] == {POLICY: "", "retention.ms": "-1"}
+    assert world.kafka.topics["orders"].config == {POLICY: "", "retention.ms": "-1"}
     end(world, held_by)
     await world.settle(key)
-    assert world.kafka.configs["orders"] == {POLICY: "compact,delete", "retention.ms": "-1"}
+    assert world.kafka.topics["orders"].config == {POLICY: "compact,delete", "retention.ms": "-1"}
 
 
 async def test_a_retention_class_does_not_undo_the_hold(world: World) -> None:
     cluster = {"external": {"bootstrapServers": ["a:1"]}, "allowedNamespaces": ["ns"]}
     spec = {**cluster, "retention": {"classes": [{"name": "standard", "keep": "30d"}]}}
     world.put("MessagingCluster", CLUSTER.name, spec, namespace=CLUSTER.namespace)
-    world.kafka.configs["orders"] = {POLICY: "delete"}
+    world.kafka.topics["orders"].config = {POLICY: "delete"}
     held_by = hold(world)
     key = world.put("Topic", "orders", {"retention": {"class": "standard"}})
     await world.reconcile(key)
-    assert world.kafka.configs["orders"][POLICY] == ""
-    world.kafka.configs["orders"][POLICY] = "delete"
+    assert world.kafka.topics["orders"].config[POLICY] == ""
+    world.kafka.topics["orders"].config[POLICY] = "delete"
     world.delete(held_by)
     await world.settle(key)
-    assert world.kafka.configs["orders"] == {POLICY: "delete", "retention.ms": str(30 * 86_400_000)}
+    assert world.kafka.topics["orders"].config == {POLICY: "delete", "retention.ms": str(30 * 86_400_000)}
 
 
 async def test_a_held_topic_outlives_its_object_until_the_hold_ends(world: World) -> None:

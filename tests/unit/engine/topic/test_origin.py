@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import shlex
-from collections.abc import Sequence
 from typing import Any
 
 import pytest
@@ -14,15 +13,19 @@ from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import ChangedError, UserError
 from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.kafka.errors import KafkaError, KafkaUnreachableError
-from sluice.plan.kafka_types import NewTopic
 from sluice.plan.topic.origin import CREATING
-from tests.unit.engine.kafka_fakes import MemoryKafka, World, refusal
+from tests.simulation.kafka.errors import CODES
+from tests.unit.engine.world import (
+    KilledError,
+    World,
+    before_next_write,
+    die,
+    edit_replies,
+    lose_connection,
+    once_at,
+)
 
 DELETE: dict[str, Any] = {"replicas": 1, "deletionPolicy": "Delete"}
-
-
-class KilledError(BaseException):
-    """The operator dies."""
 
 
 @pytest.fixture
@@ -32,29 +35,33 @@ def world() -> World:
 
 def earlier_release(world: World, key: Key) -> None:
     """Have the status as the first release writes it."""
-    body = world.kube.objects[key]
+    body = world.get(key)
     status = {name: value for name, value in body["status"].items() if name != "origin"}
-    world.context.index.put(world.kube.put({**body, "status": status}))
+    world.store({**body, "status": status})
 
 
 def annotations_of(world: World, key: Key) -> dict[str, str]:
     """Those of an object."""
-    return dict(world.kube.objects[key]["metadata"].get("annotations") or {})
+    return dict(world.get(key)["metadata"].get("annotations") or {})
+
+
+def count_replicas(world: World) -> list[int]:
+    return [len(partition.replicas) for partition in world.kafka.topics["events"].partitions]
 
 
 async def delete(world: World, key: Key) -> list[str]:
     """Delete an object; what was deleted in Kafka with it."""
     world.delete(key)
     await world.settle(key)
-    assert key not in world.kube.objects
-    return world.kafka.deleted
+    assert not world.exists(key)
+    return world.deleted_topics
 
 
 # Topics that were there
 
 
 async def test_an_adopted_topic_stays_and_the_event_has_a_command_that_deletes_it(world: World) -> None:
-    found = world.kafka.add_topic("events", 6)
+    found = world.kafka.create_topic("events", 6, replicas=1)
     key = world.put("Topic", "events", {**DELETE, "partitions": 6}, namespace="sandbox")
     await world.settle(key)
     assert world.status(key)["origin"] == "Adopted"
@@ -74,11 +81,12 @@ async def test_an_adopted_topic_stays_and_the_event_has_a_command_that_deletes_i
 
 
 async def test_the_consent_is_for_one_topic_and_not_for_the_next_of_its_name(world: World) -> None:
-    found = world.kafka.add_topic("events")
+    found = world.kafka.create_topic("events", replicas=1)
     key = world.put("Topic", "events", {**DELETE, "allowRemovalOf": found.id})
     await world.settle(key)
     assert world.message(key) == ""
-    world.kafka.add_topic("events")
+    world.kafka.delete_topic("events")
+    world.kafka.create_topic("events", replicas=1)
     await world.settle(key)
     assert "won't be deleted" in world.message(key)
     assert await delete(world, key) == []
@@ -96,50 +104,40 @@ async def test_a_topic_of_an_earlier_release_stays_and_needs_the_consent(world: 
 
 
 async def test_an_adopted_topic_keeps_its_replicas_and_gets_all_else_of_the_spec(world: World) -> None:
-    found = world.kafka.add_topic("events", 2, replicas=3)
+    found = world.kafka.create_topic("events", 2, replicas=3)
     spec = {"replicas": 1, "partitions": 2, "config": {"segment.ms": "5"}}
     key = world.put("Topic", "events", spec)
     refused = (await world.reconcile(key))[key]
     assert isinstance(refused, UserError)
     assert refused.reason is Reason.FEWER_REPLICAS_REFUSED
     assert f"set spec.allowRemovalOf: {found.id}. To keep them, set spec.replicas: 3" in refused.message
-    assert world.kafka.configs["events"] == {"segment.ms": "5"}
-    assert world.kafka.moving == {}
+    assert world.kafka.topics["events"].config == {"segment.ms": "5"}
+    assert count_replicas(world) == [3, 3]
     world.put("Topic", "events", {**spec, "allowRemovalOf": found.id})
     await world.settle(key)
-    assert len(world.kafka.moving) == 2
+    assert count_replicas(world) == [1, 1]
 
 
 async def test_an_adopted_topic_may_get_more_replicas(world: World) -> None:
-    world.kafka.add_topic("events", 2, replicas=1)
+    world.kafka.create_topic("events", 2, replicas=1)
     await world.settle(world.put("Topic", "events", {"replicas": 2, "partitions": 2}))
-    assert len(world.kafka.moving) == 2
+    assert count_replicas(world) == [2, 2]
 
 
 # Topics that Sluice created, wherever that was interrupted
 
 
 @pytest.mark.parametrize("moment", ["before the request", "before the answer", "before the status"])
-async def test_a_topic_is_sluices_own_wherever_the_operator_died_while_it_created_it(
-    world: World, moment: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    create = MemoryKafka.create_topics
-
-    async def dies(kafka: MemoryKafka, topics: Sequence[NewTopic], **how: Any) -> dict[str, KafkaError | None]:
-        if moment != "before the request":
-            await create(kafka, topics, **how)
-        if moment != "before the status":
-            raise KilledError
-        monkeypatch.setattr(MemoryKafka, "each_topic", _killed)
-        return dict.fromkeys(new.name for new in topics)
-
+async def test_a_topic_is_sluices_own_wherever_the_operator_died_while_it_created_it(world: World, moment: str) -> None:
     key = world.put("Topic", "orders", DELETE)
-    with monkeypatch.context() as patched:
-        patched.setattr(MemoryKafka, "create_topics", dies)
-        seen = MemoryKafka.each_topic
-        with pytest.raises(KilledError):
-            await world.reconcile(key)
-        monkeypatch.setattr(MemoryKafka, "each_topic", seen)
+    if moment == "before the status":
+        once_at(
+            world.kafka, "after_write", "CreateTopics", lambda: once_at(world.kafka, "before_request", "Metadata", die)
+        )
+    else:
+        once_at(world.kafka, "before_request" if moment == "before the request" else "after_write", "CreateTopics", die)
+    with pytest.raises(KilledError):
+        await world.reconcile(key)
     assert CREATING in annotations_of(world, key)
     world.restart()
     await world.settle(key)
@@ -147,115 +145,85 @@ async def test_a_topic_is_sluices_own_wherever_the_operator_died_while_it_create
     assert await delete(world, key) == ["orders"]
 
 
-async def _killed(*_: object) -> None:
-    raise KilledError
-
-
-async def test_a_topic_whose_object_is_deleted_before_its_status_tells_of_it_is_deleted(
-    world: World, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    await _answered_late(world, monkeypatch)
+async def test_a_topic_whose_object_is_deleted_before_its_status_tells_of_it_is_deleted(world: World) -> None:
+    await _answered_late(world)
     assert await delete(world, Key("Topic", "ns", "orders")) == ["orders"]
 
 
-async def test_a_topic_that_was_created_though_the_answer_got_lost_is_sluices_own(
-    world: World, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    key = await _answered_late(world, monkeypatch)
-    found = world.kafka.topics.pop("orders")  # brokers don't show it yet, and refuse to create it again
+async def test_a_topic_that_was_created_though_the_answer_got_lost_is_sluices_own(world: World) -> None:
+    key = await _answered_late(world)
 
-    async def exists(_: MemoryKafka, topics: Sequence[NewTopic], **__: Any) -> dict[str, KafkaError | None]:
-        return {new.name: KafkaUnreachableError("it exists", code="TOPIC_ALREADY_EXISTS") for new in topics}
+    def hide_topic(reply, _):  # brokers don't show it yet, and refuse to create it again
+        for one in reply.topics:
+            one.error_code, one.partitions = CODES["UNKNOWN_TOPIC_OR_PARTITION"], []
 
-    with monkeypatch.context() as patched:
-        patched.setattr(MemoryKafka, "create_topics", exists)
-        assert isinstance((await world.reconcile(key))[key], KafkaUnreachableError)
-    world.kafka.topics["orders"] = found
+    edit_replies(world.kafka, "Metadata", hide_topic)
+    assert isinstance((await world.reconcile(key))[key], KafkaUnreachableError)
+    del world.kafka.answer
     await world.settle(key)
     assert world.status(key)["origin"] == "Created"
 
 
-async def _answered_late(world: World, monkeypatch: pytest.MonkeyPatch) -> Key:
+async def _answered_late(world: World) -> Key:
     """A Topic whose request was carried out, and not answered."""
-    create = MemoryKafka.create_topics
-
-    async def late(kafka: MemoryKafka, topics: Sequence[NewTopic], **how: Any) -> dict[str, KafkaError | None]:
-        await create(kafka, topics, **how)
-        raise KafkaUnreachableError("no answer within 30 s")
-
     key = world.put("Topic", "orders", DELETE)
-    with monkeypatch.context() as patched:
-        patched.setattr(MemoryKafka, "create_topics", late)
-        with pytest.raises(KafkaUnreachableError):
-            await world.reconcile(key)
+    once_at(world.kafka, "after_write", "CreateTopics", lose_connection)
+    with pytest.raises(KafkaUnreachableError):
+        await world.reconcile(key)
     return key
 
 
 async def test_a_topic_that_somebody_else_creates_after_a_refusal_is_theirs(world: World) -> None:
-    world.kafka.refused["create orders"] = refusal("POLICY_VIOLATION")
+    world.kafka.refuses["CreateTopics"] = "POLICY_VIOLATION"
     key = world.put("Topic", "orders", DELETE)
     await world.reconcile(key)
     assert CREATING not in annotations_of(world, key)
-    world.kafka.refused.clear()
-    world.kafka.add_topic("orders")
+    world.kafka.refuses.clear()
+    world.kafka.create_topic("orders", replicas=1)
     await world.settle(key)
     assert world.status(key)["origin"] == "Adopted"
     assert await delete(world, key) == []
 
 
-async def test_a_topic_that_somebody_else_creates_at_the_same_moment_is_theirs(
-    world: World, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_a_topic_that_somebody_else_creates_at_the_same_moment_is_theirs(world: World) -> None:
     key = world.put("Topic", "orders", DELETE)
-    with monkeypatch.context() as patched:
-        patched.setattr(MemoryKafka, "create_topics", _overtaken(MemoryKafka.create_topics))
-        assert isinstance((await world.reconcile(key))[key], KafkaUnreachableError)
+    _overtake(world)
+    assert isinstance((await world.reconcile(key))[key], KafkaUnreachableError)
     await world.settle(key)
     assert world.status(key)["origin"] == "Adopted"
 
 
-def _overtaken(create: Any) -> Any:
-    """A request that comes after somebody else's."""
-
-    async def overtaken(kafka: MemoryKafka, topics: Sequence[NewTopic], **how: Any) -> dict[str, KafkaError | None]:
-        kafka.add_topic("orders")
-        answers: dict[str, KafkaError | None] = await create(kafka, topics, **how)
-        return answers
-
-    return overtaken
+def _overtake(world: World) -> None:
+    """Have Sluice's next request come after somebody else's."""
+    once_at(world.kafka, "before_request", "CreateTopics", lambda: world.kafka.create_topic("orders", replicas=1))
 
 
 async def test_a_topic_that_somebody_else_creates_after_sluices_own_was_deleted_is_theirs(world: World) -> None:
     key = world.put("Topic", "orders", DELETE)
     await world.settle(key)
     assert world.status(key)["origin"] == "Created"
-    world.kafka.add_topic("orders")  # of the same size, and with another id
+    world.kafka.delete_topic("orders")
+    world.kafka.create_topic("orders", replicas=1)  # of the same size, and with another id
     await world.settle(key)
     assert world.status(key)["origin"] == "Adopted"
     assert await delete(world, key) == []
 
 
-async def test_a_topic_that_somebody_else_creates_while_sluice_creates_its_own_again_is_theirs(
-    world: World, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_a_topic_that_somebody_else_creates_while_sluice_creates_its_own_again_is_theirs(world: World) -> None:
     key = world.put("Topic", "orders", DELETE)
     await world.settle(key)
-    del world.kafka.topics["orders"]
-    with monkeypatch.context() as patched:
-        patched.setattr(MemoryKafka, "create_topics", _overtaken(MemoryKafka.create_topics))
-        assert isinstance((await world.reconcile(key))[key], KafkaUnreachableError)
+    world.kafka.delete_topic("orders")
+    _overtake(world)
+    assert isinstance((await world.reconcile(key))[key], KafkaUnreachableError)
     await world.settle(key)
     assert world.status(key)["origin"] == "Adopted"
     assert await delete(world, key) == []
 
 
-async def test_a_topic_isnt_of_an_object_that_got_the_annotation_of_another(
-    world: World, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    key = await _answered_late(world, monkeypatch)
+async def test_a_topic_isnt_of_an_object_that_got_the_annotation_of_another(world: World) -> None:
+    key = await _answered_late(world)
     copied = annotations_of(world, key)
-    del world.kube.objects[key]
-    world.context.index.remove(key, "uid-ns-orders")
+    world.delete(key, force=True)
     again = world.put("Topic", "orders", DELETE, uid="another", annotations=copied)
     await world.settle(again)
     assert world.status(again)["origin"] == "Adopted"
@@ -264,45 +232,45 @@ async def test_a_topic_isnt_of_an_object_that_got_the_annotation_of_another(
 
 async def test_a_topic_is_created_with_one_write_before_and_one_after(world: World) -> None:
     key = world.put("Topic", "orders", DELETE)
-    before = len(world.kube.writes)
+    before = len(world.writes)
     await world.reconcile(key)
     assert world.condition(key) == ("True", "Ready")
-    assert world.kube.objects[key]["metadata"]["finalizers"] == ["sluice.dev/topic"]
-    assert len(world.kube.writes) == before + 2
+    assert world.get(key)["metadata"]["finalizers"] == ["sluice.dev/topic"]
+    assert len(world.writes) == before + 2
 
 
 async def test_no_topic_is_created_for_an_object_that_has_changed_meanwhile(world: World) -> None:
     key = world.put("Topic", "orders", DELETE)
-    stored = world.kube.objects[key]["metadata"]
-
-    def change() -> None:
-        stored.update(generation=2, resourceVersion="999")
-
-    world.kube.before_patch = change
+    before_next_write(world.kubernetes, lambda: world.kubernetes.merge(*key, {"spec": {"partitions": 2}}))
     assert isinstance((await world.reconcile(key))[key], ChangedError)
     assert "orders" not in world.kafka.topics
 
 
 async def test_a_topic_is_created_for_an_object_that_gets_a_label_meanwhile(world: World) -> None:
     key = world.put("Topic", "orders", DELETE)
-    stored = world.kube.objects[key]["metadata"]
-    world.kube.before_patch = lambda: stored.update(labels={"team": "web"}, resourceVersion="999")
+    before_next_write(world.kubernetes, lambda: world.kubernetes.merge(*key, {"metadata": {"labels": {"team": "web"}}}))
     await world.reconcile(key)
     assert world.status(key)["origin"] == "Created"
-    assert world.kube.objects[key]["metadata"]["labels"] == {"team": "web"}
+    assert world.get(key)["metadata"]["labels"] == {"team": "web"}
 
 
 async def test_a_topic_that_kafka_goes_on_refusing_has_its_status_left_alone(world: World) -> None:
-    world.kafka.refused["create orders"] = refusal("POLICY_VIOLATION")
+    world.kafka.refuses["CreateTopics"] = "POLICY_VIOLATION"
     key = world.put("Topic", "orders", DELETE)
     result = (await world.reconcile(key))[key]
     assert isinstance(result, KafkaError)
-    condition = {"type": "Ready", "status": "False", "reason": "KafkaRefused", "lastTransitionTime": "now"}
-    body = world.kube.objects[key]
-    world.context.index.put(world.kube.put({**body, "status": {"conditions": [condition]}}))
-    before = len(world.kube.writes)
+    condition = {
+        "type": "Ready",
+        "status": "False",
+        "reason": "KafkaRefused",
+        "message": "no",
+        "lastTransitionTime": "2026-11-24T00:00:00Z",
+    }
+    body = world.get(key)
+    world.store({**body, "status": {"conditions": [condition]}})
+    before = len(world.writes)
     await world.reconcile(key)
-    assert len(world.kube.writes) == before
-    world.kafka.refused.clear()
+    assert len(world.writes) == before
+    world.kafka.refuses.clear()
     await world.settle(key)
     assert world.status(key)["origin"] == "Created"

@@ -355,9 +355,11 @@ async def test_a_topic_is_deleted_by_its_id(world: World) -> None:
     for key in keys:
         world.delete(key)
     world.asked.clear()
+    described = spy_on(await world.admin(), "each_topic")
     await world.settle(*keys)
     assert world.deleted_topics == ["a", "b"]
-    assert (world.asked["Metadata"], world.asked["DeleteTopics"]) == (1, 1)
+    about_them = [call for call in described.await_args_list if {"a", "b"} & set(call.args[0])]
+    assert (len(about_them), world.asked["DeleteTopics"]) == (1, 1)
     assert not any(map(world.exists, keys))
 
 

@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-import dataclasses
 from collections.abc import Mapping
-from typing import Any, cast
+from typing import Any
 
 import pytest
 
@@ -23,18 +22,13 @@ from sluice.manifests.node import Node
 from sluice.plan.cluster.addresses import Addresses
 from sluice.plan.cluster.identity import Identity
 from sluice.plan.cluster.restart_gate import Done
-from sluice.plan.kafka_types import LogDir, LogDirReplica
+from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replicas import throttles
 from sluice.plan.replicas.reassignment import MOST_AT_ONCE
-from tests.unit.engine.kafka_fakes import BROKERS, CLUSTER, World, pause
+from tests.unit.engine.world import CLUSTER, KilledError, World, hide_disk_sizes, pause
 
 RATE = 1_000_000
 POOL = {"name": "n", "roles": ["controller", "broker"], "replicas": 3, "storage": {"size": "1Gi"}}
-EFFECTS = ("alter_broker_configs", "alter_topic_configs", "reassign")
-
-
-class KilledError(Exception):
-    """The operator has died."""
 
 
 @pytest.fixture
@@ -42,70 +36,83 @@ def world() -> World:
     made = World(TopicReconciler)
     spec = {"nodePools": [POOL], "rebalance": {"bytesPerSecond": RATE}, "allowedNamespaces": ["ns"]}
     made.put("MessagingCluster", CLUSTER.name, spec, namespace=CLUSTER.namespace)
+    made.start_nodes()
+    made.kafka.copies_slowly = True
     return made
 
 
-def half_full(world: World, sizes: Mapping[str, int]) -> None:
-    """Half of each disk, of 1000 bytes, is used; ``sizes``: of topics' partitions."""
-    replicas = tuple(LogDirReplica(0, topic, 0, size, 0) for topic, size in sizes.items())
-    world.kafka.folders = [LogDir(one.id, 1000, 500, replicas if one.id == 0 else ()) for one in BROKERS]
+def half_full(world: World, sizes: Mapping[str, int], partitions: int = 1) -> None:
+    """Half of each disk, of 1000 kB, is used; ``sizes``: of topics' first partitions, in kB."""
+    for name, size in sizes.items():
+        for partition in world.kafka.topics[name].partitions[:partitions]:
+            partition.move_start(partition.end, "retention")
+            partition.drop_segments()
+            world.kafka.produce(*partition.place, bytes(size * 1000))
+    logs = [partition for topic in world.kafka.topics.values() for partition in topic.partitions]
+    for broker in world.kafka.brokers.values():
+        used = max(500_000, own := sum(log.size for log in logs if broker.id in log.replicas))
+        broker.disk_bytes, broker.other_bytes = 2 * used, used - own
+
+
+def find_moves(world: World) -> dict[TopicPartition, Any]:
+    """The replicas that each running reassignment adds and removes."""
+    logs = [partition for topic in world.kafka.topics.values() for partition in topic.partitions]
+    return {TopicPartition(*log.place): log.moving for log in logs if log.moving}
 
 
 def grows(world: World, name: str, partitions: int = 1) -> Key:
     """A topic with one replica that is to have two."""
-    world.kafka.add_topic(name, partitions)
+    world.kafka.create_topic(name, placements=[[0]] * partitions)
     return world.put("Topic", name, {"partitions": partitions, "replicas": 2})
 
 
 def throttled(world: World) -> dict[str, str]:
     """Everything in Kafka that slows replicas down."""
     lists = {
-        f"{name} {key}": own[key] for name, own in world.kafka.configs.items() for key in throttles.LISTS if key in own
+        f"{name} {key}": one.config[key]
+        for name, one in world.kafka.topics.items()
+        for key in throttles.LISTS
+        if key in one.config
     }
-    return lists | {key: value for key, value in world.kafka.defaults.items() if key in throttles.RATES}
+    return lists | {key: value for key, value in world.kafka.default_config.items() if key in throttles.RATES}
 
 
 def dies_after(world: World, effects: int) -> None:
     """Have the operator do only so many more things in Kafka."""
     left = iter(range(effects))
 
-    def mortal(effect: Any) -> Any:
-        async def call(*args: Any, **kwargs: Any) -> Any:
-            if next(left, None) is None:
-                raise KilledError
-            return await effect(*args, **kwargs)
+    def count(call: Any) -> None:
+        if call.writes and next(left, None) is None:
+            raise KilledError
 
-        return call
-
-    for name in EFFECTS:
-        setattr(world.kafka, name, mortal(getattr(type(world.kafka), name).__get__(world.kafka)))
+    world.kafka.before_request = count
 
 
 async def look_after_cluster(world: World) -> None:
     """What the cluster's reconciler does about replicas."""
     cluster: Any = world.context.index.resource(CLUSTER)
-    kafka = cast(Any, world.kafka)
+    kafka = await world.admin()
     nodes = [Node(CLUSTER.name, CLUSTER.namespace, cluster.spec.node_pools[0], number) for number in range(3)]
     identity = Identity("c", {}, {}, "", "4.4.0", "4.4.0", bootstrapped=True)
     seen = Observation(identity, "4.4.0", Desired(nodes, {}, Addresses({}, {}, {})), View({}, []))
     rates = (await configure(world.context, cluster, kafka, 3)).rates
     answers = KafkaView(identity, description=await kafka.describe_cluster(), rates=rates)
-    objects = ClusterObjects(cast(Any, world.kube), cluster)
+    objects = ClusterObjects(world.context.kube, cluster)
     await Reassignments(world.context).advance(cluster, objects, seen, answers, Decided(Done(), seen.view))
 
 
 async def test_new_replicas_are_copied_at_the_clusters_rate(world: World) -> None:
     key = grows(world, "orders")
     assert (await world.reconcile(key))[key] == Outcome(requeue_after=5.0)
-    (move,) = world.kafka.moving.values()
-    (added,) = move.adding
-    assert f"0:{added}" in world.kafka.configs["orders"][throttles.FOLLOWERS].split(",")
-    assert "0:0" in world.kafka.configs["orders"][throttles.LEADERS].split(",")
-    assert {world.kafka.defaults[rate] for rate in throttles.RATES} == {str(RATE)}
+    (move,) = find_moves(world).values()
+    (added,), _ = move
+    assert f"0:{added}" in world.kafka.topics["orders"].config[throttles.FOLLOWERS].split(",")
+    assert "0:0" in world.kafka.topics["orders"].config[throttles.LEADERS].split(",")
+    assert {world.kafka.default_config[rate] for rate in throttles.RATES} == {str(RATE)}
     assert CLUSTER in world.woken, "who removes the throttle looks at once"
     await look_after_cluster(world)
     assert len(throttled(world)) == 4, "it stays while replicas are copied"
-    world.kafka.copied()
+    world.kafka.finish_reassignments()
     await look_after_cluster(world)
     assert not throttled(world)
     await world.settle(key)
@@ -116,7 +123,7 @@ async def copy(world: World, key: Key) -> None:
     """Both reconcilers at work, until the replicas are there and nothing slows them down any more."""
     await world.reconcile(key)
     await look_after_cluster(world)
-    world.kafka.copied()
+    world.kafka.finish_reassignments()
     await look_after_cluster(world)
 
 
@@ -128,7 +135,7 @@ async def test_no_throttle_is_left_wherever_the_operator_was_killed(world: World
         await copy(world, key)
     dies_after(world, 1000)
     world.restart()
-    world.kafka.copied()
+    world.kafka.finish_reassignments()
     await look_after_cluster(world)
     assert not throttled(world), "whatever becomes of the Topic"
     await copy(world, key)
@@ -139,15 +146,15 @@ async def test_no_throttle_is_left_wherever_the_operator_was_killed(world: World
 async def test_a_few_partitions_of_all_topics_are_copied_at_a_time(world: World) -> None:
     keys = [grows(world, "a", MOST_AT_ONCE - 5), grows(world, "b", 10)]
     assert set((await world.reconcile(*keys)).values()) == {Outcome(requeue_after=5.0)}
-    assert len(world.kafka.moving) == MOST_AT_ONCE
-    world.kafka.asked.clear()
+    assert len(find_moves(world)) == MOST_AT_ONCE
+    world.asked.clear()
     await world.reconcile(*keys)
     assert world.condition(keys[1]) == ("False", "Reassigning")
-    assert world.kafka.asked["reassign"] == 0
-    world.kafka.copied()
+    assert world.asked["AlterPartitionReassignments"] == 0
+    world.kafka.finish_reassignments()
     await world.reconcile(*keys)
-    assert {place.topic for place in world.kafka.moving} == {"b"}
-    world.kafka.copied()
+    assert {place.topic for place in find_moves(world)} == {"b"}
+    world.kafka.finish_reassignments()
     await world.settle(*keys)
     assert {world.condition(key) for key in keys} == {("True", "Ready")}
 
@@ -155,28 +162,27 @@ async def test_a_few_partitions_of_all_topics_are_copied_at_a_time(world: World)
 async def test_a_topic_without_room_for_more_replicas_says_who_lacks_how_much_and_holds_up_no_other(
     world: World,
 ) -> None:
-    half_full(world, {"large": 400, "small": 100})
     large, small = grows(world, "large"), grows(world, "small")
+    half_full(world, {"large": 400, "small": 100})
     result = (await world.reconcile(large, small))[large]
     assert isinstance(result, KafkaRefusedError)
     assert result.reason is Reason.REASSIGNMENT_BLOCKED
     assert "broker 1 lacks" in result.message
-    assert {place.topic for place in world.kafka.moving} == {"small"}
+    assert {place.topic for place in find_moves(world)} == {"small"}
     half_full(world, {"large": 300})
     await world.reconcile(large)
-    assert {place.topic for place in world.kafka.moving} == {"large", "small"}
+    assert {place.topic for place in find_moves(world)} == {"large", "small"}
 
 
 async def test_partitions_without_room_hold_up_none_behind_them(world: World) -> None:
-    world.kafka.add_topic("a", MOST_AT_ONCE + 5)
-    large = tuple(LogDirReplica(0, "a", number, 400, 0) for number in range(MOST_AT_ONCE))
-    world.kafka.folders = [LogDir(one.id, 1000, 500, large if one.id == 0 else ()) for one in BROKERS]
+    world.kafka.create_topic("a", placements=[[0]] * (MOST_AT_ONCE + 5))
+    half_full(world, {"a": 400}, MOST_AT_ONCE)
     keys = [world.put("Topic", "a", {"partitions": MOST_AT_ONCE + 5, "replicas": 2}), grows(world, "b", 2)]
     first = (await world.reconcile(*keys))[keys[0]]
-    assert {str(place) for place in world.kafka.moving} == {*(f"a-{n}" for n in range(20, 25)), "b-0", "b-1"}
+    assert {str(place) for place in find_moves(world)} == {*(f"a-{n}" for n in range(20, 25)), "b-0", "b-1"}
     assert isinstance(first, WaitingError), "it is looked at again soon, as the others may need another turn"
     assert first.reason is Reason.REASSIGNMENT_BLOCKED
-    world.kafka.copied()
+    world.kafka.finish_reassignments()
     results = await world.reconcile(*keys)
     assert isinstance(results[keys[0]], KafkaRefusedError), "nothing else can be done for it"
     assert results[keys[1]] == Outcome()
@@ -184,25 +190,24 @@ async def test_partitions_without_room_hold_up_none_behind_them(world: World) ->
 
 async def test_moves_that_wait_for_room_count_as_still_to_be_done(world: World) -> None:
     """So that the alert for moves that don't get on tells of them."""
-    world.kafka.add_topic("large")
-    placed = dataclasses.replace(world.kafka.topics["large"].partitions[0], replicas=(3,))
-    world.kafka.topics["large"] = dataclasses.replace(world.kafka.topics["large"], partitions=(placed,))
+    world.kafka.start_broker(3)  # it has left the spec
+    world.kafka.create_topic("large", placements=[[3]])
     half_full(world, {"large": 400})
-    world.kafka.defaults |= throttles.rates(RATE)
+    world.kafka.default_config |= throttles.rates(RATE)
     await look_after_cluster(world)
-    assert not world.kafka.moving
+    assert not find_moves(world)
     labels = {"namespace": CLUSTER.namespace, "cluster": CLUSTER.name}
     assert world.context.metrics.registry.get_sample_value("sluice_replicas_to_move", labels) == 1
 
 
 async def test_replicas_wait_for_brokers_that_do_not_say_how_much_room_they_have(world: World) -> None:
-    world.kafka.folders = []
+    hide_disk_sizes(world.kafka)
     key = grows(world, "orders")
     assert isinstance((await world.reconcile(key))[key], KafkaUnreachableError)
-    assert not world.kafka.moving
+    assert not find_moves(world)
     world.cluster(["ns"])
     await world.reconcile(key)
-    assert world.kafka.moving, "an external cluster is its owner's"
+    assert find_moves(world), "an external cluster is its owner's"
 
 
 async def test_throttles_wait_for_whoever_removes_those_of_no_use(world: World) -> None:
@@ -213,20 +218,20 @@ async def test_throttles_wait_for_whoever_removes_those_of_no_use(world: World) 
         assert not throttled(world)
     await begins
     assert throttled(world)
-    assert world.kafka.moving
+    assert find_moves(world)
 
 
 async def test_fewer_replicas_external_clusters_and_other_tools_throttles_get_none(world: World) -> None:
-    world.kafka.add_topic("shrinks", replicas=2)
+    world.kafka.create_topic("shrinks", replicas=2)
     consent = world.kafka.topics["shrinks"].id
     shrinks = world.put("Topic", "shrinks", {"replicas": 1, "allowRemovalOf": consent})
     theirs = grows(world, "theirs")
-    world.kafka.configs["theirs"][throttles.FOLLOWERS] = "0:1"
+    world.kafka.topics["theirs"].config[throttles.FOLLOWERS] = "0:1"
     await world.reconcile(shrinks, theirs)
-    assert len(world.kafka.moving) == 2
+    assert (len(world.kafka.find_partition("shrinks", 0).replicas), len(find_moves(world))) == (1, 1)
     assert throttled(world) == {f"theirs {throttles.FOLLOWERS}": "0:1"}
-    world.kafka.copied()
+    world.kafka.finish_reassignments()
     world.cluster(["ns"])
     await world.reconcile(grows(world, "elsewhere", 2 * MOST_AT_ONCE))
-    assert len(world.kafka.moving) == 2 * MOST_AT_ONCE
+    assert len(find_moves(world)) == 2 * MOST_AT_ONCE
     assert throttled(world) == {f"theirs {throttles.FOLLOWERS}": "0:1"}

@@ -10,8 +10,8 @@ import pytest
 from sluice.api.retention import Retention
 from sluice.plan.topic.classes import keeping_longer
 from sluice.plan.topic.retention_effect import change_rows
-from tests.unit.engine.kafka_fakes import CLUSTER, refusal
-from tests.unit.engine.topic.retention_stage import DAY, KEY, PLACE, STANDARD, Stage
+from tests.unit.engine.topic.retention_stage import DAY, KEY, STANDARD, Stage
+from tests.unit.engine.world import CLUSTER
 
 LOWERED = STANDARD | {"keep": "3d"}
 CONSENT = {"allowShorterKeep": "3d"}
@@ -31,7 +31,7 @@ async def stage() -> Stage:
 
 
 def of_cluster(stage: Stage, of: dict[str, str]) -> str:
-    [told] = keeping_longer(Retention.model_validate({"classes": [of]}), [stage.kube.objects[KEY]])
+    [told] = keeping_longer(Retention.model_validate({"classes": [of]}), [stage.get(KEY)])
     return told
 
 
@@ -44,12 +44,12 @@ async def test_topic_cluster_and_command_show_what_a_lower_class_deletes_and_who
     effect = "This deletes up to 3 records (about 3Ki). Still needed by group billing and by replay ns/slow"
     assert effect in await stage.refused()
     assert effect in of_cluster(stage, LOWERED)
-    [row] = change_rows(CLUSTER, [], [stage.kube.objects[KEY]])
+    [row] = change_rows(CLUSTER, [], [stage.get(KEY)])
     assert (row.topic, row.records, row.bytes, row.groups, row.replays) == ("orders", 3, 3072, ["billing"], ["ns/slow"])
     stage.classes(LOWERED | CONSENT)
     await stage.look()
     assert effect in stage.told("RetentionShortened")[0]
-    assert change_rows(CLUSTER, [], [stage.kube.objects[KEY]]) == []
+    assert change_rows(CLUSTER, [], [stage.get(KEY)]) == []
 
 
 @pytest.mark.parametrize(
@@ -72,11 +72,11 @@ async def test_a_topics_own_shorter_retention_shows_its_effect(
 
 async def test_an_effect_that_can_not_be_counted_is_not_taken_for_none(stage: Stage) -> None:
     stage.commit(billing=0)
-    stage.kafka.refused["billing"] = refusal("GROUP_AUTHORIZATION_FAILED")
+    stage.deny("All", "Group", "billing")
     stage.classes(LOWERED)
     assert "Sluice can't count what this deletes" in await stage.refused()
     assert "hasn't counted" in of_cluster(stage, LOWERED)
-    assert change_rows(CLUSTER, [], [stage.kube.objects[KEY]])[0].records is None
+    assert change_rows(CLUSTER, [], [stage.get(KEY)])[0].records is None
 
 
 async def test_a_class_that_is_lowered_raised_and_lowered_again_asks_again(stage: Stage) -> None:
@@ -105,8 +105,8 @@ async def test_a_topics_own_consent_counts_once_in_a_class_too(stage: Stage) -> 
 
 
 async def test_a_paused_topic_is_named_as_not_counted(stage: Stage) -> None:
-    body = stage.kube.objects[KEY]
-    body["metadata"]["annotations"] = {"sluice.dev/paused": "true"}
+    stage.merge(KEY, {"metadata": {"annotations": {"sluice.dev/paused": "true"}}})
+    body = stage.get(KEY)
     [row] = change_rows(CLUSTER, Retention.model_validate({"classes": [LOWERED]}).classes, [body])
     assert (row.topic, row.changes, row.records) == ("orders", ["keep 7d → 3d"], None)
     assert "ns/orders keeps records for longer than 3d" in of_cluster(stage, LOWERED)
@@ -116,7 +116,7 @@ async def test_a_paused_topic_is_named_as_not_counted(stage: Stage) -> None:
 async def test_a_topic_from_a_backup_is_told_why_it_needs_consent_and_is_watched_meanwhile(stage: Stage) -> None:
     stage.topic(until={"groups": ["billing"], "atMost": "14d"})
     await stage.look()
-    stage.context.index.put(stage.kube.put({**stage.kube.objects[KEY], "status": {}}))
+    stage.store({**stage.get(KEY), "status": {}})
     stage.restart()
     stage.now += timedelta(days=10)
     assert "If the Topic is from a backup and nothing has changed, give that consent" in await stage.refused()
@@ -125,7 +125,8 @@ async def test_a_topic_from_a_backup_is_told_why_it_needs_consent_and_is_watched
 
 async def test_a_ceiling_is_not_claimed_for_a_topic_with_tiered_storage(stage: Stage) -> None:
     stage.classes(STANDARD | {"atMost": "30d"})
-    stage.kafka.configs["orders"]["remote.storage.enable"] = "true"
+    stage.kafka.static_config["remote.log.storage.system.enable"] = "true"
+    stage.kafka.set_config("orders", {"remote.storage.enable": "true"})
     await stage.look()
     assert stage.condition(KEY, "CeilingKept") == ("False", "TieredStorage")
     stage.topic(config={"remote.storage.enable": "True"})
@@ -155,15 +156,18 @@ async def test_only_the_class_consents_to_a_lower_keep_of_a_floor(stage: Stage, 
 async def test_drift_is_repaired_while_a_change_waits(stage: Stage, waits: str) -> None:
     stage.topic("payments")
     await stage.look()
-    promised = dict(stage.kafka.configs["orders"])
+    promised = dict(stage.kafka.topics["orders"].config)
     if waits == "for consent":
         stage.classes(PAYMENTS | {"keep": "366d"})
     else:
         stage.topic(None)
     await stage.refused()
-    stage.kafka.configs["orders"] |= {"retention.bytes": "1000000", "message.timestamp.before.max.ms": str(900 * DAY)}
+    stage.kafka.topics["orders"].config |= {
+        "retention.bytes": "1000000",
+        "message.timestamp.before.max.ms": str(900 * DAY),
+    }
     await stage.reconcile(KEY)
-    assert stage.kafka.configs["orders"] == promised
+    assert stage.kafka.topics["orders"].config == promised
 
 
 @pytest.mark.parametrize(
@@ -220,7 +224,7 @@ async def test_a_backfill_that_breaks_the_floor_is_reported_for_a_day() -> None:
 async def test_a_backfill_is_reported_that_kafka_has_deleted_while_the_operator_was_away() -> None:
     stage = await accepting()
     stage.write(300, 300)
-    stage.kafka.starts[PLACE] = 2
+    stage.expire(2)
     stage.restart()
     await stage.look(1)
     assert "up to 2 records" in stage.message(KEY, "FloorKept")
@@ -229,6 +233,6 @@ async def test_a_backfill_is_reported_that_kafka_has_deleted_while_the_operator_
 async def test_records_that_have_had_their_time_are_not_late() -> None:
     stage = await accepting()
     stage.write(0, 0)
-    stage.kafka.starts[PLACE] = 1
+    stage.expire(1)
     await stage.look(8)
     assert stage.condition(KEY, "FloorKept") == ("True", "Kept")

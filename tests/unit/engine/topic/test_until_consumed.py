@@ -12,11 +12,10 @@ from sluice.api.retention import UntilConsumedBy
 from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.plan.group.lag import Ends
-from sluice.plan.kafka_types import LogDir
 from sluice.plan.times import stamp
 from sluice.plan.topic.until_consumed import Backlog, Disk, to_delete, trimmed_after
-from tests.unit.engine.kafka_fakes import refusal
 from tests.unit.engine.topic.retention_stage import DAY, KEY, PLACE, STANDARD, Stage
+from tests.unit.engine.world import KilledError, die, hide_disk_sizes, once_at, spy_on
 
 TYPE = "KeptUntilConsumed"
 RULE = {"groups": ["billing"], "atMost": "7d", "whileDiskBelow": "80%"}
@@ -50,7 +49,7 @@ def test_nothing_young_is_deleted_and_nothing_unconsumed_while_the_disk_has_room
 
 
 async def test_kafka_keeps_up_to_the_cap_and_sluice_deletes_what_is_old_and_consumed(stage: Stage) -> None:
-    assert (stage.days, stage.kafka.configs["orders"]["retention.bytes"]) == (14, "-1")
+    assert (stage.days, stage.kafka.topics["orders"].config["retention.bytes"]) == (14, "-1")
     stage.commit(billing=2)
     await stage.look()
     assert stage.start == 2
@@ -73,13 +72,13 @@ async def test_a_group_that_never_committed_needs_everything_and_is_named(stage:
 
 async def test_a_group_whose_offsets_can_not_be_read_loses_nothing(stage: Stage) -> None:
     stage.commit(billing=6)
-    stage.kafka.refused["billing"] = refusal("GROUP_AUTHORIZATION_FAILED")
+    stage.deny("All", "Group", "billing")
     await stage.look()
     assert (stage.start, stage.condition(KEY, TYPE)) == (0, ("Unknown", "KafkaRefused"))
 
 
 async def test_a_partition_without_leader_makes_the_condition_unknown(stage: Stage) -> None:
-    stage.kafka.leaderless("orders", 0)
+    stage.kafka.offline.add(("orders", 0))
     await stage.look()
     assert stage.condition(KEY, TYPE) == ("Unknown", "KafkaUnreachable")
 
@@ -90,7 +89,7 @@ async def test_a_warning_comes_before_the_cap_and_the_loss_is_told_for_a_day(sta
     await stage.look()
     assert stage.condition(KEY, TYPE) == ("True", "UnconsumedAtRisk")
     assert len(stage.told("UnconsumedAtRisk")) == 1
-    stage.kafka.starts[PLACE] = 2
+    stage.expire(2)
     await stage.look(3)
     assert stage.condition(KEY, TYPE) == ("False", "UnconsumedDeleted")
     stage.commit(billing=6)
@@ -106,7 +105,7 @@ async def test_a_loss_is_told_though_the_consumer_has_skipped_it_while_the_opera
     stage.commit(billing=1)
     await stage.look()
     stage.restart()
-    stage.kafka.starts[PLACE] = 4
+    stage.expire(4)
     stage.commit(billing=6)
     await stage.look(6.5)
     assert "up to 3 unconsumed records were deleted" in stage.message(KEY, TYPE)
@@ -142,21 +141,15 @@ async def test_a_replay_keeps_what_it_has_yet_to_copy_and_replays_into_the_topic
     stage.replay("slow", 1)
     await stage.look()
     assert stage.start == 1
-    assert trimmed_after(stage.kafka.topics["orders"].id, [stage.kube.objects[KEY]]) == 7 * DAY
+    assert trimmed_after(stage.kafka.topics["orders"].id, [stage.get(KEY)]) == 7 * DAY
 
 
 async def test_a_loss_is_told_by_the_next_operator_if_this_one_dies_after_the_deletion(stage: Stage) -> None:
     stage.commit(billing=1)
     await stage.look()
     stage.disk(90)
-    trim = stage.kafka.trim
-
-    async def dying(before: Any, topics: Any) -> Any:
-        await trim(before, topics)
-        raise SystemError
-
-    stage.kafka.trim = dying  # type: ignore[method-assign]
-    with pytest.raises(SystemError):
+    once_at(stage.kafka, "after_write", "DeleteRecords", die)
+    with pytest.raises(KilledError):
         await stage.look()
     stage.restart()
     await stage.look()
@@ -164,19 +157,21 @@ async def test_a_loss_is_told_by_the_next_operator_if_this_one_dies_after_the_de
 
 
 async def test_brokers_that_tell_no_disks_keep_the_records_and_the_condition_says_so(stage: Stage) -> None:
-    stage.kafka.folders = [LogDir(0, None, None, ())]
+    hide_disk_sizes(stage.kafka)
     await stage.look()
     assert stage.start == 0
     assert "whileDiskBelow has no effect" in stage.message(KEY, TYPE)
 
 
 async def test_a_commit_marker_at_the_groups_offset_stays_and_is_no_unconsumed_record(stage: Stage) -> None:
-    stage.markers.add(5)
-    stage.commit(billing=5)
+    transaction = stage.kafka.begin("shop")
+    stage.kafka.produce("orders", 0, "last", transaction=transaction)
+    stage.kafka.commit(transaction)
+    stage.commit(billing=7)
     stage.disk(90)
     await stage.look(8)
-    assert stage.start == 5
-    stage.kafka.starts[PLACE] = 6
+    assert stage.start == 7
+    stage.expire(8)
     await stage.look(7)
     assert (stage.condition(KEY, TYPE)[0], stage.told("UnconsumedDeleted")) == ("True", [])
 
@@ -197,19 +192,19 @@ async def test_nothing_is_deleted_in_a_read_only_cluster(stage: Stage) -> None:
     stage.commit(billing=6)
     stage.classes(STANDARD, readOnly=True)
     await stage.look()
-    assert stage.kafka.asked["trim"] == 0
+    assert stage.asked["DeleteRecords"] == 0
 
 
 async def test_a_spec_that_has_changed_unseen_stops_the_deletion(stage: Stage) -> None:
     stage.commit(billing=6)
-    stage.kube.objects[KEY]["metadata"]["generation"] += 1
+    stage.kubernetes.merge(*KEY, {"spec": {"partitions": 1}})
     await stage.reconcile(KEY)
     assert stage.start == 0
 
 
 async def test_a_refused_deletion_is_in_the_condition(stage: Stage) -> None:
     stage.commit(billing=6)
-    stage.kafka.refused["trim orders"] = refusal("TOPIC_AUTHORIZATION_FAILED")
+    stage.deny("Delete", "Topic", "orders")
     await stage.look()
     assert (
         "Sluice can't delete records, so Kafka keeps them for the class's `keep` plus untilConsumedBy.atMost"
@@ -228,11 +223,11 @@ async def test_a_topic_with_another_problem_is_still_looked_at(stage: Stage) -> 
 async def test_a_group_that_keeps_up_causes_no_write_at_each_look(stage: Stage) -> None:
     stage.commit(billing=6)
     await stage.look()
-    writes = len(stage.kube.writes)
+    writes = len(stage.writes)
     stage.write(0)
     stage.commit(billing=7)
     await stage.look()
-    assert len(stage.kube.writes) == writes
+    assert len(stage.writes) == writes
 
 
 @pytest.mark.parametrize(
@@ -253,7 +248,7 @@ async def test_to_wait_less_shows_its_effect_and_needs_consent(
     message = await stage.refused()
     [(key, value)] = consent.items()
     assert f'set {key}: "{value}" in spec.allowShorterRetention' in message
-    assert "This deletes up to 4 records (about 2.7Ki). Still needed by group billing" in message
+    assert "This deletes up to 4 records (about 4Ki). Still needed by group billing" in message
     stage.topic(until=until, allowShorterRetention=consent)
     await stage.look()
     assert stage.days == days
@@ -267,7 +262,7 @@ async def test_a_lowered_class_needs_consent_and_shortens_the_cap_with_it(stage:
     stage.classes(STANDARD | {"keep": "1s"})
     message = await stage.refused()
     assert "keep 7d → 1s" in message
-    assert "up to 1 record (about 2Ki). No group or replay still needs them" in message
+    assert "up to 1 record (about 3Ki). No group or replay still needs them" in message
     stage.classes(STANDARD | {"keep": "1s", "allowShorterKeep": "1s"})
     await stage.look()
     assert (stage.start, round(stage.days)) == (5, 7)
@@ -284,7 +279,7 @@ async def test_the_wait_comes_on_top_of_a_keep_that_is_much_longer() -> None:
     stage.classes({"name": "payments", "keep": "400d", "atLeast": "365d"})
     stage.topic("payments", until=RULE | {"atMost": "14d"})
     await stage.look()
-    assert (stage.days, stage.kafka.configs["orders"]["message.timestamp.before.max.ms"]) == (414, str(35 * DAY))
+    assert (stage.days, stage.kafka.topics["orders"].config["message.timestamp.before.max.ms"]) == (414, str(35 * DAY))
 
 
 async def test_the_consent_of_a_class_does_not_end_the_wait_for_a_group(stage: Stage) -> None:
@@ -312,7 +307,7 @@ async def test_to_begin_to_wait_needs_no_consent_also_if_the_operator_dies_in_be
     await stage.look()
     stage.write(9, 0)
     stage.topic(until=RULE)
-    stage.kafka.configs["orders"]["retention.ms"] = str(14 * DAY)
+    stage.kafka.topics["orders"].config["retention.ms"] = str(14 * DAY)
     await stage.look()
     assert stage.condition(KEY, TYPE) == ("True", "Kept")
 
@@ -321,22 +316,23 @@ async def test_topics_without_the_field_cost_no_look_at_their_records() -> None:
     stage = Stage()
     stage.classes(STANDARD | {"atLeast": "1d", "atMost": "10d"})
     stage.topic()
+    of_brokers = spy_on(await stage.admin(), "describe_broker_configs")
     for _ in range(3):
         assert (await stage.reconcile(KEY))[KEY] == Outcome()
-    assert not {"earliest", "latest", "older", "group_offsets", "describe_log_dirs"} & stage.kafka.asked.keys()
-    assert stage.kafka.asked["broker configs"] == 1
+    assert not {"ListOffsets", "Fetch", "OffsetFetch", "DescribeLogDirs"} & stage.asked.keys()
+    assert of_brokers.await_count == 1
     await stage.look(1)
-    assert stage.kafka.asked["broker configs"] == 2
+    assert of_brokers.await_count == 2
 
 
-async def test_trimming_is_in_the_audit_log_once_a_day_and_again_when_it_takes_unconsumed_records(stage, audited):
+async def test_trimming_is_in_the_audit_log_once_a_day_and_again_when_it_takes_unconsumed_records(stage):
     for offset in (1, 2):
         stage.commit(billing=offset)
         await stage.look()
     stage.disk(80)
     await stage.look()
     await stage.look()
-    trimmed = [entry.detail for entry in audited if entry.fact == "RecordsTrimmed"]
+    trimmed = [entry for entry in stage.read_audit() if entry["fact"] == "RecordsTrimmed"]
     assert [(one["before"], "not consumed" in one["message"]) for one in trimmed] == [
         ({"0": 1}, False),
         ({"0": 4}, True),
@@ -346,10 +342,10 @@ async def test_trimming_is_in_the_audit_log_once_a_day_and_again_when_it_takes_u
 async def test_a_group_that_sluice_has_moved_over_deleted_records_has_not_consumed_them(stage: Stage) -> None:
     stage.commit(billing=0)
     await stage.look()
-    stage.kafka.starts[PLACE] = 2
+    stage.expire(2)
     stage.commit(billing=2)
     notice = {"reason": "PositionOutOfRange", "at": stamp(stage.context.clock()), "message": "", "loss": True}
     key = stage.put("ConsumerGroup", "billing", {"topics": ["orders"]})
-    stage.context.index.get(key)["status"] = {"notices": [notice | {"records": 2}]}
+    stage.merge(key, {"status": {"notices": [notice | {"records": 2}]}})
     await stage.look()
     assert "up to 2 unconsumed records were deleted" in stage.message(KEY, TYPE)

@@ -17,7 +17,14 @@ from sluice.kafka.controller import Fencing
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.kafka.settings import ConnectionSettings
 from sluice.manifests import labels
-from tests.unit.engine.engine_fakes import NOW, FakeKube, make_context, until
+from tests.simulation.kubernetes import ApiServer
+from tests.unit.engine.bodies import namespace
+from tests.unit.engine.world import (
+    NOW,
+    list_events,
+    make_context,
+    until,
+)
 
 CLUSTER = Key("MessagingCluster", "ns", "demo")
 DEAD = 2
@@ -74,11 +81,12 @@ class Rig:
     """An operator over a quorum."""
 
     def __init__(self, quorum: Quorum, **metadata: Any) -> None:
-        self.kube = FakeKube()
+        self.kubernetes = ApiServer()
+        self.kubernetes.put(namespace("ns"))
         self.leads = True
         self.quorum = quorum
         clusters: Any = SimpleNamespace(admin_of=self._admin)
-        self.context = replace(make_context(self.kube), clusters=clusters, fence=self._fence)
+        self.context = replace(make_context(self.kubernetes), clusters=clusters, fence=self._fence)
         pool = {"name": "nodes", "roles": ["broker", "controller"], "replicas": 3, "storage": {"size": "1Gi"}}
         nodes = [
             {"id": id, "name": f"demo-nodes-{id}", "pool": "nodes", "ready": True, "current": True} for id in range(3)
@@ -118,7 +126,7 @@ class Rig:
         """Notes of Events."""
         await self.wills.settled()
         await self.context.events.flush()
-        return [body["note"] for verb, _, body in self.kube.writes if verb == "create"]
+        return [event["note"] for event in list_events(self.kubernetes)]
 
 
 @pytest.fixture

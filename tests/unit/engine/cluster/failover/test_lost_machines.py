@@ -2,27 +2,27 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
-from types import SimpleNamespace
-from typing import Any, cast
+from typing import Any
 
-from sluice.api.objects import Cluster, parse
+from sluice.api.objects import Cluster, Key, parse
 from sluice.api.reasons import Reason
 from sluice.engine.cluster.failover.lost_machines import recover
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.cluster.step_values import Desired, KafkaView, Observation, View
 from sluice.engine.cluster.upgrade.restarts import node_states
-from sluice.engine.runtime.kafka_clients import Clusters
-from sluice.kube.errors import ForbiddenError
 from sluice.manifests import labels
 from sluice.manifests.node import Node
 from sluice.plan.cluster.addresses import Addresses
 from sluice.plan.cluster.identity import Identity
 from sluice.plan.cluster.upgrade.soak import Member
-from sluice.plan.kafka_types import Broker, ClusterDescription, ConfigValue, QuorumDescription, QuorumReplica
 from sluice.plan.problem import Problem
-from tests.unit.engine.engine_fakes import NOW, FakeKube, make_context
-from tests.unit.engine.kafka_fakes import MemoryKafka
+from tests.unit.engine.world import (
+    CLUSTER,
+    NOW,
+    World,
+    edit_replies,
+    list_events,
+)
 
 HOST = "kubernetes.io/hostname"
 OFF = {"key": "node.kubernetes.io/out-of-service", "effect": "NoSchedule"}
@@ -30,108 +30,81 @@ UNSCHEDULABLE = {"type": "PodScheduled", "status": "False", "reason": "Unschedul
 Body = dict[str, Any]
 
 
-@dataclass
-class Api:
-    """Nodes and volumes of Kubernetes; what is deleted is written down."""
-
-    machines: dict[str, Body] = field(default_factory=dict)
-    deleted: list[tuple[str, int | None]] = field(default_factory=list)
-    forbids: bool = False
-
-    async def get(self, _: str, kind: str, __: str | None, name: str) -> Body | None:
-        self._allow(kind)
-        if kind == "Node":
-            return self.machines.get(name)
-        here = {"key": HOST, "operator": "In", "values": [name.removeprefix("disk-of-")]}
-        return {"spec": {"nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [here]}]}}}}
-
-    async def list(self, _: str, kind: str, __: None, wanted: dict[str, str]) -> list[Body]:
-        self._allow(kind)
-        return [one for one in self.machines.values() if wanted.items() <= one["metadata"]["labels"].items()]
-
-    async def delete(self, _: str, kind: str, __: str, name: str, *, uid: str, grace: int | None) -> bool:
-        self.deleted.append((f"{kind} {name}", grace))
-        return True
-
-    def _allow(self, kind: str) -> None:
-        if self.forbids:
-            raise ForbiddenError(403, "Forbidden", f"{kind} is forbidden")
-
-
-@dataclass
-class Kafka(MemoryKafka):
-    """Five controllers, of which three are brokers, too."""
-
-    away: set[int] = field(default_factory=lambda: {2})
-
-    async def describe_cluster(self) -> ClusterDescription:
-        return ClusterDescription("c", 0, tuple(Broker(one, "h", 1, fenced=one in self.away) for one in range(3)))
-
-    async def describe_quorum(self) -> QuorumDescription:
-        voters = tuple(QuorumReplica(one, "", 0, 0, 0 if one in self.away else 100_000) for one in range(5))
-        return QuorumDescription(0, 1, 0, voters, ())
-
-    async def describe_topics(self, names: Any = None) -> dict[str, Any]:
-        return {}
-
-    async def describe_topic_configs(self, keys: Any) -> dict[str, dict[str, ConfigValue]]:
-        return {}
-
-    async def list_reassignments(self) -> dict[Any, Any]:
-        return {}
-
-
 def machine(name: str, *taints: Body, ready: bool = True) -> Body:
     conditions = [{"type": "Ready", "status": "True" if ready else "Unknown"}]
     marks = {HOST: name, "topology.kubernetes.io/zone": f"zone-{name}"}
     return {
+        "kind": "Node",
         "metadata": {"name": name, "labels": marks},
-        "spec": {"taints": taints},
+        "spec": {"taints": list(taints)},
         "status": {"conditions": conditions},
     }
 
 
-class Rig:
+class Rig(World):
     """Three nodes, on machines 0 to 2; a test says what has become of pods and machines."""
 
     def __init__(self, *, policy: str = "Replace", rack: str | None = None) -> None:
-        self.api = Api({name: machine(name) for name in "012"})
-        self.kafka = Kafka()
-        self.events = FakeKube()
-        self.context = make_context(self.events)
-        self.context.clusters = cast(Clusters, SimpleNamespace(admin_of=self._admin))
+        super().__init__(lambda _: None)
+        del self.context.events.publish  # they go to the API server
+        for name in "012":
+            here = {"matchExpressions": [{"key": HOST, "operator": "In", "values": [name]}]}
+            spec = {"nodeAffinity": {"required": {"nodeSelectorTerms": [here]}}}
+            self.kubernetes.put({"kind": "PersistentVolume", "metadata": {"name": f"disk-of-{name}"}, "spec": spec})
+            self.kubernetes.put(machine(name))
+        self.kafka.voters |= {node: self.kafka.make_directory_id(node) for node in (3, 4)}
+        self.kafka.stop_broker(2)
+        edit_replies(self.kafka, "DescribeQuorum", self._leave_behind)
+        self.put("MessagingCluster", "demo", self.get(CLUSTER)["spec"])
         pool = {"name": "n", "roles": ["broker", "controller"], "replicas": 3, "storage": {"size": "1Gi"}}
         meta = {"namespace": "ns", "name": "demo", "uid": "u", "creationTimestamp": "2026-11-24T00:00:00Z"}
         spec = {"nodePools": [pool | ({"rack": rack} if rack else {})], "failover": {"lostVolume": policy}}
-        self.cluster: Cluster = parse({"kind": "MessagingCluster", "metadata": meta, "spec": spec})
-        pools = self.cluster.spec.node_pools or []
+        self.resource: Cluster = parse({"kind": "MessagingCluster", "metadata": meta, "spec": spec})
+        pools = self.resource.spec.node_pools or []
         self.nodes = [Node("demo", "ns", pools[0], number) for number in range(3)]
         self.pods = {number: self.pod(number, str(number)) for number in range(3)}
 
     def pod(self, number: int, on: str | None, **meta: str) -> Body:
         """A pod that is ready if its machine is, or that finds none."""
-        ready = on is not None and self.api.machines.get(on, {"status": {}}) == machine(on)
+        ready = on is not None and (self.get(Key("Node", "", on)) or {}).get("status") == machine(on)["status"]
         conditions = [{"type": "Ready", "status": str(ready)}, *([] if on else [UNSCHEDULABLE])]
         return self._body("Pod", f"demo-n-{number}-0", **meta) | {
-            "spec": {"nodeName": on} if on else {},
+            "spec": {"containers": [{"name": "kafka", "image": "kafka"}]} | ({"nodeName": on} if on else {}),
             "status": {"conditions": conditions, "containerStatuses": [{"state": {"running": {}}}] if on else []},
         }
 
     async def look(self) -> list[Problem]:
-        objects = ClusterObjects(cast(Any, self.api), self.cluster)
+        objects = ClusterObjects(self.context.kube, self.resource)
         for number in range(3):
             claim = self._body("PersistentVolumeClaim", f"data-demo-n-{number}")
             for body in (self.pods[number], claim | {"spec": {"volumeName": f"disk-of-{number}"}}):
-                objects._remember(body)
+                objects._remember(self._store(body))
         identity = Identity("c", {}, {}, "", "4.4.0", "4.4.0", bootstrapped=True)
         states = node_states(objects, self.nodes, {}, {}, NOW)
         desired = Desired(self.nodes, {}, Addresses({}, {}, {}))
         seen = Observation(identity, "4.4.0", desired, View({}, [Member(state) for state in states]))
-        kafka = KafkaView(identity, description=await self.kafka.describe_cluster())
-        return await recover(self.context, self.cluster, objects, seen, kafka)
+        kafka = KafkaView(identity, description=await (await self.admin()).describe_cluster())
+        return await recover(self.context, self.resource, objects, seen, kafka)
 
-    async def _admin(self, _: Any) -> Kafka:
-        return self.kafka
+    @property
+    def deleted(self) -> list[tuple[str, int | None]]:
+        """The objects that the operator has deleted, each with its grace period."""
+        deletions = [one for one in self.writes if one.verb == "delete"]
+        return [(f"{one.key.kind} {one.key.name}", one.body.get("gracePeriodSeconds")) for one in deletions]
+
+    async def read_events(self) -> list[Body]:
+        await self.context.events.flush()
+        return list_events(self.kubernetes)
+
+    def _store(self, body: Body) -> Body:
+        self.kubernetes.delete(body["kind"], "ns", body["metadata"]["name"], force=True)
+        return self.kubernetes.put(body)
+
+    def _leave_behind(self, reply: Any, _: int) -> None:
+        """Five controllers, of which three are brokers too. Those whose broker is away haven't fetched for long."""
+        for voter in reply.topics[0].partitions[0].current_voters:
+            if voter.replica_id in self.kafka.brokers and self.kafka.brokers[voter.replica_id].fenced:
+                voter.last_fetch_timestamp = voter.last_caught_up_timestamp = self.kafka.now_ms() - 100_000
 
     def _body(self, kind: str, name: str, **meta: str) -> Body:
         marks = labels.of_cluster("demo")
@@ -144,91 +117,89 @@ class Rig:
 
 async def test_nothing_is_asked_while_every_node_is_ready() -> None:
     rig = Rig()
-    rig.api.forbids = True
+    rig.kubernetes.allows = lambda _, asked: asked["resource"] not in ("nodes", "persistentvolumes")
     assert await rig.look() == []
 
 
 async def test_a_silent_machine_keeps_its_pod() -> None:
     rig = Rig()
-    rig.api.machines["2"] = machine("2", ready=False)
+    rig.kubernetes.put(machine("2", ready=False))
     rig.pods[2] = rig.pod(2, "2")
     assert await rig.look() == []
-    assert rig.api.deleted == []
+    assert rig.deleted == []
 
 
 async def test_a_pod_that_tolerates_a_machine_out_of_service_is_deleted_and_not_forced() -> None:
     rig = Rig()
-    rig.api.machines["2"] = machine("2", OFF, ready=False)
+    rig.kubernetes.put(machine("2", OFF, ready=False))
     rig.pods[2] = rig.pod(2, "2")
     assert await rig.look() == []
-    assert rig.api.deleted == [("Pod demo-n-2-0", None)]
+    assert rig.deleted == [("Pod demo-n-2-0", None)]
 
 
 async def test_only_without_power_is_a_pod_forced_off() -> None:
     rig = Rig()
-    rig.api.machines["2"] = machine("2", {"key": "node.cloudprovider.kubernetes.io/shutdown"}, ready=False)
+    rig.kubernetes.put(machine("2", {"key": "node.cloudprovider.kubernetes.io/shutdown"}, ready=False))
     rig.pods[2] = rig.pod(2, "2", deletionTimestamp="2026-11-23T23:59:00Z")
     await rig.look()
-    assert rig.api.deleted == [("Pod demo-n-2-0", 0)]
+    assert rig.deleted == [("Pod demo-n-2-0", 0)]
 
 
 async def test_a_volume_is_kept_with_a_word_on_how_to_have_it_replaced() -> None:
     rig = Rig(policy="Retain")
-    del rig.api.machines["2"]
+    rig.kubernetes.delete("Node", "", "2")
     rig.pods[2] = rig.pod(2, None)
     (problem,) = await rig.look()
     assert (problem.reason, problem.waiting) == (Reason.MACHINE_LOST, False)
     assert "lostVolume" in problem.message
-    assert rig.api.deleted == []
+    assert rig.deleted == []
 
 
 async def test_of_two_lost_volumes_one_is_given_up_and_the_other_waits() -> None:
     rig = Rig()
-    rig.kafka.away = {1, 2}
+    rig.kafka.stop_broker(1)
     for number in (1, 2):
-        del rig.api.machines[str(number)]
+        rig.kubernetes.delete("Node", "", str(number))
         rig.pods[number] = rig.pod(number, None)
     given_up, kept = await rig.look()
     assert "copies its data from other nodes" in given_up.message
     assert "demo-n-1 must be back first" in kept.message
     assert [given_up.waiting, kept.waiting] == [True, True]
-    assert rig.api.deleted == [("PersistentVolumeClaim data-demo-n-1", None)]
-    await rig.context.events.flush()
-    assert [(event["type"], event["reason"], event["note"]) for _, _, event in rig.events.writes] == [
+    assert rig.deleted == [("PersistentVolumeClaim data-demo-n-1", None)]
+    assert [(event["type"], event["reason"], event["note"]) for event in await rig.read_events()] == [
         ("Warning", "MachineLost", problem.message) for problem in (given_up, kept)
     ]
 
 
 async def test_a_node_waits_for_another_that_comes_but_not_for_one_whose_machine_is_silent() -> None:
     rig = Rig()
-    del rig.api.machines["2"]
+    rig.kubernetes.delete("Node", "", "2")
     rig.pods[2] = rig.pod(2, None)
     rig.pods[1]["status"]["conditions"] = [{"type": "Ready", "status": "False"}]
     (problem,) = await rig.look()
     assert "demo-n-1 must be back first" in problem.message
-    rig.api.machines["1"] = machine("1", ready=False)
+    rig.kubernetes.put(machine("1", ready=False))
     (problem,) = await rig.look()
     assert "copies its data from other nodes" in problem.message
 
 
 async def test_a_volume_stays_while_its_rack_has_no_other_machine() -> None:
     rig = Rig(rack="zone-2")
-    del rig.api.machines["2"]
+    rig.kubernetes.delete("Node", "", "2")
     rig.pods[2] = rig.pod(2, None)
     (problem,) = await rig.look()
     assert "no other machine is ready" in problem.message
-    rig.api.machines["3"] = machine("3")
-    rig.api.machines["3"]["metadata"]["labels"]["topology.kubernetes.io/zone"] = "zone-2"
+    rig.kubernetes.put(machine("3"))
+    rig.kubernetes.merge("Node", "", "3", {"metadata": {"labels": {"topology.kubernetes.io/zone": "zone-2"}}})
     await rig.look()
-    assert rig.api.deleted == [("PersistentVolumeClaim data-demo-n-2", None)]
+    assert rig.deleted == [("PersistentVolumeClaim data-demo-n-2", None)]
 
 
 async def test_a_right_that_is_missing_is_named() -> None:
     rig = Rig()
-    rig.api.forbids = True
+    rig.kubernetes.allows = lambda _, asked: asked["resource"] not in ("nodes", "persistentvolumes")
     rig.pods[2] = rig.pod(2, None)
     (problem,) = await rig.look()
     assert problem.waiting
-    assert "lacks the right to get and list nodes, and to get persistentvolumes (PersistentVolume is forbidden)" in (
-        problem.message
-    )
+    assert "lacks the right to get and list nodes, and to get persistentvolumes (" in problem.message
+    assert "persistentvolumes is forbidden" in problem.message

@@ -16,8 +16,13 @@ from sluice.journal.audit_entries import AuditRecord
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError, KafkaUnreachableError
 from sluice.plan.kafka_types import AclBinding, Broker, Candidates, ClusterDescription, TopicPartition
-from tests.unit.engine.engine_fakes import FakeKube, make_context
+from tests.simulation.kubernetes import ApiServer
+from tests.unit.engine.bodies import namespace
 from tests.unit.engine.replay.replay_kafka_fake import FakeAudit
+from tests.unit.engine.world import (
+    list_events,
+    make_context,
+)
 
 ENTRY: dict[str, Any] = {
     "topic": "orders",
@@ -63,8 +68,9 @@ def rig(monkeypatch: pytest.MonkeyPatch) -> Rig:
 
 class Rig:
     def __init__(self) -> None:
-        self.kube = FakeKube()
-        self.context = make_context(self.kube)
+        self.kubernetes = ApiServer()
+        self.kubernetes.put(namespace("ns"))
+        self.context = make_context(self.kubernetes)
         self.brokers = Brokers()
         self.records: list[UncleanElectionRecord] = []
 
@@ -98,7 +104,7 @@ async def test_it_is_written_down_then_done_once_and_the_audit_is_tried_until_it
     assert rig.brokers.elections == 1
     assert [fact for fact, _ in rig.told()] == ["UncleanElection"]
     await rig.context.events.flush()
-    ((_, _, event),) = rig.kube.writes
+    (event,) = list_events(rig.kubernetes)
     assert (event["type"], event["reason"]) == ("Warning", "UncleanElection")
     assert event["note"].endswith("Reason given for allowing it: its disk is lost")
 

@@ -11,7 +11,10 @@ from sluice.api.objects import Cluster, parse
 from sluice.engine.cluster.replicas.leadership import Leaderships
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.kafka_types import PartitionDescription, TopicDescription, TopicPartition
-from tests.unit.engine.engine_fakes import NOW, FakeKube, make_context
+from tests.unit.engine.world import (
+    NOW,
+    make_context,
+)
 
 READY = {"demo-0": NOW, "demo-1": NOW}
 
@@ -40,7 +43,7 @@ class Brokers:
 
 class Rig:
     def __init__(self, config: dict[str, str] | None = None) -> None:
-        self.context = make_context(FakeKube())
+        self.context = make_context()
         self.brokers = Brokers()
         self.leaderships = Leaderships(self.context)
         meta = {"namespace": "ns", "name": "demo", "uid": "u", "creationTimestamp": "2026-11-24T00:00:00Z"}

@@ -7,7 +7,7 @@ from typing import Any, cast
 
 import pytest
 
-from sluice.api.objects import Cluster, Key, parse
+from sluice.api.objects import Cluster, parse
 from sluice.api.reasons import Reason
 from sluice.api.upgrade import UpgradePhase, UpgradeStatus
 from sluice.engine.cluster.objects import ClusterObjects
@@ -22,7 +22,10 @@ from sluice.plan.cluster.restart_gate import Health, NodeState
 from sluice.plan.cluster.upgrade.feature_levels import Feature
 from sluice.plan.cluster.upgrade.soak import Member
 from sluice.plan.cluster.versions import target_version
-from tests.unit.engine.engine_fakes import FakeKube, make_context
+from tests.simulation.kubernetes import ApiServer
+from tests.unit.engine.world import (
+    make_context,
+)
 
 NAME = names.identity_secret("demo")
 
@@ -45,7 +48,7 @@ class Rig:
 
     def __init__(self, **policy: Any) -> None:
         self.kafka = Levels()
-        self.kube = FakeKube()
+        self.kubernetes = ApiServer()
         self.spec: dict[str, Any] = {"version": "4.4.0", "upgrade": policy}
         self.annotations: dict[str, str] = {}
         self.status: dict[str, Any] = {}
@@ -53,7 +56,7 @@ class Rig:
         self.identity = identity.changed(made, version="4.4.0")
         data = {key: base64.b64encode(value.encode()).decode() for key, value in self.identity.data().items()}
         meta = {"namespace": "ns", "name": NAME, "uid": "s"}
-        self.secret = self.kube.put({"apiVersion": "v1", "kind": "Secret", "metadata": meta, "data": data})
+        self.secret = self.kubernetes.put({"apiVersion": "v1", "kind": "Secret", "metadata": meta, "data": data})
 
     def cluster(self) -> Cluster:
         meta = {"namespace": "ns", "name": "demo", "uid": "u", "creationTimestamp": "2026-11-24T00:00:00Z"}
@@ -72,14 +75,14 @@ class Rig:
 
     async def look(self, phase: UpgradePhase | None = None, *, changes: str | None = None) -> KafkaView:
         """One look; ``phase`` of a change of the configuration, ``changes``: what its node is yet to run."""
-        cluster, client = self.cluster(), cast(Any, self.kube)
+        cluster, client = self.cluster(), self.kubernetes.client()
         objects = ClusterObjects(client, cluster)
         await objects.patch(self.secret, {})  # from now on they know of it
         latest = None
         if phase is not None:
             latest = UpgradeStatus(phase=phase, target="t", what="its configuration", started_at="2026-11-24T00:00:00Z")
         member = Member(NodeState(0, "demo-n-0", controller=True, broker=True, health=Health.READY), why_target=changes)
-        context, admin = make_context(self.kube), cast(KafkaAdmin, self.kafka)
+        context, admin = make_context(self.kubernetes), cast(KafkaAdmin, self.kafka)
         at_rest = View({}, [member], latest, "t").at_rest
         view = await finalise(context, cluster, objects, admin, KafkaView(self.identity), (), at_rest=at_rest)
         self.secret = objects.get("Secret", NAME) or {}
@@ -130,7 +133,7 @@ async def test_levels_that_somebody_raised_by_hand_rule_older_versions_out_befor
     rig.spec["version"] = "4.3.1"
     with pytest.raises(ChangedError):
         await rig.look(UpgradePhase.PROGRESSING)
-    _, problem = target_version(rig.cluster().spec, identity.read(decode(rig.kube.objects[Key("Secret", "ns", NAME)])))
+    _, problem = target_version(rig.cluster().spec, identity.read(decode(rig.kubernetes.get("Secret", "ns", NAME))))
     assert problem is not None
     assert problem.reason is Reason.VERSION_NOT_REACHABLE
 

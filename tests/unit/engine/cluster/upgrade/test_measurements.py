@@ -18,8 +18,12 @@ from sluice.manifests.node import Node
 from sluice.observability.http_pages import FetchError
 from sluice.plan.cluster.upgrade.load_analysis import Load, Reading
 from sluice.plan.cluster.upgrade.prometheus_analysis import Answers
+from tests.simulation.kubernetes import ApiServer
 from tests.support.processes import free_port
-from tests.unit.engine.engine_fakes import NOW, FakeKube, make_context
+from tests.unit.engine.world import (
+    NOW,
+    make_context,
+)
 
 POOL = NodePool(name="nodes", roles=[Role.BROKER, Role.CONTROLLER], replicas=3, storage=Storage(size="1Gi"))
 NODES = [Node("demo", "ns", POOL, number) for number in range(3)]
@@ -30,12 +34,12 @@ class Watched:
 
     def __init__(self, **analysis: Any) -> None:
         self.now = NOW
-        self.kube = FakeKube()
+        self.kubernetes = ApiServer()
         self.analysis = Analysis.model_validate(analysis)
         self.away: set[int] = set()
         self.started = dict.fromkeys(range(3), 0.0)
         self.reads = 0
-        context = dataclasses.replace(make_context(self.kube), clock=lambda: self.now)
+        context = dataclasses.replace(make_context(self.kubernetes), clock=lambda: self.now)
         self.watches = UpgradeWatches(context, self.read)
 
     async def read(self, address: str, broker: bool, clock: Callable[[], datetime]) -> Reading:
@@ -124,6 +128,6 @@ async def test_a_missing_token_is_said(secret: dict[str, str] | None) -> None:
     watched = Watched(**_asking(free_port(), tokenSecretRef={"name": "monitoring", "key": "token"}))
     if secret is not None:
         data = {key: base64.b64encode(value.encode()).decode() for key, value in secret.items()}
-        watched.kube.put({"kind": "Secret", "metadata": {"namespace": "ns", "name": "monitoring"}, "data": data})
+        watched.kubernetes.put({"kind": "Secret", "metadata": {"namespace": "ns", "name": "monitoring"}, "data": data})
     [answers] = await watched.answers()
     assert answers.latest == "Secret monitoring has no key token, which upgrade.analysis.prometheus refers to"
