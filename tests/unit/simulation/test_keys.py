@@ -16,3 +16,16 @@ def test_a_backup_from_before_an_external_cluster_had_keys_does_not_bring_a_revo
         assert "Set keys: {} in the MessagingCluster" in simulation.get_condition(USERS["shop"])["message"]
         simulation.users.set_keys(policy="on request", then=10)
         assert simulation.users.find_present(USERS["shop"]).find_principal(simulation)
+
+
+def test_a_restored_secret_whose_password_was_changed_since_is_rotated():
+    with story("users", WITHOUT_KEYS) as simulation:
+        simulation.users.set_keys(policy="on request")
+        simulation.users.rotate(team="shop")
+        simulation.faults.skip(time="8d")
+        simulation.gitops.back_up()
+        simulation.users.sync_password(team="shop")
+        simulation.gitops.restore(statuses=True, then=10)
+        assert not simulation.users.find_present(USERS["shop"]).find_principal(simulation)
+        simulation.users.rotate(team="shop", then=10)
+        assert simulation.users.find_present(USERS["shop"]).find_principal(simulation)

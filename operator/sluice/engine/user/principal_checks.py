@@ -10,7 +10,7 @@ from sluice.api.keys import FormerMember
 from sluice.api.objects import Cluster
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.errors import KafkaError
+from sluice.kafka.errors import NOT_ACCEPTED, KafkaError
 from sluice.kafka.settings import ConnectionSettings
 from sluice.manifests.client_config import ClientAccess
 from sluice.plan.kafka_types import AclBinding
@@ -42,18 +42,23 @@ async def members_of(admin: KafkaAdmin, acls: Collection[AclBinding]) -> Members
 async def unequal_rights(context: Context, cluster: Cluster, former: ClientAccess, new: ClientAccess) -> str | None:
     """Log in as both principals, and compare what Kafka lets them do: ACLs don't show super users or other authorizers.
 
-    Returns the difference with its remedy. None if there is none, or if Sluice's address isn't one for such passwords.
+    Returns the difference with its remedy. None if there is none, if Sluice's address isn't one for such passwords,
+    or if Kafka refuses the former password: a restored Secret may have one that was changed since.
 
     Raises:
-        KafkaError: one of them can't log in.
+        KafkaError: Kafka doesn't answer, or the new one can't log in.
     """
     external = cluster.spec.external
     if external is None or external.authentication is None or external.authentication.type.value != SCRAM:
         return None
     own = await context.clusters.settings_of(cluster)
-    before, after = [
-        await _abilities(context, replace(own, username=one.user_name, password=one.password)) for one in (former, new)
-    ]
+    try:
+        before = await _abilities(context, replace(own, username=former.user_name, password=former.password))
+    except KafkaError as error:
+        if error.code == NOT_ACCEPTED:
+            return None
+        raise
+    after = await _abilities(context, replace(own, username=new.user_name, password=new.password))
     lost = ["alter the cluster's configuration"] if before[0] and not after[0] else []
     if topics := sorted(before[1] - after[1]):
         lost.append(f"describe {named('topic', topics)}")
