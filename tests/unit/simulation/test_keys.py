@@ -1,5 +1,7 @@
 """Stories of Users and CAs, which drawn histories may tell too."""
 
+import pytest
+
 from tests.simulation.history import story
 from tests.simulation.subjects.users.promises import USERS
 
@@ -29,3 +31,33 @@ def test_a_restored_secret_whose_password_was_changed_since_is_rotated():
         assert not simulation.users.find_present(USERS["shop"]).find_principal(simulation)
         simulation.users.rotate(team="shop", then=10)
         assert simulation.users.find_present(USERS["shop"]).find_principal(simulation)
+
+
+def test_a_backup_without_statuses_and_keys_does_not_bring_a_revoked_password_back():
+    with story("users", WITHOUT_KEYS) as simulation:
+        simulation.gitops.back_up()
+        simulation.users.set_keys(policy="on request")
+        simulation.users.revoke(team="shop")
+        simulation.gitops.restore(statuses=False, then=10)
+        assert "has principals from rotations" in simulation.get_condition(USERS["shop"])["message"]
+        assert simulation.is_ready(USERS["billing"])
+
+
+@pytest.mark.parametrize("keys_in_backup", [True, False])
+@pytest.mark.parametrize("statuses", [True, False])
+def test_a_restore_does_not_bring_back_the_revoked_password_of_a_user_that_awaits_its_next_one(
+    statuses, keys_in_backup
+):
+    with story("users", WITHOUT_KEYS) as simulation:
+        leaked = simulation.users.find_present(USERS["shop"])
+        if keys_in_backup:
+            simulation.users.set_keys(policy="on request")
+        simulation.gitops.back_up()
+        simulation.users.set_keys(policy="on request")
+        simulation.users.make_mistake(team="shop", mistake="a listener that doesn't exist")
+        simulation.users.revoke(team="shop", then=10)
+        simulation.users.revoke(team="shop", then=10)
+        simulation.gitops.restore(statuses=statuses, then=10)
+        assert not leaked.list_principals(simulation)
+        assert simulation.is_ready(USERS["shop"]) == (statuses and keys_in_backup)
+        assert len([name for name in simulation.kafka.credentials if name.startswith("shop.app")]) == 1

@@ -22,7 +22,7 @@ from sluice.engine.user.credentials import access_of
 from sluice.engine.user.login_audit import audit
 from sluice.engine.user.logins import Present, Told, UserLogins
 from sluice.engine.user.principal_checks import members_of, unequal_rights
-from sluice.engine.user.rights import end_principal, grant
+from sluice.engine.user.rights import end_principal, grant, set_placeholder
 from sluice.kafka.errors import KafkaError
 from sluice.manifests.client_config import ClientAccess
 from sluice.plan.kafka_types import AclBinding
@@ -34,6 +34,7 @@ from sluice.plan.user.changes import (
     AclChanges,
     ObservedUser,
     acl_changes,
+    has_placeholder,
     principal,
     quota_changes,
     set_by_sluice,
@@ -69,7 +70,8 @@ class UserPrincipals(UserLogins):
         """
         user, issued = self.user, await self.issued()
         valid = principals.valid_ones(user, self.observed, issued.login if issued else None)
-        found = Found(issued, valid, ours, bool(self.observed.traces) and not ours)
+        all_ended = any(has_placeholder(one.scram) for one in self.observed.principals.values())
+        found = Found(issued, valid, ours, bool(self.observed.traces) and not ours, all_ended=all_ended)
         replacement = rotation.forced(user, found) or (await self._due(issued) if issued else None)
         others = valid - {issued.login} if issued else valid
         verdicts = [] if replacement and replacement.ends_others else await self._judge(others)
@@ -192,6 +194,8 @@ class UserPrincipals(UserLogins):
         last = user.status.login.name if user.status.login else name
         source = next(iter(in_secret), last if last in found.listed else name)
         try:
+            if ending:
+                await set_placeholder(self.admin, login, self._of(login))
             # First: where Kafka allows everybody what has no ACLs, the User's topics would be open in between.
             await self._equalize([*staying, login])
             quotas = await self._copy_quotas(source, login)
@@ -234,7 +238,8 @@ class UserPrincipals(UserLogins):
         admin, authorizes = self.admin, self.observed.acls is not None
 
         async def holds(node: int) -> bool:
-            if (await admin.describe_passwords([login, *ended], node=node)).keys() != {login}:
+            passwords = await admin.describe_passwords([login, *ended], node=node)
+            if passwords.keys() != {login} or has_placeholder(passwords[login]):
                 return False
             for name in [login, *staying, *ended] if authorizes else ():
                 acls = await admin.describe_acls(principal(name), node=node)

@@ -19,7 +19,7 @@ from sluice.engine.runtime.finalizers import fresh
 from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.engine.user.login_audit import audit_revocation
 from sluice.engine.user.login_brokers import LoginBrokers
-from sluice.engine.user.rights import all_acls, end_logins, end_principal, grant, record_revocation
+from sluice.engine.user.rights import all_acls, end_logins, end_principal, grant, record_revocation, set_placeholder
 from sluice.engine.user.tokens import revoke_tokens
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
@@ -119,7 +119,7 @@ class Revocation:
 
 
 async def _end_principals(admin: KafkaAdmin, user: User, observed: ObservedUser, successor: str) -> list[str]:
-    """On an external cluster, hand the rights over to a principal without a password, and end the others.
+    """On an external cluster, hand the rights over to a principal whose password nobody has, and end the others.
 
     Where Kafka allows everybody what has no ACLs, the User's topics would otherwise be open meanwhile.
     """
@@ -131,7 +131,8 @@ async def _end_principals(admin: KafkaAdmin, user: User, observed: ObservedUser,
     source = user.status.login.name if user.status.login else user_name(user)
     heir = everybody.get(successor, principals.NOTHING)
     try:
-        if source in ending and not heir.scram:
+        await set_placeholder(admin, successor, heir)
+        if source in ending and not heir.has_password:
             await grant(admin, acl_changes(principals.acls_for(ending[source].acls or (), successor), set()))
             if ending[source].quotas:
                 await admin.alter_user_quotas(successor, ending[source].quotas)

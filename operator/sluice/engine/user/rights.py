@@ -10,17 +10,20 @@ from datetime import datetime
 
 from sluice.api.objects import Cluster, Key, User
 from sluice.engine.runtime.kafka_id import kafka_id
+from sluice.engine.user.credentials import new_password
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.backpressure.quota import PRODUCER_RATE, with_quotas
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.user.changes import (
+    PLACEHOLDER_ITERATIONS,
+    SCRAM,
     AclChanges,
     ObservedUser,
     acl_changes,
     by_permission,
+    has_own_mark,
     principal,
-    set_by_sluice,
     user_name,
 )
 from sluice.plan.user.login_names import (
@@ -38,7 +41,7 @@ from sluice.plan.user.login_names import (
 )
 from sluice.plan.user.principals import (
     allowances,
-    lost_password,
+    lacks_password,
     may_have_principals,
     named_in_status,
     without_stranger,
@@ -78,7 +81,7 @@ async def observe(admin: KafkaAdmin, users: Sequence[User], cluster: Cluster) ->
     if rotating := [
         user
         for user in users
-        if may_have_principals(user, cluster) or lost_password(user, cluster, by_name[user_name(user)])
+        if may_have_principals(user, cluster) or lacks_password(user, cluster, by_name[user_name(user)])
     ]:
         by_name |= await _with_principals(admin, rotating, by_name)
     return {user.key: by_name[user_name(user)] for user in users} | {
@@ -100,7 +103,7 @@ async def _with_principals(
     of = {name: sorted(by_stem.get(stem_of(login_name(name, bytes(ID_BYTES))), ())) for name in map(user_name, users)}
     if not (logins := sorted({login for names in of.values() for login in names})):
         return {}
-    ours = named | {login for login in logins if set_by_sluice(login, passwords.get(login, {}))}
+    ours = named | {login for login in logins if has_own_mark(login, passwords.get(login, {}))}
     quotas, acls = await admin.describe_user_quotas(logins), _by_principal(await all_acls(admin))
 
     def state(name: str, login: str) -> ObservedUser:
@@ -192,6 +195,12 @@ async def restore_quota(cluster: Cluster, admin: KafkaAdmin, user: User) -> None
     for name, quotas in (await admin.describe_user_quotas(with_quotas(user))).items():
         if quotas.get(PRODUCER_RATE, own) != own:
             await admin.alter_user_quotas(name, {PRODUCER_RATE: own})
+
+
+async def set_placeholder(admin: KafkaAdmin, login: str, observed: ObservedUser) -> None:
+    """Before a User's other principals end, mark the next one, by which an external Kafka shows that to a backup."""
+    if not observed.scram:
+        await admin.upsert_scram(login, new_password(), SCRAM, PLACEHOLDER_ITERATIONS)
 
 
 async def end_principal(admin: KafkaAdmin, login: str, observed: ObservedUser, *, denials_stay: bool = False) -> None:

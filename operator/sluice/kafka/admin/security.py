@@ -174,9 +174,11 @@ class SecurityAdmin(Channel):
             }
         return by_user
 
-    async def upsert_scram(self, user: str, password: str, mechanism: str = "SCRAM-SHA-512") -> None:
+    async def upsert_scram(
+        self, user: str, password: str, mechanism: str = "SCRAM-SHA-512", iterations: int | None = None
+    ) -> None:
         """Set a user's password. Only the salted hash (RFC 5802) leaves this process."""
-        salt, iterations = os.urandom(24), iterations_for(user)
+        salt, iterations = os.urandom(24), iterations or iterations_for(user)
         digest = {"SCRAM-SHA-256": "sha256", "SCRAM-SHA-512": "sha512"}[mechanism]
         # In a thread: it takes milliseconds, and many users may get a password at the same moment.
         salted = await asyncio.to_thread(hashlib.pbkdf2_hmac, digest, password.encode(), salt, iterations)

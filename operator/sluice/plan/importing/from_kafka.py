@@ -20,7 +20,7 @@ from sluice.plan.tenant.limits import folded
 from sluice.plan.text import count, some
 from sluice.plan.topic.changes import is_reserved
 from sluice.plan.user.acl_names import problems_of
-from sluice.plan.user.changes import CLUSTER_RESOURCE_NAME, OWN_PRINCIPALS, QUOTA_KEYS, set_by_sluice
+from sluice.plan.user.changes import CLUSTER_RESOURCE_NAME, OWN_PRINCIPALS, QUOTA_KEYS, has_own_mark
 from sluice.plan.user.login_names import is_login_of, stem_of
 
 Body = Mapping[str, Any]
@@ -180,7 +180,7 @@ class Importer:
             self.made.undeclared.append(f"{count(len(acls['User:*']), 'ACL')} of User:*, which apply to everyone")
         own = {name for name in users if name.startswith(OWN_PRINCIPALS) or name in inventory.own_names}
         self.made.skipped += [f"User {name}: reserved for Sluice" for name in sorted(own)]
-        foreign = {name for name, passwords in inventory.passwords.items() if not set_by_sluice(name, passwords)}
+        foreign = {name for name, passwords in inventory.passwords.items() if not has_own_mark(name, passwords)}
         rotated = {name: stem for name in sorted(users - own - foreign) if (stem := stem_of(name))}
         for name, stem in rotated.items():
             if any(is_login_of(user, name) for user in self._declared["User"]):

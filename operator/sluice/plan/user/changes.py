@@ -21,6 +21,8 @@ PASSWORD_ITERATIONS: Final = 8192
 """Iterations of the passwords that Sluice sets. Kafka tells them, and its own tools take 4096 by default."""
 _LOGIN_ITERATIONS: Final = 8219
 """Those of logins from rotations. Nobody else chooses this number, so it marks them as Sluice's in Kafka itself."""
+PLACEHOLDER_ITERATIONS: Final = 8221
+"""Those of a password that nobody has. A login has it from the revocation of the others until it gets its own."""
 MAX_CERTIFIED_NAME: Final = 64
 """Limit of a certificate's common name (RFC 5280, ub-common-name)."""
 OWN_PRINCIPALS: Final = "sluice-"
@@ -69,6 +71,11 @@ class ObservedUser:
         )
         return [what for what, there in kinds if there]
 
+    @property
+    def has_password(self) -> bool:
+        """Whether it has a password that a client may have."""
+        return bool(self.scram) and not has_placeholder(self.scram)
+
 
 def user_name(user: User) -> str:
     """Name of the user in Kafka."""
@@ -88,6 +95,16 @@ def iterations_for(login: str) -> int:
 def set_by_sluice(login: str, passwords: Mapping[str, int]) -> bool:
     """Whether the password of this name has Sluice's iterations. ``passwords``: iterations by mechanism."""
     return passwords.get(SCRAM) == iterations_for(login)
+
+
+def has_placeholder(passwords: Mapping[str, int]) -> bool:
+    """Whether a login has the password that nobody has. ``passwords``: iterations by mechanism."""
+    return passwords.get(SCRAM) == PLACEHOLDER_ITERATIONS
+
+
+def has_own_mark(login: str, passwords: Mapping[str, int]) -> bool:
+    """Whether the password of this name, or its placeholder, shows that Sluice has created it."""
+    return set_by_sluice(login, passwords) or has_placeholder(passwords)
 
 
 def external(spec: UserSpec) -> bool:

@@ -32,10 +32,10 @@ def may_have_principals(user: User, cluster: Cluster) -> bool:
     return cluster.spec.external is not None and (cluster.spec.keys is not None or known is not None)
 
 
-def lost_password(user: User, cluster: Cluster, observed: ObservedUser) -> bool:
-    """Whether an external Kafka lacks the password that Sluice set. A backup may be older than its revocation."""
-    had = user.status.user_name == user_name(user) and user.spec.authentication is AuthenticationType.SCRAM_SHA_512
-    return cluster.spec.external is not None and had and not set_by_sluice(user_name(user), observed.scram)
+def lacks_password(user: User, cluster: Cluster, observed: ObservedUser) -> bool:
+    """Whether an external Kafka lacks the User's password. Even one that looks new may be restored, and revoked."""
+    by_password = user.spec.authentication is AuthenticationType.SCRAM_SHA_512
+    return cluster.spec.external is not None and by_password and not set_by_sluice(user_name(user), observed.scram)
 
 
 def rotates_by_principals(user: User, cluster: Cluster) -> bool:
@@ -75,7 +75,7 @@ def without_stranger(user: User, observed: ObservedUser) -> ObservedUser:
 def valid_ones(user: User, observed: ObservedUser, in_secret: str | None) -> set[str]:
     """Principals that clients may be using."""
     name, status = user_name(user), user.status
-    valid = {login for login, one in all_of(user, observed).items() if one.scram}
+    valid = {login for login, one in all_of(user, observed).items() if one.has_password}
     # From authentication: External, clients may log in by other means than a password.
     if allowances(observed) and (status.login is None or name in {one.name for one in status.former_logins}):
         valid.add(name)

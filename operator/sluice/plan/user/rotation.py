@@ -68,6 +68,7 @@ class Found:
         adopting: Kafka has something of the principal, which somebody else created.
         revoked: Kafka has a record that the principal was revoked once.
         last_revocation: its record of the time, if it has one.
+        all_ended: on an external cluster, a placeholder shows that no login is valid unless it is listed.
     """
 
     issued: Issued | None
@@ -76,6 +77,7 @@ class Found:
     adopting: bool = False
     revoked: bool = False
     last_revocation: LastRevocation | None = None
+    all_ended: bool = False
 
 
 @dataclass(frozen=True)
@@ -169,7 +171,7 @@ def foreign_password(user: User, secret: str) -> str:
 
 
 def _is_valid(user: User, found: Found, login: str) -> bool:
-    if found.listed:
+    if found.listed or found.all_ended:
         return login in found.listed
     if found.revoked:  # status and Secret may both be older than the revocation
         last, known = found.last_revocation, user.status.login
@@ -208,7 +210,7 @@ def successor_of(user: User, observed: ObservedUser, asked: str, *, external: bo
     goes_on = begun.cause is Cause.REVOCATION and begun.revoke == asked
     if external:  # one without a password may have ACLs, of which only the status tells
         has = observed.principals.get(begun.name)
-        return begun.name if goes_on or has is None or not has.scram else None
+        return begun.name if goes_on or has is None or not has.has_password else None
     return begun.name if goes_on and [one.successor for one in observed.revocations[-1:]] == [begun.name] else None
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import itertools
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
@@ -133,6 +134,26 @@ async def test_a_revocation_leaves_one_new_principal_and_is_never_reported_early
         assert world.works(world.secret)
         assert world.facts.count("LoginsRevoked") == 1
         if world.lives is not None:
+            break
+
+
+async def test_a_restore_at_any_moment_of_a_revocation_does_not_set_an_ended_password_again() -> None:
+    for lives in itertools.count():
+        world = External()
+        await world.from_before()
+        user, secret = copy.deepcopy(world.kube.objects[world.key]), world.backup()
+        world.ask("revoke")
+        world.lives = lives
+        with suppress(Killed):
+            await world.reconcile(world.key)
+        survived, world.lives = world.status(world.key).get("revoke"), None
+        had_ended = "billing" not in world.in_kafka
+        world.context.index.put(world.kube.put(user))
+        world.kube.put(secret)
+        world.asked = {}
+        assert world.works(await world.look())
+        assert ("billing" not in world.in_kafka) == had_ended
+        if survived:
             break
 
 

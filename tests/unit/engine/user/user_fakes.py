@@ -49,12 +49,12 @@ class UsersKafka(MemoryKafka):
         for client, quotas in changes.items():
             self.client_quotas.setdefault(user, {})[client] = {key: one for key, one in quotas.items() if one}
 
-    async def upsert_scram(self, user: str, password: str, mechanism: str) -> None:
+    async def upsert_scram(self, user: str, password: str, mechanism: str, iterations: int | None = None) -> None:
         if self.hangs_up:
             self.hangs_up = False
             raise KafkaUnreachableError("the connection broke")
         await super().upsert_scram(user, password, mechanism)
-        self.iterations.pop(user, None)
+        self.iterations[user] = iterations or iterations_for(user)
 
     def set_password(self, user: str, password: str, iterations: int = 8192) -> None:
         """Set a password as somebody else does."""
