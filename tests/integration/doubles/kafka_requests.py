@@ -4,7 +4,7 @@ import asyncio
 from dataclasses import dataclass, field
 
 from kafka.protocol import producer
-from kafka.protocol.consumer import OffsetDeleteRequest
+from kafka.protocol.consumer import FetchRequest, OffsetDeleteRequest
 from kafka.protocol.metadata import CoordinatorType
 from kafka.record import MemoryRecords
 
@@ -96,6 +96,16 @@ async def read_log(admin, topic):
             stamped, position = batch.is_control_batch or batch.timestamp_type, batch.last_offset + 1
             records += [(r.offset, r.key, r.value and len(r.value), stamped or r.timestamp) for r in batch]
     return glimpse.ends, glimpse.stable, sorted(first for _, first in glimpse.aborted), records
+
+
+async def fetch_after_epoch(admin, topic, offset, epoch):
+    """The error's name and the diverging epoch for a reader whose last record of partition 0 was of an epoch."""
+    make = FetchRequest.FetchTopic
+    wanted = make.FetchPartition(partition=0, fetch_offset=offset, last_fetched_epoch=epoch, partition_max_bytes=1)
+    request = FetchRequest(max_wait_ms=0, min_bytes=0, topics=[make(topic=topic, partitions=[wanted])], max_version=12)
+    (answer,) = (await admin.write(request, request.name)).responses[0].partitions
+    there = getattr(answer, "diverging_epoch", None)
+    return answer.error_code and code_name(answer.error_code), (there.epoch, there.end_offset) if there else (-1, -1)
 
 
 async def _ask_until_final(admin, request, pick=lambda answer: answer):

@@ -100,7 +100,7 @@ async def pair_with(cluster, own, draw):
     ticks = itertools.count()  # no two markers of transactions have the same time
     double = Kafka(lambda: time.time() + next(ticks) / 1000, draw, brokers=list(cluster.nodes))
     double.rolls_every_batch, double.super_users = False, {"User:ANONYMOUS"}
-    double.default_config["min.insync.replicas"] = "1"
+    double.default_config["min.insync.replicas"], double.compares_epochs = "1", True
     access = [ConnectionSettings((cluster.bootstrap,))]
     if cluster.ca is not None:
         double.authorizer, keys = True, cluster.certificate(own)
@@ -290,6 +290,8 @@ async def test_records_and_transactions_get_the_same_offsets_and_refusals(kafka,
             await pair.write(f"{step} {name} {committed} {offset} {shown}", steps[step], metadata=False)
             await pair.read("log", lambda c: requests.read_log(c.admin, own))
             await pair.read("offsets", find_offsets)
+            for after in itertools.product((offset, offset + 99), (0, 1)):
+                await pair.read(f"fetch {after}", lambda c, x=after: requests.fetch_after_epoch(c.admin, own, *x))
 
 
 async def test_retention_and_compaction_leave_the_same_records(tmp_path, own, draw):

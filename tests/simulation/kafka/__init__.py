@@ -1,6 +1,7 @@
 """Kafka 4.4 in memory, for the product's own clients: ``KafkaAdmin``, the journal's and the replay worker's.
 
-It has no sockets, threads or clock of its own. A test in ``tests/integration/doubles`` holds it to a real broker::
+It has no threads or clock of its own, and sockets only with ``listeners.py``. A test in ``tests/integration/doubles``
+holds it to a real broker::
 
     kafka = Kafka(now, random, brokers=3, config={"log.retention.hours": 24})  # config: static settings
     network = Network()
@@ -71,6 +72,9 @@ Other kinds are group config, broker config, replicas, feature, voter, broker an
   ``{"DeleteRecords": "POLICY_VIOLATION"}``; ``throttles``: True, or how many more Fetches get no partitions and
   ``throttle_ms``; ``unsupported`` (names of APIs) and ``max_versions`` (by name), which count for new connections.
 - ``copies_slowly``: a reassignment that adds replicas runs until ``finish_reassignments()``; else it ends at once.
+- ``produced_bytes_per_second``: each Produce is told to pause for its size. ``verifies_transactions``: false as before
+  Kafka 3.6. ``lost_markers``: how many of the next transactions end in none of their partitions (KAFKA-20734).
+- ``compares_epochs``: a Fetch that names its last leader epoch learns where the log diverges; else that is ignored.
 
 Not modelled: other replicas that lag or diverge, metadata that lags, the effect of quotas, tiered
 storage, topics that are created on first use, a batch that is sent twice, the records of Kafka's internal topics,

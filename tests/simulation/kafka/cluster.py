@@ -1,5 +1,6 @@
 """A Kafka cluster: its brokers, their settings, its journal, and the way of a request through it."""
 
+import math
 import uuid
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
@@ -89,6 +90,10 @@ class Kafka(TopicActs, GroupActs, TransactionActs, SecurityActs):
         self.unreachable = False
         self.throttles = False
         self.throttle_ms = 1000
+        self.produced_bytes_per_second = math.inf
+        self.verifies_transactions = True
+        self.lost_markers = 0
+        self.compares_epochs = False
         self.refuses = {}
         self.offline = set()
         self.unsupported = set()

@@ -41,6 +41,7 @@ class Partition:
         """The replicas that a running reassignment adds, and those that it removes."""
         self.elected = replicas[0]
         self.leader_epoch = 0
+        self.epoch_starts = {}
         self.start = 0
         self.end = 0
         self.batches = []
@@ -144,6 +145,13 @@ class Partition:
             del self.segment_starts[0]
         del self.batches[: self.index_of(self.start if self.topic.kafka.rolls_every_batch else self.segment_starts[0])]
 
+    def find_epoch_end(self, epoch):
+        """The latest leader epoch up to this one, and the offset at which it ends; -1 twice if the log is older."""
+        if epoch >= self.leader_epoch:
+            return (epoch, self.end) if epoch == self.leader_epoch else (-1, -1)
+        end = next((start for later, start in self.epoch_starts.items() if later > epoch), self.end)
+        return max((known for known in self.epoch_starts if known <= epoch), default=epoch), end
+
     def find_segment_end(self, offset):
         """The offset at which a Fetch ends at the latest: it reads one segment."""
         return next((start for start in self.segment_starts if start > offset), self.end)
@@ -205,6 +213,7 @@ class Partition:
         batch.base, batch.last = base, base + len(batch.records) - 1
         batch.max_timestamp = max(record.timestamp for record in batch.records)
         batch.appended, batch.leader_epoch = now, self.leader_epoch
+        self.epoch_starts.setdefault(self.leader_epoch, base)
         if not kafka.rolls_every_batch and self._is_due_to_roll(batch, now_ms):
             self.roll()
         self.batches.append(batch)

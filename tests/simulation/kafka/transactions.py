@@ -96,6 +96,8 @@ class TransactionActs:
     def end_transaction(self, transaction, *, committed, bump, cause=None):
         if bump:
             transaction.epoch, transaction.previous_epoch = transaction.epoch + 1, transaction.epoch
+        if transaction.partitions and self.lost_markers:
+            transaction.partitions, self.lost_markers = [], self.lost_markers - 1
         for partition in transaction.partitions:
             partition.end_transaction(transaction.producer_id, transaction.epoch, committed=committed)
         for group, commits in transaction.offsets.items() if committed else ():

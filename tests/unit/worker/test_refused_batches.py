@@ -6,12 +6,11 @@ import pytest
 
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.counts import Counts
-from sluice.worker.assignment import TopicRoute
 from sluice.worker.partition import PartitionCopy
 from sluice.worker.refused_batches import records_of, refusal
 from sluice.worker.selection.fetched_batches import Selection
 from sluice.worker.selection.selected_batches import NOTHING, Piece
-from tests.support.fake_kafka import SOURCE, TARGET, kafka_id
+from tests.unit.worker.copying import ROUTE, SOURCE, TARGET
 
 VIEW = memoryview(bytes(10))
 PLACE = TopicPartition(TARGET, 0)
@@ -19,7 +18,7 @@ PLACE = TopicPartition(TARGET, 0)
 
 def copy(*pieces: Piece) -> PartitionCopy:
     made = PartitionCopy(
-        route=TopicRoute(SOURCE, kafka_id(SOURCE), TARGET, kafka_id(TARGET), SOURCE, 10**6),
+        route=ROUTE,
         source=TopicPartition(SOURCE, 3),
         destinations=[],
         committed_as=TopicPartition(SOURCE, 3),

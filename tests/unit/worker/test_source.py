@@ -13,7 +13,7 @@ import pytest
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.counts import Counts
 from sluice.worker import source as source_module
-from sluice.worker.assignment import Limits, TopicRoute
+from sluice.worker.assignment import Limits
 from sluice.worker.pace.original_rhythm import Rhythm
 from sluice.worker.pace.rate import RateLimit, Rates
 from sluice.worker.partition import PartitionCopy
@@ -22,7 +22,7 @@ from sluice.worker.protocol.fetch_produce import FetchedPartition, WantedPartiti
 from sluice.worker.records.compression import ZSTD
 from sluice.worker.selection.fetched_batches import Selection
 from sluice.worker.source import Source
-from tests.support.fake_kafka import SOURCE, TARGET, kafka_id
+from tests.unit.worker.copying import ROUTE, SOURCE
 from tests.unit.worker.records.test_batches import built
 
 HOUR = 3_600_000
@@ -72,7 +72,7 @@ def plain(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def partition(number: int, batches: int, rate: RateLimit) -> PartitionCopy:
     return PartitionCopy(
-        route=TopicRoute(SOURCE, kafka_id(SOURCE), TARGET, kafka_id(TARGET), SOURCE, 10**6),
+        route=ROUTE,
         source=TopicPartition(SOURCE, number),
         destinations=[],
         committed_as=TopicPartition(SOURCE, number),

@@ -10,7 +10,7 @@ import pytest
 
 from sluice.plan.kafka_types import TopicPartition, kafka_uuid
 from sluice.plan.replay.position.counts import Counts
-from sluice.worker.assignment import Limits, TopicRoute
+from sluice.worker.assignment import Limits
 from sluice.worker.pace.rate import RateLimit, Rates
 from sluice.worker.pace.send_window import Pace
 from sluice.worker.partition import PartitionCopy
@@ -18,7 +18,7 @@ from sluice.worker.selection.fetched_batches import Selection
 from sluice.worker.selection.selected_batches import NOTHING, Letter, Piece
 from sluice.worker.target import Target, _Leader
 from sluice.worker.target_partitions import Link, TargetPartition
-from tests.support.fake_kafka import SOURCE, TARGET, kafka_id
+from tests.unit.worker.copying import ROUTE, SOURCE, TARGET
 
 BROKERS = 2
 LANES = 4
@@ -28,7 +28,7 @@ PIECE = 1000
 def shared_out(number: int, shared: list[TargetPartition]) -> PartitionCopy:
     """A source partition of which two groups wait, with a piece for each destination."""
     made = PartitionCopy(
-        route=TopicRoute(SOURCE, kafka_id(SOURCE), TARGET, kafka_id(TARGET), SOURCE, 10**6),
+        route=ROUTE,
         source=TopicPartition(SOURCE, number),
         destinations=shared,
         committed_as=TopicPartition(SOURCE, number),
@@ -56,7 +56,7 @@ def sends(partitions: list[PartitionCopy], rate: RateLimit) -> Callable[..., lis
 
 
 def destinations() -> list[TargetPartition]:
-    made = [TargetPartition(TopicPartition(TARGET, n), kafka_uuid(kafka_id(TARGET)), added=True) for n in range(LANES)]
+    made = [TargetPartition(TopicPartition(TARGET, n), kafka_uuid(ROUTE.target_id), added=True) for n in range(LANES)]
     for destination in made:
         destination.link = Link(destination.place.partition % BROKERS, 0)
     return made

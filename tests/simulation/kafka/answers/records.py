@@ -30,7 +30,7 @@ def produce(kafka, request, call):
                 raise RefusalError("INVALID_TOPIC")
             partition, batch = call.find_led(name, data.index), decode_batch(data.records)
             transaction = None
-            if batch.transactional:
+            if batch.transactional and (kafka.verifies_transactions or call.version >= 12):
                 producer = batch.producer_id, batch.producer_epoch
                 transaction = kafka.find_transaction(request.transactional_id, *producer, "INVALID_PRODUCER_EPOCH")
                 if call.version < 12 and partition not in transaction.partitions:
@@ -44,7 +44,8 @@ def produce(kafka, request, call):
         Reply(name=t.name, topic_id=t.topic_id, partition_responses=[write(t, data) for data in t.partition_data])
         for t in request.topic_data
     ]
-    return Reply(responses=topics, throttle_time_ms=0)
+    size = sum(len(data.records) for topic in request.topic_data for data in topic.partition_data)
+    return Reply(responses=topics, throttle_time_ms=int(1000 * size / kafka.produced_bytes_per_second))
 
 
 def is_worth_waiting(kafka, request):
@@ -58,9 +59,19 @@ def is_worth_waiting(kafka, request):
             except RefusalError:
                 return False
             end = partition.stable_end if request.isolation_level else partition.end
-            if not end <= wanted.fetch_offset <= partition.end:
+            if not end <= wanted.fetch_offset <= partition.end or _find_divergence(partition, wanted):
                 return False
     return True
+
+
+def _find_divergence(partition, wanted):
+    """The end of the last epoch that log and reader may share, if the reader has what the log hasn't (KIP-595)."""
+    if not partition.topic.kafka.compares_epochs or wanted.last_fetched_epoch < 0:
+        return None
+    epoch, end = partition.find_epoch_end(wanted.last_fetched_epoch)
+    return (
+        Reply(epoch=epoch, end_offset=end) if epoch < wanted.last_fetched_epoch or end < wanted.fetch_offset else None
+    )
 
 
 @answers(FetchRequest)
@@ -80,10 +91,14 @@ def fetch(kafka, request, call):
             partition = kafka.find_partition(name, wanted.partition)
             if partition.leader is None or call.node not in partition.replicas:
                 raise RefusalError("NOT_LEADER_OR_FOLLOWER")
-            if not partition.start <= offset <= partition.end:
+            diverging = _find_divergence(partition, wanted)
+            if offset < partition.start or (diverging.epoch < 0 if diverging else offset > partition.end):
                 raise RefusalError("OFFSET_OUT_OF_RANGE")
             reply.high_watermark, reply.log_start_offset = partition.end, partition.start
             reply.last_stable_offset = partition.stable_end
+            if diverging:
+                reply.diverging_epoch = diverging
+                return reply
             end = reply.last_stable_offset if request.isolation_level else partition.end
             room = min(wanted.partition_max_bytes, request.max_bytes - taken)
             reply.records, until = _read_batches(partition, offset, end, room, at_least_one=not taken)

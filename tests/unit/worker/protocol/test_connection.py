@@ -11,6 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from kafka.protocol.consumer import FetchRequest
 from kafka.protocol.metadata import FindCoordinatorRequest, MetadataRequest
+from kafka.protocol.sasl import SaslAuthenticateRequest
 
 from sluice.kafka.settings import ConnectionSettings
 from sluice.worker.pace.send_window import Pace
@@ -19,7 +20,8 @@ from sluice.worker.protocol.connection import Connection
 from sluice.worker.protocol.fetch_produce import FETCH, fetch_request
 from sluice.worker.protocol.incoming import ConnectionLostError
 from sluice.worker.protocol.outgoing import first_bytes
-from tests.support.fake_kafka import FakeKafka, Lost
+from tests.simulation.kafka.listeners import Lost
+from tests.unit.worker.copying import Brokers
 from tests.unit.worker.protocol.test_incoming import response
 from tests.unit.worker.records.test_zero_copy import connected
 
@@ -28,15 +30,18 @@ async def test_a_proof_in_between_holds_other_requests_and_uses_renewed_credenti
     passwords = count()
 
     def settings() -> ConnectionSettings:
-        return ConnectionSettings((), sasl_mechanism="PLAIN", username="me", password=f"secret-{next(passwords)}")
+        password = f"secret-{next(passwords)}"
+        brokers.kafka.set_password("me", password)
+        return ConnectionSettings((), sasl_mechanism="PLAIN", username="me", password=password)
 
-    async with FakeKafka(lifetime_ms=50) as kafka:
-        connection = await Connection.open("127.0.0.1", kafka.port(), settings)
+    async with Brokers() as brokers:
+        brokers.session_ms, proofs = 50, brokers.asked[SaslAuthenticateRequest]
+        connection = await Connection.open("127.0.0.1", brokers.port, settings)
         answered = 0
 
         async def ask() -> None:
             nonlocal answered
-            while len(kafka.proofs) < 5:
+            while len(proofs) < 5:
                 await connection.call(MetadataRequest(topics=[], allow_auto_topic_creation=False))
                 answered += 1
 
@@ -44,12 +49,12 @@ async def test_a_proof_in_between_holds_other_requests_and_uses_renewed_credenti
             await asyncio.gather(*(ask() for _ in range(20)))
         connection.close()
     assert answered > 100
-    assert [proof.split(b"\0")[2] for proof in kafka.proofs[:5]] == [b"secret-%d" % n for n in range(5)]
+    assert [proof.auth_bytes.split(b"\0")[2] for proof in proofs[:5]] == [b"secret-%d" % n for n in range(5)]
 
 
 async def test_what_is_held_during_a_proof_fails_with_the_connection() -> None:
-    async with FakeKafka() as kafka:
-        connection = await Connection.open("127.0.0.1", kafka.port(), lambda: ConnectionSettings(()))
+    async with Brokers() as brokers:
+        connection = await Connection.open("127.0.0.1", brokers.port, lambda: ConnectionSettings(()))
         connection._held = deque()
         asked = asyncio.ensure_future(connection.call(FindCoordinatorRequest(key="a", key_type=1)))
         await asyncio.sleep(0)
@@ -63,9 +68,9 @@ async def test_a_broker_that_pauses_has_that_much_longer_to_answer(monkeypatch: 
     # Whoever waits until the handshake's requests would have been late outlasts the test.
     monkeypatch.setattr("sluice.worker.protocol.connection.CONNECT_SECONDS", 3600)
     monkeypatch.setattr("sluice.worker.protocol.connection.REQUEST_SECONDS", 3600)
-    async with FakeKafka() as kafka:
-        connection = await Connection.open("127.0.0.1", kafka.port(), lambda: ConnectionSettings(()))
-        kafka.script(FetchRequest, Lost.NEVER, Lost.NEVER)
+    async with Brokers() as brokers:
+        connection = await Connection.open("127.0.0.1", brokers.port, lambda: ConnectionSettings(()))
+        brokers.script(FetchRequest, Lost.NEVER, Lost.NEVER)
         fetch = fetch_request(13, [], 100, 0)
         before = connection.send(FETCH, 13, (fetch,), 0.05)
         started = asyncio.get_running_loop().time()

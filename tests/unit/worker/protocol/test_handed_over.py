@@ -9,8 +9,7 @@ from sluice.plan.replay.position.counts import Counts, owner_of
 from sluice.plan.replay.position.owner import Owner
 from sluice.worker.errors import DoubtError, FencedError
 from sluice.worker.protocol.transaction import Position
-from tests.support.fake_kafka import FakeKafka
-from tests.unit.worker.test_faults import VALUES, assignment, run
+from tests.unit.worker.copying import VALUES, Brokers, assignment, run
 
 WHOLE = len(VALUES)
 
@@ -22,19 +21,19 @@ def test_whose_a_position_is_travels_in_its_metadata() -> None:
 
 
 async def test_it_writes_nothing_of_what_others_have_since() -> None:
-    async with FakeKafka() as kafka:
-        kafka.transactions.committed = (4, Counts(4, 4).metadata(owner=Owner(1, 0)))
+    async with Brokers() as brokers:
+        brokers.commit(4, Counts(4, 4).metadata(owner=Owner(1, 0)))
         with pytest.raises(FencedError, match="partitions were reassigned"):
-            await run(kafka)
-        assert kafka.values == []
+            await run(brokers)
+        assert brokers.values == []
 
 
 async def test_it_goes_on_with_what_was_handed_over_to_it_and_says_whose_it_is() -> None:
-    async with FakeKafka() as kafka:
-        kafka.transactions.committed = (4, Counts(4, 4).metadata(owner=Owner(1, 0)))
-        await run(kafka, assignment(kafka, sharing=1))
-        assert kafka.values == VALUES[4:]
-        offset, metadata = kafka.transactions.committed
+    async with Brokers() as brokers:
+        brokers.commit(4, Counts(4, 4).metadata(owner=Owner(1, 0)))
+        await run(brokers, assignment(brokers, sharing=1))
+        assert brokers.values == VALUES[4:]
+        offset, metadata, *_ = brokers.position
         assert (offset, owner_of(metadata)) == (WHOLE, Owner(1, 0))
 
 
@@ -44,7 +43,7 @@ def test_who_begins_too_early_waits() -> None:
 
 
 async def test_a_plan_that_was_never_shared_out_anew_is_read_by_earlier_workers() -> None:
-    async with FakeKafka() as kafka:
-        told = assignment(kafka).to_json()
+    async with Brokers() as brokers:
+        told = assignment(brokers).to_json()
     assert "sharing" not in told
     assert "by_key" not in told

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -12,11 +13,11 @@ from sluice.plan.replay.position.counts import Counts
 from sluice.worker.errors import RangeLostError
 from sluice.worker.records.batch import split
 from sluice.worker.records.leader_epochs import UNKNOWN, EpochEnd, LeaderEpochs, Lost
-from tests.support.fake_kafka import OFFSET_OUT_OF_RANGE, FakeKafka
+from tests.unit.worker.copying import BATCHES, END, PER_BATCH, SMALL, VALUES, Brokers, assignment, run
 from tests.unit.worker.selection.test_fetched_batches import batch
-from tests.unit.worker.test_faults import BATCHES, PER_BATCH, VALUES, assignment, run
 
-END = BATCHES * PER_BATCH
+ROOMY = replace(SMALL, buffer_bytes=20_000, fetch_bytes=5000)
+"""A Fetch may have the whole source."""
 
 
 def log(*epochs: tuple[int, int], end: int = END) -> list[bytes]:
@@ -37,106 +38,99 @@ def seen(batches: Iterable[bytes], epochs: LeaderEpochs) -> LeaderEpochs:
 
 
 async def test_records_that_take_the_place_of_copied_ones_end_the_replay_with_a_sentence() -> None:
-    async with FakeKafka(source=log((0, 3)), batches_per_fetch=2) as kafka:
+    async with Brokers(epochs=[(0, 3)], batches_per_fetch=2) as brokers:
 
         def lose(_request: Any) -> None:
-            kafka.source = log((0, 3), (12, 5))
+            brokers.write_source((0, 3), (12, 5))
 
-        kafka.script(FetchRequest, *([0] * 4), lose)
+        brokers.script(FetchRequest, *([None] * 4), lose)
         with pytest.raises(
             RangeLostError, match=r"source-0: .* offset 12 on are gone .* offset 31; .* begins at offset 12$"
         ):
-            await run(kafka)
-        assert kafka.values == VALUES[:32], "what was copied stays as it is"
-        assert not kafka.transactions.open
+            await run(brokers)
+        assert brokers.values == VALUES[:32], "what was copied stays as it is"
+        assert not brokers.transaction.open
 
 
 async def test_a_worker_that_goes_on_later_notices_it_too() -> None:
-    async with FakeKafka(source=log((0, 3)), batches_per_fetch=2) as kafka:
-        await run(kafka, assignment(kafka, end=40))
-        kafka.source = log((0, 3), (12, 5))
+    async with Brokers(epochs=[(0, 3)], batches_per_fetch=2) as brokers:
+        await run(brokers, assignment(brokers, end=40))
+        brokers.write_source((0, 3), (12, 5))
         for _ in range(2):  # and says so again, however often it is started
             with pytest.raises(RangeLostError, match=r"offset 12 on are gone .* offset 39;"):
-                await run(kafka)
-        assert kafka.values == VALUES[:40]
+                await run(brokers)
+        assert brokers.values == VALUES[:40]
 
 
 async def test_where_the_loss_begins_may_not_be_known_later() -> None:
-    async with FakeKafka(source=log((0, 3), (16, 4))) as kafka:
-        await run(kafka, assignment(kafka, end=40))
-        kafka.source = log((0, 3), (36, 5))
+    async with Brokers(epochs=[(0, 3), (16, 4)]) as brokers:
+        await run(brokers, assignment(brokers, end=40))
+        brokers.write_source((0, 3), (36, 5))
         with pytest.raises(
             RangeLostError, match=r"offset 36 on, or from an earlier one, .* begins where this one's does$"
         ):
-            await run(kafka)
+            await run(brokers)
 
 
 @pytest.mark.parametrize("batches", [1, 8, BATCHES], ids=["one", "some", "so many that they are merged"])
 async def test_records_that_were_replaced_before_they_were_read_are_not_copied(batches: int) -> None:
-    async with FakeKafka(source=log((0, 3), (48, 5)), batches_per_fetch=batches) as kafka:
-        frozen = assignment(kafka, end=100, leader_epochs=(3,))
+    async with Brokers(epochs=[(0, 3), (48, 5)], batches_per_fetch=batches) as brokers:
+        frozen = assignment(brokers, end=100, leader_epochs=(3,), limits=ROOMY)
         for _ in range(2):
             with pytest.raises(RangeLostError, match=r"source-0: .* from offset 48 on are gone .* others have their"):
-                await run(kafka, frozen)
-            assert kafka.values == VALUES[:48], "all that is still there is copied, once"
-            assert kafka.transactions.committed[0] == 48
+                await run(brokers, frozen)
+            assert brokers.values == VALUES[:48], "all that is still there is copied, once"
+            assert brokers.position.offset == 48
 
 
 @pytest.mark.parametrize("epochs", [(5,), ()], ids=["a later leader", "not known"])
 async def test_records_that_were_there_when_the_range_was_frozen_are_copied(epochs: tuple[int, ...]) -> None:
-    async with FakeKafka(source=log((0, 3), (48, 5), (100, 8)), batches_per_fetch=8) as kafka:
-        await run(kafka, assignment(kafka, end=100, leader_epochs=epochs))
-        assert kafka.values == VALUES[:100]
+    async with Brokers(epochs=[(0, 3), (48, 5), (100, 8)], batches_per_fetch=8) as brokers:
+        await run(brokers, assignment(brokers, end=100, leader_epochs=epochs))
+        assert brokers.values == VALUES[:100]
 
 
 @pytest.mark.parametrize("end", [38, 40], ids=["in the middle", "at its end"])
 async def test_an_epoch_of_which_a_cleaner_has_left_nothing_is_no_loss(end: int) -> None:
     """A broker that took over a compacted topic later has never heard of that epoch."""
-    async with FakeKafka(source=log((0, 3), (36, 4), (40, 5)), batches_per_fetch=2) as kafka:
-        await run(kafka, assignment(kafka, end=end))
-        kafka.source = [*log((0, 3), end=36), *log((0, 3), (40, 5))[40 // PER_BATCH :]]
-        await run(kafka)
-        assert kafka.values == [*VALUES[:end], *VALUES[40:]]
+    async with Brokers(epochs=[(0, 3), (36, 4), (40, 5)], batches_per_fetch=2) as brokers:
+        await run(brokers, assignment(brokers, end=end))
+        del brokers.write_source((0, 3), (40, 5)).batches[36 // PER_BATCH]
+        await run(brokers)
+        assert brokers.values == [*VALUES[:end], *VALUES[40:]]
 
 
 async def test_records_of_a_leader_that_was_deposed_are_a_loss_in_the_place_of_a_later_epoch() -> None:
-    async with FakeKafka(source=log((0, 3), (36, 4))) as kafka:
-        await run(kafka, assignment(kafka, end=40))
-        kafka.source = log((0, 3), (60, 5))
+    async with Brokers(epochs=[(0, 3), (36, 4)]) as brokers:
+        await run(brokers, assignment(brokers, end=40))
+        brokers.write_source((0, 3), (60, 5))
         with pytest.raises(RangeLostError, match="gone from the source after an unclean leader election"):
-            await run(kafka)
-        assert kafka.values == VALUES[:40]
+            await run(brokers)
+        assert brokers.values == VALUES[:40]
 
 
 async def test_a_position_without_an_epoch_goes_on_as_before() -> None:
-    async with FakeKafka(source=log((0, 3), (12, 5))) as kafka:
-        kafka.transactions.committed = (40, Counts().metadata())
-        await run(kafka)
-        assert kafka.values == VALUES[40:]
+    async with Brokers(epochs=[(0, 3), (12, 5)]) as brokers:
+        brokers.commit(40, Counts().metadata())
+        await run(brokers)
+        assert brokers.values == VALUES[40:]
 
 
 @pytest.mark.parametrize("batches", [1, 8, BATCHES], ids=["one", "some", "so many that they are merged"])
 async def test_leaders_that_change_without_a_loss_are_no_reason_to_stop(batches: int) -> None:
-    async with FakeKafka(source=log((0, 0), (16, 2), (20, 3), (80, 9)), batches_per_fetch=batches) as kafka:
-        await run(kafka, assignment(kafka, end=50))
-        await run(kafka)
-        assert kafka.values == VALUES
-        asked = [request.topics[0].partitions[0] for name, request in kafka.asked if name == FetchRequest.name]
+    async with Brokers(epochs=[(0, 0), (16, 2), (20, 3), (80, 9)], batches_per_fetch=batches) as brokers:
+        await run(brokers, assignment(brokers, end=50, limits=ROOMY))
+        await run(brokers, assignment(brokers, limits=ROOMY))
+        assert brokers.values == VALUES
+        asked = [request.topics[0].partitions[0] for request in brokers.asked[FetchRequest]]
         assert {(p.fetch_offset, p.last_fetched_epoch) for p in asked} >= {(0, UNKNOWN), (50, 3)}
 
 
 async def test_a_former_leader_that_knows_less_is_asked_again_and_ends_nothing() -> None:
-    async with FakeKafka(source=log((0, 3)), batches_per_fetch=2) as kafka:
-        kafka.script(FetchRequest, 0, 0, OFFSET_OUT_OF_RANGE)
-        earliest = kafka._earliest
-        kafka._earliest = lambda *request: _from_the_start(earliest(*request))  # type: ignore[method-assign]
-        await run(kafka)
-        assert kafka.values == VALUES
-
-
-def _from_the_start(answer: Any) -> Any:
-    answer.topics[0].partitions[0].offset = 0
-    return answer
+    async with Brokers(epochs=[(0, 3)], batches_per_fetch=2) as brokers:
+        brokers.script(FetchRequest, None, None, "OFFSET_OUT_OF_RANGE")
+        await run(brokers)
+        assert brokers.values == VALUES
 
 
 def test_each_position_has_the_epoch_of_the_record_before_it() -> None:
