@@ -20,9 +20,8 @@ from sluice.kafka.errors import KafkaUnreachableError
 from tests.unit.engine.hold import test_reconciler as holds
 from tests.unit.engine.hold.test_reconciler import audited
 from tests.unit.engine.kafka_fakes import CLUSTER, World
-from tests.unit.engine.replay.replay_fakes import JOB, Stage, stage
-from tests.unit.engine.replay.rewind.rewind_fakes import rewind_stage
-from tests.unit.engine.replay.test_refused_namespaces import LOGIN
+from tests.unit.engine.replay.replay_stage import JOB, LOGIN, Stage, stage
+from tests.unit.engine.replay.rewind.rewind_stage import rewind_stage
 from tests.unit.engine.user.user_fakes import UsersWorld
 
 __all__ = ["audited"]
@@ -206,8 +205,6 @@ async def test_a_topic_that_is_left_alone_no_longer_says_that_records_are_kept()
 @pytest.fixture
 def replay(monkeypatch: pytest.MonkeyPatch) -> Stage:
     made = stage(monkeypatch)
-    data = {"username": "YWRtaW4=", "password": "c2VjcmV0"}
-    made.kube.put({"kind": "Secret", "metadata": {"namespace": "kafka", "name": "login"}, "data": data})
     made.cluster(LOGIN)
     return made
 
@@ -218,16 +215,16 @@ async def test_a_replay_of_another_tenants_topic_is_not_even_planned(replay: Sta
     replay.apply(dryRun=dry_run)
     assert "topic source (spec.source.topic) belongs to tenant others" in outside(await replay.error())
     assert "plan" not in replay.status
-    assert replay.kafka.did == []
+    assert replay.traces.did == []
 
 
 async def test_a_running_replay_loses_its_workers_and_rights_and_goes_on_with_the_list(replay: Stage) -> None:
     replay.apply()
     await replay.reconcile(2)
-    assert replay.kafka.acls
+    assert replay.traces.acls
     replay.cluster(LOGIN, tenants=listed(**{JOB.namespace: "source"}))
     assert "has no workers and no rights" in outside(await replay.error())
-    assert (replay.workers(), replay.kafka.acls) == ([], set())
+    assert (replay.workers(), replay.traces.acls) == ([], set())
     replay.cluster(LOGIN)
     await replay.reconcile(2)
     assert replay.status["phase"] == "Running"

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from dataclasses import replace
 from datetime import timedelta
 from typing import Any
 
@@ -13,14 +11,11 @@ from sluice.api.base import DRY_RUN_OF
 from sluice.api.reasons import Reason
 from sluice.engine.replay import running
 from sluice.engine.runtime.errors import WaitingError
-from sluice.journal.ledger import LedgerState
-from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
-from sluice.plan.kafka_types import TopicDescription
+from sluice.journal.audit import Audit
+from sluice.journal.ledger import Ledger, LedgerState
 from sluice.plan.replay.ledger_key import run_name
-from sluice.plan.replay.planning.observed import SourcePartition
 from tests.support.lifetime import KilledError, Lifetime
-from tests.unit.engine.replay.replay_fakes import JOB, Stage, seen_as, stage
-from tests.unit.engine.replay.replay_kafka_fake import FakeAudit, FakeLedger, ReplayKafka
+from tests.unit.engine.replay.replay_stage import JOB, Stage, stage
 
 
 @pytest.fixture
@@ -33,17 +28,15 @@ def message(here: Stage) -> str:
 
 
 async def delete(here: Stage) -> None:
-    here.mark_deleted(JOB)
+    here.delete(JOB)
     await here.reconcile()
-    for made in [key for key in here.kube.objects if key.kind in ("Job", "ConfigMap")]:  # which go with their owner
-        del here.kube.objects[made]
     here.restart()
 
 
 async def completed(here: Stage, **spec: Any) -> None:
     here.apply(uid="0", **spec)
     await here.reconcile(2)
-    here.kafka.at(100, 100, 100)
+    here.traces.at(100, 100, 100)
     await here.reconcile()
     assert here.status["phase"] == "Completed"
 
@@ -51,53 +44,38 @@ async def completed(here: Stage, **spec: Any) -> None:
 # -- the topics aren't the same any more -------------------------------------------------------------------------------
 
 
-def topics_are(monkeypatch: pytest.MonkeyPatch, **ids: str) -> None:
-    """Kafka has these topics now."""
-
-    async def describe(_: ReplayKafka, names: Sequence[str] | None = None) -> dict[str, TopicDescription]:
-        return {name: TopicDescription(name, id_, ()) for name, id_ in ids.items() if names is None or name in names}
-
-    monkeypatch.setattr(ReplayKafka, "describe_topics", describe, raising=False)
-
-
-async def test_what_was_done_is_done(here: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_what_was_done_is_done(here: Stage) -> None:
     await completed(here)
     await delete(here)
-    topics_are(monkeypatch, source="id-source", target="id-target")
     here.apply(uid="1")
     await here.reconcile()
     assert here.status["phase"] == "AlreadyCompleted"
 
 
 @pytest.mark.parametrize(
-    ("ids", "told"),
+    ("topic", "told"),
     [
         (
-            {"source": "id-source", "target": "new"},
+            "target",
             "topic target was deleted and created again since then: nothing was copied",
         ),
         (
-            {"source": "new", "target": "id-target"},
+            "source",
             "topic source, was deleted and created again since then: nothing was copied from the new",
         ),
     ],
 )
 async def test_a_topic_that_was_made_again_is_not_taken_for_the_one_that_was_filled(
-    here: Stage, monkeypatch: pytest.MonkeyPatch, ids: dict[str, str], told: str
+    here: Stage, topic: str, told: str
 ) -> None:
     await completed(here)
     await delete(here)
-    topics_are(monkeypatch, **ids)
+    here.recreate(topic)
     here.apply(uid="1")
     await here.reconcile()
     assert here.status["phase"] == "Refused"
     assert told in message(here)
     assert "delete this ReplayJob and apply it with another spec.runId" in message(here)
-    changed = {role: replace_id for role, replace_id in ids.items() if replace_id == "new"}
-    seen_as(
-        monkeypatch,
-        lambda found: replace(found, **{role: replace(getattr(found, role), id="new") for role in changed}),
-    )
     await delete(here)
     here.apply(uid="2", runId="again")
     await here.reconcile(2)
@@ -105,36 +83,30 @@ async def test_a_topic_that_was_made_again_is_not_taken_for_the_one_that_was_fil
     assert not [text for text in here.status["plan"]["warnings"] if "copies them again" in text]
 
 
-async def test_a_target_that_is_gone_is_waited_for(here: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_target_that_is_gone_is_waited_for(here: Stage) -> None:
     await completed(here)
     await delete(here)
-    topics_are(monkeypatch, source="id-source")
+    here.kafka.delete_topic("target")
     here.apply(uid="1")
     error = await here.error()
     assert isinstance(error, WaitingError)
     assert error.reason is Reason.TOPIC_NOT_FOUND
 
 
-async def test_a_source_that_is_gone_since_all_of_it_was_copied_changes_nothing(
-    here: Stage, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_a_source_that_is_gone_since_all_of_it_was_copied_changes_nothing(here: Stage) -> None:
     await completed(here)
     await delete(here)
-    topics_are(monkeypatch, target="id-target")
+    here.kafka.delete_topic("source")
     here.apply(uid="1")
     await here.reconcile()
     assert here.status["phase"] == "AlreadyCompleted"
 
 
-async def test_what_an_earlier_spec_has_done_stays_done_whatever_comes_later(
-    here: Stage, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_what_an_earlier_spec_has_done_stays_done_whatever_comes_later(here: Stage) -> None:
     await completed(here, source={"topic": "source", "range": {"to": {"offset": 100}}})
-    topics_are(monkeypatch, source="id-source", target="id-target")
-    for uid, end in (("1", 100), ("2", 150)):
+    for uid, more in (("1", 0), ("2", 50)):
         await delete(here)
-        kept = dict.fromkeys(range(3), SourcePartition(0, end, end))
-        seen_as(monkeypatch, lambda found, kept=kept: replace(found, partitions=kept))  # type: ignore[misc]
+        here.write(more)
         here.apply(uid=uid)
         await here.reconcile()
         assert (here.status["phase"], here.workers()) == ("AlreadyCompleted", [])
@@ -144,16 +116,13 @@ async def test_what_an_earlier_spec_has_done_stays_done_whatever_comes_later(
 # -- the first try moved nothing ---------------------------------------------------------------------------------------
 
 
-async def test_a_first_try_that_moved_nothing_is_planned_anew(here: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_first_try_that_moved_nothing_is_planned_anew(here: Stage) -> None:
     here.apply()
     await here.reconcile()
 
-    async def refused(*_: Any) -> None:
-        raise KafkaRefusedError(Reason.KAFKA_REFUSED, "Write on transactional ids isn't allowed: allow it")
-
-    with monkeypatch.context() as until_then:
-        until_then.setattr(running, "commit_starts", refused)
-        assert isinstance(await here.error(), KafkaRefusedError)
+    here.kafka.refuses["InitProducerId"] = "TRANSACTIONAL_ID_AUTHORIZATION_FAILED"
+    assert "a right is missing" in str(await here.error())
+    del here.kafka.refuses["InitProducerId"]
     assert "Started" in here.facts()
     await delete(here)
     here.apply(uid="2")
@@ -166,14 +135,14 @@ async def test_an_operator_may_die_after_each_effect_of_the_first_try(
     here: Stage, monkeypatch: pytest.MonkeyPatch, effects: int
 ) -> None:
     lifetime = Lifetime(monkeypatch)
-    lifetime.counts(here.kube, "patch", "delete", "apply", "create_if_absent")
-    lifetime.counts(FakeLedger, "write")
-    lifetime.counts(FakeAudit, "write")
+    lifetime.counts(here.context.kube, "patch", "delete", "apply", "create_if_absent")
+    lifetime.counts(Ledger, "write")
+    lifetime.counts(Audit, "write")
     lifetime.counts(running, "commit_starts")
     here.apply()
     lifetime.left = effects
     for _ in range(3):
-        if isinstance((await here.reconciler.reconcile([JOB]))[JOB], KilledError):
+        if isinstance(await here.result(), KilledError):
             break
     lifetime.left = None
     here.restart()
@@ -186,8 +155,8 @@ async def test_an_operator_may_die_after_each_effect_of_the_first_try(
 async def test_a_ledger_that_has_lost_the_end_is_not_taken_for_a_first_try(here: Stage) -> None:
     await completed(here)
     for state in (LedgerState.STARTED, LedgerState.COMPLETED):
-        del here.kafka.ledger[state]
-    here.kafka.positions.clear()
+        del here.traces.ledger[state]
+    here.traces.positions.clear()
     await delete(here)
     here.apply(uid="2")
     await here.reconcile()
@@ -195,14 +164,6 @@ async def test_a_ledger_that_has_lost_the_end_is_not_taken_for_a_first_try(here:
 
 
 # -- changes after the end ---------------------------------------------------------------------------------------------
-
-
-def change(here: Stage, **spec: Any) -> None:
-    """Somebody edits what may be edited."""
-    body = here.kube.objects[JOB]
-    body["spec"].update(spec)
-    body["metadata"]["generation"] += 1
-    here.context.index.put(here.kube.put(body))
 
 
 def generations(here: Stage) -> set[int]:
@@ -226,34 +187,33 @@ async def test_what_has_ended_stays_so_when_its_pace_is_edited(here: Stage, phas
         await here.reconcile()
     assert here.status["phase"] == phase
     before = here.status
-    change(here, pace={"recordsPerSecond": 7000}, parallelism=2)
+    here.edit(pace={"recordsPerSecond": 7000}, parallelism=2)
     await here.reconcile()
     assert generations(here) == {2}
     assert [(c["type"], c["status"]) for c in here.status["conditions"]] == [
         (c["type"], c["status"]) for c in before["conditions"]
     ]
-    written = here.kube.objects[JOB]["metadata"]["resourceVersion"]
+    written = here.get(JOB)["metadata"]["resourceVersion"]
     await here.reconcile(2)
-    assert here.kube.objects[JOB]["metadata"]["resourceVersion"] == written
+    assert here.get(JOB)["metadata"]["resourceVersion"] == written
 
 
 # -- warnings ----------------------------------------------------------------------------------------------------------
 
 
-async def test_a_warning_that_was_seen_to_is_gone_when_the_replay_goes_on(
-    here: Stage, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    ahead = dict.fromkeys(range(3), SourcePartition(0, 100, 100, future=50))
-    seen_as(monkeypatch, lambda found: replace(found, partitions=ahead))
+async def test_a_warning_that_was_seen_to_is_gone_when_the_replay_goes_on(here: Stage) -> None:
+    here.add_source("source", 50)
+    here.kafka.set_config("source", {"message.timestamp.after.max.ms": 10**9})
+    here.write(50, here.now + timedelta(days=1))
     source = {"topic": "source", "range": {"to": {"offset": 150}}}
     here.apply(uid="0", source=source)
     await here.reconcile(2)
     before = here.status["plan"]["warnings"]
     (refuses,) = [text for text in before if "message.timestamp.after.max.ms" in text]
     (ends,) = [text for text in before if "end before offset 150" in text]
-    here.kafka.at(50, 50, 50)
+    here.traces.at(50, 50, 50)
     await delete(here)
-    seen_as(monkeypatch, lambda found: found)
+    here.kafka.set_config("target", {"message.timestamp.after.max.ms": 10**9})
     here.apply(uid="1", source=source)
     await here.reconcile()
     assert here.status["phase"] == "Running"
@@ -302,11 +262,9 @@ async def test_a_redrive_that_skips_now_does_not_say_that_it_fails(here: Stage) 
 
 async def test_the_plan_says_who_has_copied_the_same_under_another_name(here: Stage) -> None:
     await completed(here)
-    entries = here.kafka.entries.pop(here.kafka.key)
-    there = "shop/rf/v1/0123"
-    here.kafka.entries[there] = {state: replace(one, key=there) for state, one in entries.items()}
+    here.traces.rename("shop/rf/v1/0123")
     await delete(here)
-    here.kafka.audit.clear()
+    here.traces.lose_audit()
     here.apply(uid="1", dryRun=True)
     await here.reconcile()
     assert (
@@ -328,15 +286,11 @@ async def test_a_dry_run_does_not_warn_of_the_replay_that_it_stands_for(
     here: Stage, spec: dict[str, Any], name: str, is_told: bool
 ) -> None:
     await completed(here)
-    entries = here.kafka.entries.pop(here.kafka.key)
-    there = "ns/first/v1/0123"
-    here.kafka.entries[there] = {state: replace(one, key=there) for state, one in entries.items()}
+    here.traces.rename("ns/first/v1/0123")
     await delete(here)
-    here.kafka.audit.clear()
+    here.traces.lose_audit()
     here.apply(uid="1", **spec)
-    body = here.kube.objects[JOB]
-    metadata = {**body["metadata"], "annotations": {DRY_RUN_OF: name}}
-    here.context.index.put(here.kube.put({**body, "metadata": metadata}))
+    here.merge(JOB, {"metadata": {"annotations": {DRY_RUN_OF: name}}})
     await here.reconcile()
     assert any("ReplayJob ns/first copied 300" in text for text in here.status["plan"]["warnings"]) == is_told
 
@@ -344,17 +298,16 @@ async def test_a_dry_run_does_not_warn_of_the_replay_that_it_stands_for(
 async def test_of_two_that_run_side_by_side_the_second_says_so(here: Stage) -> None:
     here.apply()
     await here.reconcile(2)
-    here.kafka.at(50, 50, 50)
-    body = dict(here.kube.objects[JOB])
+    here.traces.at(50, 50, 50)
+    body = dict(here.get(JOB))
     body["metadata"] = {**body["metadata"], "name": "other", "uid": "other"}
-    other = here.kube.put(body)
-    here.context.index.put(other)
-    entries, run = here.kafka.entries.pop(here.kafka.key), here.kafka.groups.pop(run_name(here.kafka.key))
-    key = here.kafka.key.replace("ns/job/", "ns/other/")
-    here.kafka.entries[key] = {state: replace(one, key=key) for state, one in entries.items()}
-    here.kafka.groups[run_name(key)] = run
+    here.store(body)
+    key = here.traces.key.replace("ns/job/", "ns/other/")
+    here.traces.positions_of(run_name(key)).update(here.traces.positions)
+    here.traces.positions.clear()
+    here.traces.rename(key)
     here.restart()
-    here.apply(uid="1", runId="mine")
+    here.apply(uid="2", runId="mine")
     await here.reconcile()
     assert (
         "ReplayJob ns/other copied 150 of these offsets to target since 2026-11-24T00:00:00Z and is copying 150 more:"
@@ -362,13 +315,10 @@ async def test_of_two_that_run_side_by_side_the_second_says_so(here: Stage) -> N
     ) in here.status["plan"]["warnings"]
 
 
-async def test_the_ledger_is_not_read_again_while_a_replay_runs(here: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_the_ledger_is_not_read_again_while_a_replay_runs(here: Stage) -> None:
     here.apply()
     await here.reconcile(2)
 
-    async def looked(*_: Any) -> None:
-        raise KafkaUnreachableError("somebody reads the whole ledger")
-
-    monkeypatch.setattr(FakeLedger, "written_to", looked)
-    here.kafka.at(50, 50, 50)
+    here.kafka.refuses["Fetch"] = "TOPIC_AUTHORIZATION_FAILED"
+    here.traces.at(50, 50, 50)
     await here.reconcile(3)

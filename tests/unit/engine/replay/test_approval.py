@@ -2,21 +2,18 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from datetime import timedelta
 from typing import Any
 
 import pytest
 
-from sluice.api.reasons import Reason
 from sluice.journal.ledger import LedgerState
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from sluice.plan.replay.control import Act, digest
-from sluice.plan.replay.planning.observed import SourcePartition
 from sluice.plan.schema.schema import Schema
 from sluice.worker.selection.record_rules import ValueRule
-from tests.unit.engine.replay.replay_fakes import JOB, Stage, seen_as, stage
-from tests.unit.engine.replay.rewind.rewind_fakes import place, rewind_stage
+from tests.unit.engine.replay.replay_stage import JOB, Stage, stage
+from tests.unit.engine.replay.rewind.rewind_stage import rewind_stage
 
 AT = "2026-11-24T12:00:00Z"
 
@@ -50,12 +47,12 @@ def message(here: Stage) -> str:
 async def events(here: Stage) -> dict[str, str]:
     """Type of each Event by its reason, in order."""
     await here.context.events.flush()
-    return {body["reason"]: body["type"] for _, key, body in here.kube.writes if key.kind == "Event"}
+    return {one.body["reason"]: one.body["type"] for one in here.writes if one.key.kind == "Event"}
 
 
 def made(here: Stage) -> list[Any]:
     """What a replay has that may move something."""
-    return [key for key in here.kube.objects if key.kind in ("Job", "Secret", "ConfigMap")]
+    return here.keys("Job", "Secret", "ConfigMap")
 
 
 # -- waiting -----------------------------------------------------------------------------------------------------------
@@ -66,16 +63,16 @@ async def test_until_it_is_approved_there_is_a_plan_and_nothing_else(here: Stage
     plan = here.status["plan"]["hash"]
     assert f"plan {plan} needs 1 approval by people other than ann, and has none" in said
     assert "kubectl sluice replay approve job" in said
-    assert (made(here), here.kafka.did, here.kafka.positions) == ([], ["entered planned"], {})
+    assert (made(here), here.traces.did, here.traces.positions) == ([], ["entered planned"], {})
     assert here.facts() == ["Planned"]
     assert {c["type"]: c["status"] for c in here.status["conditions"]} == {
         "Ready": "False",
         "Reconciling": "True",
         "Planned": "True",
     }
-    writes = len(here.kube.writes)
+    writes = len(here.writes)
     await here.reconcile(2)
-    assert len(here.kube.writes) == writes
+    assert len(here.writes) == writes
 
 
 @pytest.mark.parametrize("user", ["ann", ""])
@@ -129,34 +126,36 @@ async def test_history_leaves_a_guarded_topic_only_with_the_approvals_that_it_as
 
 
 @pytest.mark.parametrize(
-    ("now", "why"),
+    ("use", "why"),
     [
-        ({"target_config": {"cleanup.policy": "compact"}}, "topic target is compacted"),
-        ({"target_writers": ("producer 7 in partition 0",)}, "topic target is being written to"),
+        (lambda here: here.kafka.set_config("target", {"cleanup.policy": "compact"}), "topic target is compacted"),
+        (
+            lambda here: here.kafka.produce("target", 0, "v", transaction=here.kafka.begin()),
+            "topic target is being written to",
+        ),
     ],
 )
 async def test_a_target_that_has_come_into_use_since_the_plan_was_made_is_left_alone(
-    here: Stage, monkeypatch: pytest.MonkeyPatch, now: dict[str, Any], why: str
+    here: Stage, use: Any, why: str
 ) -> None:
     await waiting(here)
-    seen_as(monkeypatch, lambda seen: replace(seen, **now))
     here.now += timedelta(days=3)
+    use(here)
     approve(here, "bob")
     await here.reconcile()
-    assert (here.status["phase"], made(here), here.kafka.positions) == ("Refused", [], {})
+    assert (here.status["phase"], made(here), here.traces.positions) == ("Refused", [], {})
     assert f"it was planned at 2026-11-24T00:00:00Z, and is refused now: {why}" in message(here)
 
 
 async def test_by_a_schema_that_changed_since_it_is_another_plan_of_the_same_range_and_needs_approval(
-    here: Stage, monkeypatch: pytest.MonkeyPatch
+    here: Stage,
 ) -> None:
     here.topic(schema={"format": "JSONSchema", "definition": '{"type": "object"}'})
     here.apply(validation={})
     await here.reconcile(2)
     before = here.status["plan"]
     here.topic(schema={"format": "JSONSchema", "definition": "{}"})
-    partitions = dict.fromkeys(range(3), SourcePartition(50, 900, 900))
-    seen_as(monkeypatch, lambda seen: replace(seen, partitions=partitions))
+    here.write(800)
     here.now += timedelta(days=3)
     approve(here, "bob", "cem")
     await here.reconcile(2)
@@ -203,10 +202,9 @@ async def test_what_has_begun_is_stopped_neither_by_policies_nor_by_annotations_
     approve(here, "bob")
     await here.reconcile()
     here.cluster({}, replayPolicy={"approvals": 2})
-    here.kube.objects[JOB]["metadata"]["annotations"] = {}
-    here.context.index.put(here.kube.put(here.kube.objects[JOB]))
+    here.merge(JOB, {"metadata": {"annotations": None}})
     here.restart()
-    here.kafka.at(50, 50, 50)
+    here.traces.at(50, 50, 50)
     here.now += timedelta(seconds=3)
     await here.reconcile()
     assert (here.status["phase"], here.status["progress"]["records"]) == ("Running", 150)
@@ -227,7 +225,7 @@ async def test_a_broken_glass_lets_it_begin_and_nobody_misses_it(here: Stage) ->
     loud = "with 0 of the 1 approvals that it needs, since ann broke the glass: the shop is down"
     assert loud in message(here)
     assert here.facts() == ["Planned", "GlassBroken", "Started"]
-    here.kafka.at(100, 100, 100)
+    here.traces.at(100, 100, 100)
     await here.reconcile(2)
     assert (here.status["phase"], loud in message(here)) == ("Completed", True)
 
@@ -240,7 +238,7 @@ async def test_each_step_is_an_event_and_a_broken_glass_a_warning(here: Stage, l
     else:
         here.recorded(glass_broken_by={"user": "ann", "reason": "the shop is down", "at": AT})
     await here.reconcile()
-    here.kafka.at(100, 100, 100)
+    here.traces.at(100, 100, 100)
     await here.reconcile(2)
     told = await events(here)
     assert list(told) == ["Planned", "AwaitingApproval", lets_it, "Running", "Completed"]
@@ -266,14 +264,13 @@ async def test_deleted_before_it_began_and_applied_again_it_waits_with_a_range_o
     await waiting(here)
     before = here.status["plan"]
     approve(here, "bob")
-    here.mark_deleted(JOB)
+    here.delete(JOB)
     await here.reconcile()
     assert here.facts() == ["Planned", "Deleted"]
     here.restart()
     here.now += timedelta(days=4)
     here.apply(uid="2")
     here.recorded(requested_by="ann")
-    here.kube.objects[JOB]["metadata"]["annotations"].pop("sluice.dev/approved-by", None)
     await here.reconcile(3)
     assert (here.status["phase"], made(here)) == ("AwaitingApproval", [])
     assert here.status["plan"]["plannedAt"] > before["plannedAt"], "`to: Latest` is as of now"
@@ -283,16 +280,17 @@ async def test_deleted_before_it_began_and_applied_again_it_waits_with_a_range_o
 
 
 @pytest.mark.parametrize(
-    "error", [KafkaUnreachableError("nobody answers"), KafkaRefusedError(Reason.KAFKA_REFUSED, "no right")]
+    ("code", "error"),
+    [("NOT_ENOUGH_REPLICAS", KafkaUnreachableError), ("TOPIC_AUTHORIZATION_FAILED", KafkaRefusedError)],
 )
-async def test_what_cannot_be_audited_does_not_begin(here: Stage, error: Any) -> None:
+async def test_what_cannot_be_audited_does_not_begin(here: Stage, code: str, error: Any) -> None:
     await waiting(here)
     approve(here, "bob")
-    here.kafka.audit_refusal = error
+    here.traces.refuse_audit(code)
     found = await here.error()
-    assert type(error) is type(found)
-    assert (made(here), here.kafka.positions, LedgerState.STARTED in here.kafka.ledger) == ([], {}, False)
-    here.kafka.audit_refusal = None
+    assert error is type(found)
+    assert (made(here), here.traces.positions, LedgerState.STARTED in here.traces.ledger) == ([], {}, False)
+    here.traces.refuse_audit(None)
     await here.reconcile()
     assert here.status["phase"] == "Running"
 
@@ -301,17 +299,17 @@ async def test_an_end_is_told_only_once_it_is_audited(here: Stage) -> None:
     await waiting(here)
     approve(here, "bob")
     await here.reconcile()
-    here.kafka.at(100, 100, 100)
-    here.kafka.audit_refusal = KafkaUnreachableError("nobody answers")
+    here.traces.at(100, 100, 100)
+    here.traces.refuse_audit("NOT_ENOUGH_REPLICAS")
     await here.error()
     assert here.status["phase"] == "Running"
-    here.kafka.audit_refusal = None
+    here.traces.refuse_audit(None)
     here.restart()
     await here.reconcile()
     assert here.status["phase"] == "Completed"
     assert here.facts() == ["Planned", "Approved", "Started", "Completed"]
-    done = here.kafka.audit[-1]
-    assert (done.detail["records"], done.detail["bytes"], done.job) == (300, 3000, "ns/job")
+    done = here.traces.audit[-1]
+    assert (done["records"], done["bytes"], done["job"]) == (300, 3000, "ns/job")
 
 
 async def test_acts_are_audited_by_their_tokens_and_operators_that_repeat_it_make_no_second_fact(here: Stage) -> None:
@@ -323,14 +321,14 @@ async def test_acts_are_audited_by_their_tokens_and_operators_that_repeat_it_mak
         here.restart()
         await here.reconcile(2)
     assert here.facts() == ["Planned", "Approved", "Started", "Suspend", "Resume", "Suspend", "Cancel", "Cancelled"]
-    assert len(here.kafka.audit) > len(here.facts())
+    assert len(here.traces.audit) > len(here.facts())
 
 
 async def test_who_cancels_is_in_the_audit(here: Stage) -> None:
     await waiting(here)
     here.recorded(cancel="now", steered_by=[{"act": digest(Act.CANCEL, "now"), "user": "eve", "at": AT}])
     await here.reconcile(2)
-    told = {record.fact.value: record.detail for record in here.kafka.audit}
+    told = {record["fact"]: record for record in here.traces.audit}
     assert (told["Cancel"]["by"], told["Cancel"]["askedAt"]) == ("eve", AT)
 
 
@@ -346,7 +344,7 @@ async def test_a_rewind_waits_for_approval_and_all_of_it_is_audited(monkeypatch:
     await here.stage.reconcile(2)
     planned = here.stage.status["rewind"]["hash"]
     assert f"plan {planned} needs 1 approval by people other than ann" in here.message()
-    assert (here.at(), here.kafka.did) == ([100, 100, 100], ["planned"])
+    assert (here.at(), here.did) == ([100, 100, 100], ["planned"])
     here.stage.recorded(approved_by=[{"user": "bob", "planHash": planned, "at": AT}])
     await here.until("Completed")
     assert here.at() == [40, 40, 40]
@@ -354,7 +352,7 @@ async def test_a_rewind_waits_for_approval_and_all_of_it_is_audited(monkeypatch:
     here.stage.annotate(undo="now")
     await here.until("Undone")
     assert here.at() == [100, 100, 100]
-    facts = [(record.fact.value, record.plan_hash == planned) for record in here.kafka.audit]
+    facts = [(record["fact"], record["planHash"] == planned) for record in here.traces.audit]
     assert facts == [
         ("Planned", True),
         ("Approved", True),
@@ -382,17 +380,17 @@ async def test_a_plan_that_has_changed_needs_another_approval(monkeypatch: pytes
     here.stage.recorded(requested_by="ann")
     await here.until("AwaitingApproval")
     here.stage.recorded(approved_by=[{"user": "bob", "planHash": here.stage.status["rewind"]["hash"], "at": AT}])
-    here.kafka.positions[place(0)] = 90  # consumers were there meanwhile
+    here.commit(90)  # consumers were there meanwhile
     here.stage.now += timedelta(minutes=5)
     await here.until("AwaitingApproval")
-    assert here.kafka.moves == 0
+    assert here.moves == 0
 
 
 async def test_a_rewind_that_cannot_be_audited_moves_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
     here = rewind_stage(monkeypatch)
     here.apply()
     await here.until("Planned")
-    here.kafka.audit_refusal = KafkaRefusedError(Reason.KAFKA_REFUSED, "no")
+    here.traces.refuse_audit("TOPIC_AUTHORIZATION_FAILED")
     with pytest.raises(AssertionError, match="can't write to the audit log"):
         await here.stage.reconcile(3)
     assert here.at() == [100, 100, 100]

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from sluice.journal.ledger import LedgerEntry, LedgerState
-from tests.unit.engine.replay.replay_fakes import JOB, Stage, stage
+from tests.unit.engine.replay.replay_stage import JOB, Stage, stage
 
 AT = "2026-11-24T12:00:00Z"
 SKIPS = {"onInvalid": "Skip"}
@@ -34,15 +34,14 @@ async def begun(here: Stage, **spec: Any) -> None:
     approve(here)
     await here.reconcile(2)
     assert here.status["phase"] == "Running"
-    here.kafka.at(50, 50, 50)
-    here.mark_deleted(JOB)
+    here.traces.at(50, 50, 50)
+    here.delete(JOB)
     await here.reconcile()
     here.restart()
 
 
 async def again(here: Stage, uid: str = "2", **spec: Any) -> str:
     """The phase after ann has applied it again."""
-    here.kube.objects.pop(JOB, None)
     here.apply(uid=uid, **spec)
     here.recorded(requested_by="ann")
     await here.reconcile(2)
@@ -89,9 +88,9 @@ async def test_of_what_the_first_release_began_only_the_strictest_goes_on_unaske
     here: Stage, samples: str, phase: str
 ) -> None:
     await begun(here, validation=SKIPS)
-    started = here.kafka.ledger[LedgerState.STARTED]
+    started = here.traces.ledger[LedgerState.STARTED]
     assert LedgerEntry.from_json(started.key, started.to_json()) == started
-    here.kafka.ledger[LedgerState.STARTED] = replace(started, consents=None)
+    here.traces.ledger[LedgerState.STARTED] = replace(started, consents=None)
     assert await again(here, validation={**SKIPS, "samples": samples}) == phase
 
 
@@ -101,10 +100,9 @@ async def test_a_replay_that_runs_while_the_operator_is_upgraded_isnt_asked_abou
     await here.reconcile(2)
     approve(here)
     await here.reconcile(2)
-    for state, entry in here.kafka.ledger.items():
-        here.kafka.ledger[state] = replace(entry, consents=None)
-    here.kube.objects[JOB]["metadata"]["annotations"] = {}
-    here.context.index.put(here.kube.put(here.kube.objects[JOB]))
+    for state, entry in here.traces.ledger.items():
+        here.traces.ledger[state] = replace(entry, consents=None)
+    here.merge(JOB, {"metadata": {"annotations": None}})
     here.restart()
     await here.reconcile(2)
     assert here.status["phase"] == "Running"

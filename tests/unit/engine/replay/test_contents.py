@@ -8,13 +8,14 @@ from typing import Any
 
 import pytest
 
+from sluice.journal import audit, ledger
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.counts import Counts
 from sluice.plan.replay.progress import Committed
 from sluice.worker.errors import InvalidRecordError
 from sluice.worker.selection.record_rules import RecordRules, ValueRule
-from tests.unit.engine.replay.replay_fakes import Stage, stage
-from tests.unit.worker.records.test_batches import built
+from tests.unit.engine.replay.replay_stage import Stage, stage
+from tests.unit.engine.replay.traces import list_records
 from tests.unit.worker.selection.test_opened_batches import Laid, log_bytes, pieces_of
 from tests.unit.worker.selection.test_schema_validation import SCHEMA
 
@@ -29,8 +30,8 @@ def here(monkeypatch: pytest.MonkeyPatch) -> Stage:
 
 def kept(here: Stage) -> str:
     """Every byte of audit and ledger."""
-    entries = [entry.to_json() for states in here.kafka.entries.values() for entry in states.values()]
-    return "\n".join([*entries, *(record.to_json() for record in here.kafka.audit)])
+    records = [one for topic in (ledger.TOPIC, audit.TOPIC) for one in list_records(here.kafka, topic)]
+    return "\n".join(record.value.decode() for record in records)
 
 
 def judged(on_invalid: str) -> Any:
@@ -39,9 +40,7 @@ def judged(on_invalid: str) -> Any:
     )
 
 
-async def test_what_was_in_the_record_that_ended_a_replay_is_in_its_condition_alone(
-    here: Stage, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_what_was_in_the_record_that_ended_a_replay_is_in_its_condition_alone(here: Stage) -> None:
     here.topic(schema=DEFINITION)
     here.apply(validation={"samples": "Full"})
     await here.reconcile(2)
@@ -50,12 +49,9 @@ async def test_what_was_in_the_record_that_ended_a_replay_is_in_its_condition_al
     said = json.dumps({"result": "failed", "code": "INVALID", "error": str(caught.value)})
     ended = {"exitCode": 16, "message": said, "finishedAt": "2026-11-24T00:00:00Z"}
 
-    async def pods(*_: Any) -> list[dict[str, Any]]:
-        return [{"metadata": {}, "status": {"containerStatuses": [{"state": {"terminated": ended}}]}}]
-
-    monkeypatch.setattr(here.kube, "list", pods)
     (workers,) = here.workers()
-    here.kube.objects[workers]["status"] = {"conditions": [{"type": "Failed", "status": "True"}]}
+    here.put_pod("worker", {"containerStatuses": [{"state": {"terminated": ended}}]})
+    here.merge(workers, {"status": {"conditions": [{"type": "Failed", "status": "True"}]}})
     await here.reconcile(2)
     assert here.status["phase"] == "Failed"
     message = here.status["conditions"][0]["message"]
@@ -72,7 +68,7 @@ async def test_what_was_in_records_that_were_skipped_is_in_the_status_alone(here
     (piece,) = judged("Skip")
     for number in range(3):
         counts = Counts(99, 1000, invalid=1, samples=piece.samples)
-        here.kafka.positions[TopicPartition("source", number)] = Committed(100, counts)
+        here.traces.positions[TopicPartition("source", number)] = Committed(100, counts)
     await here.reconcile()
     (shown, *_) = here.status["progress"]["invalidRecords"]
     assert (shown["key"], shown["value"]) == (KEY.decode(), VALUE.decode())
@@ -86,7 +82,7 @@ async def test_a_dry_run_answers_nothing_about_records_that_others_have_to_appro
     here: Stage, of_cluster: int, of_source: int
 ) -> None:
     """Of two expressions, one is true of the record and one false."""
-    here.kafka.batch = bytes(built([(b"alice", b'{"iban": "DE0"}', [], 0)]))
+    here.add_source("source", [(b"alice", b'{"iban": "DE0"}')])
     here.cluster({}, replayPolicy={"approvals": of_cluster})
     here.topic(topicName="source", replayPolicy={"approvals": of_source})
     here.topic(schema={"format": "JSONSchema", "definition": "{}"})
@@ -104,7 +100,7 @@ async def test_a_dry_run_answers_nothing_about_records_that_others_have_to_appro
 
 
 async def test_without_a_policy_a_dry_run_tells_what_it_would_take(here: Stage) -> None:
-    here.kafka.batch = bytes(built([(b"alice", b'{"iban": "DE0"}', [], 0)]))
+    here.add_source("source", [(b"alice", b'{"iban": "DE0"}')])
     here.topic(schema={"format": "JSONSchema", "definition": "{}"})
     here.apply(dryRun=True, validation={"samples": "Full"})
     await here.reconcile(2)

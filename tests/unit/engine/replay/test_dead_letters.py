@@ -7,14 +7,12 @@ from dataclasses import replace
 import pytest
 
 from sluice.journal.ledger import LedgerEntry, LedgerState
-from sluice.plan.replay.planning.observed import Observed
-from sluice.plan.replay.planning.redrive import TargetTopic
 from sluice.plan.replay.position.counts import Counts
 from sluice.plan.schema.schema import Schema, Schemas
 from sluice.worker.selection.record_rules import ValueRule
 from sluice.worker.selection.redrive_rules import RedriveRules, Way
 from tests.unit.engine.replay.credentials.test_access import login
-from tests.unit.engine.replay.replay_fakes import JOB, Stage, seen_as, stage
+from tests.unit.engine.replay.replay_stage import JOB, Stage, stage
 
 
 @pytest.fixture
@@ -23,12 +21,7 @@ def dead(monkeypatch: pytest.MonkeyPatch) -> Stage:
     here = stage(monkeypatch)
     login(here, "SCRAM-SHA-512")
 
-    def pointing(found: Observed) -> Observed:
-        origins = {name: replace(found.target, name=name, id=f"id-{name}") for name in ("orders", "payments")}
-        again = replace(found.target, name="again", id="id-again")
-        return replace(found, target=again, others=(TargetTopic(origins["orders"], {}),), origins=origins)
-
-    seen_as(monkeypatch, pointing)
+    here.add_targets("orders", "payments", "again")
     topics = [{"origin": "orders"}, {"origin": "payments", "target": "again"}]
     asked = {"format": "ShareGroup", "topics": topics, "onUnroutable": "Skip"}
     here.apply(mode="Redrive", source={"topic": "source"}, redrive=asked, provenance="Headers")
@@ -39,13 +32,13 @@ async def test_workers_are_told_the_ways_and_may_read_where_pointers_point(dead:
     await dead.reconcile(3)
     told = dead.plan_of_workers()
     ways = (
-        Way("orders", "orders", "id-orders", 3, 1000, "id-orders"),
-        Way("payments", "again", "id-again", 3, 1000, "id-payments"),
+        Way("orders", "orders", dead.id_of("orders"), 3, 1000, dead.id_of("orders")),
+        Way("payments", "again", dead.id_of("again"), 3, 1000, dead.id_of("payments")),
     )
     assert told.redrive == RedriveRules("ShareGroup", ways, 3, skip=True)
     assert told.rules.drop_prefixes == ("__dlq.errors.",)
     assert told.rules.mark == "ns/job"
-    rights = {(one.name, one.operation) for one in dead.kafka.acls if one.resource == "Topic"}
+    rights = {(one.name, one.operation) for one in dead.traces.acls if one.resource == "Topic"}
     read = {(topic, operation) for topic in ("source", "orders", "payments") for operation in ("Read", "Describe")}
     written = (
         "Read",
@@ -56,7 +49,7 @@ async def test_workers_are_told_the_ways_and_may_read_where_pointers_point(dead:
 
 
 async def test_values_are_judged_by_what_the_topics_said_that_they_go_to(dead: Stage) -> None:
-    spec = dead.kube.objects[JOB]["spec"]
+    spec = dead.get(JOB)["spec"]
     asked = {name: spec[name] for name in ("mode", "source", "redrive", "provenance")}
     schemas = {name: {"format": "JSONSchema", "definition": f'{{"title": "{name}"}}'} for name in ("again", "orders")}
     for name, schema in schemas.items():
@@ -66,13 +59,13 @@ async def test_values_are_judged_by_what_the_topics_said_that_they_go_to(dead: S
     status = dead.status
     by_target = tuple((name, Schema("JSONSchema", said["definition"])) for name, said in schemas.items())
     assert status["plan"]["schemaHash"] == Schemas(by_target=by_target).held_to_hash
-    entry = dead.kafka.ledger[LedgerState.PLANNED]
+    entry = dead.traces.ledger[LedgerState.PLANNED]
     assert LedgerEntry.from_json(entry.key, entry.to_json()) == entry
     dead.topic(topicName="orders", schema={**schemas["orders"], "definition": "{}"})
     dead.restart()
     await dead.reconcile(2)
     assert dead.plan_of_workers().rules.values == ValueRule(None, "Skip", by_target=by_target)
-    dead.kafka.ledger.clear()
+    dead.traces.ledger.clear()
     dead.apply(status=status, **asked, validation={"onInvalid": "Skip"})
     dead.restart()
     assert "and one of the topics again, orders has another schema now" in str(await dead.error())
@@ -80,8 +73,8 @@ async def test_values_are_judged_by_what_the_topics_said_that_they_go_to(dead: S
 
 async def test_its_end_says_what_was_left_where_it_was(dead: Stage) -> None:
     await dead.reconcile(3)
-    dead.kafka.at(100, 100, 100)
-    places = dead.kafka.positions
+    dead.traces.at(100, 100, 100)
+    places = dead.traces.positions
     for place, at in places.items():
         places[place] = replace(at, counts=Counts(exhausted=1, unroutable=2, unresolvable=3))
     await dead.reconcile(2)
@@ -91,4 +84,4 @@ async def test_its_end_says_what_was_left_where_it_was(dead: Stage) -> None:
     assert "; 3 were left out, having reached spec.redrive.maxReplays" in message
     assert "; 6 can't be sent back, and were left (status.progress.invalidRecords)" in message
     assert "; 9 point to records that aren't there any more, and were left" in message
-    assert dead.kafka.audit[0].detail["redrive"]["topics"][0] == {"origin": "orders"}
+    assert dead.traces.audit[0]["redrive"]["topics"][0] == {"origin": "orders"}

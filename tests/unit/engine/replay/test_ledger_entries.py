@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from datetime import timedelta
 
 import pytest
@@ -10,35 +10,36 @@ import pytest
 from sluice.api.objects import ReplayJob
 from sluice.engine.replay.identity import key_of
 from sluice.journal.ledger import LedgerEntry, LedgerState
-from sluice.kafka.errors import Answers
-from sluice.plan.kafka_types import OffsetAndTime, TopicPartition
 from sluice.worker.records.leader_epochs import UNKNOWN
 from tests.unit.engine.replay.planning.test_continuation import ranges, stopped
-from tests.unit.engine.replay.replay_fakes import JOB, Stage, stage
-from tests.unit.engine.replay.replay_kafka_fake import ReplayKafka
+from tests.unit.engine.replay.replay_stage import JOB, Stage, stage
 
 
 @pytest.fixture
 def here(monkeypatch: pytest.MonkeyPatch) -> Stage:
-    return stage(monkeypatch)
+    made = stage(monkeypatch)
+    for partition in made.kafka.topics["source"].partitions:
+        partition.leader_epoch = partition.index
+    return made
 
 
 async def test_workers_are_told_the_leader_epochs_of_the_time_when_the_range_was_frozen(here: Stage) -> None:
     here.apply()
     await here.reconcile(2)
     assert here.plan_of_workers().leader_epochs == (0, 1, 2)
-    entry = here.kafka.ledger[LedgerState.STARTED]
+    entry = here.traces.ledger[LedgerState.STARTED]
     assert LedgerEntry.from_json(entry.key, entry.to_json()) == entry
 
 
 @pytest.fixture
-def elected(monkeypatch: pytest.MonkeyPatch) -> Callable[[], None]:
+def elected(here: Stage) -> Callable[[], None]:
     """Has all partitions get other leaders, who may know less."""
 
-    async def later(_: ReplayKafka, specs: Mapping[TopicPartition, int]) -> Answers[TopicPartition, OffsetAndTime]:
-        return Answers({place: OffsetAndTime(100, None, 50) for place in specs})
+    def elect() -> None:
+        for partition in here.kafka.topics["source"].partitions:
+            partition.leader_epoch = 50
 
-    return lambda: monkeypatch.setattr(ReplayKafka, "each_offset", later)
+    return elect
 
 
 async def test_another_plan_of_the_same_range_keeps_them(here: Stage, elected: Callable[[], None]) -> None:
@@ -78,7 +79,8 @@ async def test_a_range_that_is_frozen_anew_has_those_of_now(here: Stage, elected
 
 
 async def test_they_are_not_known_of_a_topic_that_is_mirrored_with_the_epochs_of_another_cluster(here: Stage) -> None:
-    here.kafka.batch = bytes(12) + (50).to_bytes(4, "big") + bytes(100)
+    for partition in here.kafka.topics["source"].partitions:
+        partition.batches[0].leader_epoch = 50
     here.apply()
     await here.reconcile(2)
     assert here.plan_of_workers().leader_epochs == (UNKNOWN, UNKNOWN, UNKNOWN)
@@ -89,7 +91,7 @@ async def test_without_them_a_replay_goes_on(here: Stage) -> None:
     await here.reconcile()
     job: ReplayJob | None = here.context.index.resource(JOB)
     assert job is not None
-    del here.kafka.entries[key_of(job)]
+    here.traces.entries[key_of(job)].clear()
     await here.reconcile()
     assert here.status["phase"] == "Running"
     assert here.plan_of_workers().leader_epochs == ()

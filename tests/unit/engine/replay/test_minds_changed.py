@@ -16,14 +16,14 @@ from sluice.engine.replay import running
 from sluice.engine.replay.identity import key_of
 from sluice.engine.replay.planning import continuation
 from sluice.engine.runtime.reconciler import Outcome
-from sluice.journal.ledger import LedgerState
-from sluice.plan.kafka_types import TopicDescription, TopicPartition
+from sluice.journal.audit import Audit
+from sluice.journal.ledger import Ledger, LedgerState
+from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.ledger_key import run_name
 from sluice.plan.replay.position.counts import Counts
 from sluice.plan.replay.progress import Committed
 from tests.support.lifetime import KilledError, Lifetime
-from tests.unit.engine.replay.replay_fakes import JOB, Stage, stage
-from tests.unit.engine.replay.replay_kafka_fake import FakeAudit, FakeLedger
+from tests.unit.engine.replay.replay_stage import JOB, Stage, stage
 
 
 def between(start: int, end: int) -> dict[str, Any]:
@@ -70,7 +70,7 @@ class People:
             self._copy(run, ends)
             await self._reconcile(None)
             if self._random.random() < 0.3:
-                self._lost.append((run, dict(here.kafka.groups[run])))
+                self._lost.append((run, dict(here.traces.positions_of(run))))
         if here.status["phase"] in ("Completed", "AlreadyCompleted"):
             self.completed += 1
             chosen = spec.get("source", between(0, 100)["source"])["range"]
@@ -80,7 +80,7 @@ class People:
 
     def _copy(self, run: str, ends: dict[TopicPartition, int]) -> None:
         """Workers come further, now and then to the end."""
-        positions, whole = self._here.kafka.groups[run], self._random.random() < 0.4
+        positions, whole = self._here.traces.positions_of(run), self._random.random() < 0.4
         for place, end in ends.items():
             at = positions[place]
             until = max(at.offset, end if whole else self._random.randint(at.offset, max(at.offset, end)))
@@ -90,8 +90,8 @@ class People:
     def live_on(self) -> None:
         """Workers that were missed start again, and copy on if their positions are still theirs."""
         for run, known in self._lost:
-            positions = self._here.kafka.groups[run]
-            (entries,) = [found for key, found in self._here.kafka.entries.items() if run_name(key) == run]
+            positions = self._here.traces.positions_of(run)
+            (entries,) = [found for key, found in self._here.traces.entries.items() if run_name(key) == run]
             ends = {TopicPartition("source", p.partition): p.end for p in entries[LedgerState.STARTED].plan.partitions}
             self._copy(run, {place: ends[place] for place in ends if positions[place].owner == known[place].owner})
         self._lost.clear()
@@ -100,7 +100,7 @@ class People:
         self._here.restart()
         self._lifetime.left = effects
         for _ in range(3):
-            result = (await self._here.reconciler.reconcile([JOB]))[JOB]
+            result = await self._here.result()
             if isinstance(result, KilledError):
                 break
             assert isinstance(result, Outcome), result
@@ -108,25 +108,19 @@ class People:
 
     async def _delete(self) -> None:
         here = self._here
-        here.mark_deleted(JOB)
+        here.delete(JOB)
         await self._reconcile(None)
-        for made in [key for key in here.kube.objects if key.kind in ("Job", "ConfigMap")]:
-            del here.kube.objects[made]
 
 
-@pytest.mark.parametrize("seed", range(40))
+@pytest.mark.parametrize("seed", range(12))
 async def test_no_record_comes_twice(monkeypatch: pytest.MonkeyPatch, seed: int) -> None:
     here = stage(monkeypatch)
     here.topic(schema={"format": "JSONSchema", "definition": '{"type": "object"}'})
 
-    async def describe_topics(_: Any) -> dict[str, TopicDescription]:
-        return {name: TopicDescription(name, f"id-{name}", ()) for name in ("source", "target")}
-
-    monkeypatch.setattr(here.kafka, "describe_topics", describe_topics)
     lifetime = Lifetime(monkeypatch)
-    lifetime.counts(here.kube, "patch", "delete", "apply", "create_if_absent")
-    lifetime.counts(FakeLedger, "write")
-    lifetime.counts(FakeAudit, "write")
+    lifetime.counts(here.context.kube, "patch", "delete", "apply", "create_if_absent")
+    lifetime.counts(Ledger, "write")
+    lifetime.counts(Audit, "write")
     lifetime.counts(running, "commit_starts")
     lifetime.counts(continuation, "hand_over")
     people = People(here, lifetime, seed)

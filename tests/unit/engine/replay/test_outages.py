@@ -9,27 +9,15 @@ from typing import Any
 import pytest
 
 from sluice.api.objects import Key
-from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
-from tests.unit.engine.replay.replay_fakes import JOB, ReplayKube, Stage, stage
+from sluice.kafka.errors import KafkaRefusedError
+from tests.unit.engine.replay.replay_stage import JOB, Stage, stage
 
 POD = Key("Pod", JOB.namespace, "worker")
 
 
 @pytest.fixture
 def here(monkeypatch: pytest.MonkeyPatch) -> Stage:
-    """With pods that can be listed, and be deleted by force."""
-    made, delete = stage(monkeypatch), ReplayKube.delete
-
-    async def pods(_version: str, kind: str, *_: Any) -> list[dict[str, Any]]:
-        return [body for key, body in made.kube.objects.items() if key.kind == kind]
-
-    async def forced(*args: Any, grace: int | None = None, **named: Any) -> bool:
-        assert grace in (None, 0)
-        return await delete(made.kube, *args, **named)
-
-    monkeypatch.setattr(made.kube, "list", pods)
-    monkeypatch.setattr(made.kube, "delete", forced)
-    return made
+    return stage(monkeypatch)
 
 
 def condition(here: Stage) -> tuple[str, str]:
@@ -40,7 +28,7 @@ def condition(here: Stage) -> tuple[str, str]:
 async def started(here: Stage) -> None:
     here.apply()
     await here.reconcile(2)
-    here.kafka.at(60, 10, 10)
+    here.traces.at(60, 10, 10)
     later(here, 30)
     await here.reconcile()
 
@@ -50,8 +38,7 @@ def later(here: Stage, seconds: float) -> None:
 
 
 def pod(here: Stage, status: dict[str, Any], **metadata: Any) -> None:
-    meta = {"namespace": POD.namespace, "name": POD.name, "uid": "p", **metadata}
-    here.kube.put({"kind": "Pod", "metadata": meta, "spec": {"nodeName": "machine-7"}, "status": status})
+    here.put_pod(POD.name, status, **metadata)
 
 
 def gave_up(here: Stage, exit_code: int, **said: str) -> None:
@@ -64,11 +51,11 @@ async def test_a_worker_whose_machine_has_died_is_let_go_so_that_another_one_beg
     pod(here, {"phase": "Running"}, deletionTimestamp=here.now.isoformat())
     later(here, 29)
     await here.reconcile()
-    assert POD in here.kube.objects
+    assert here.world.exists(POD)
     later(here, 10)
     await here.reconcile()
-    assert POD not in here.kube.objects
-    (told,) = [patch["status"] for _, key, patch in here.kube.writes if key == POD]
+    assert not here.world.exists(POD)
+    (told,) = [one.body["status"] for one in here.writes if (one.key, one.verb) == (POD, "patch")]
     assert told["phase"] == "Failed"
     assert here.workers(), "the others go on"
 
@@ -88,7 +75,7 @@ async def test_while_its_workers_cant_reach_kafka_it_says_so_and_since_when(here
     later(here, 100)
     await here.reconcile()
     assert condition(here) == (reason, message)
-    here.kafka.at(70, 10, 10)
+    here.traces.at(70, 10, 10)
     later(here, 5)
     await here.reconcile()
     assert condition(here)[0] == "Running"
@@ -97,32 +84,28 @@ async def test_while_its_workers_cant_reach_kafka_it_says_so_and_since_when(here
 async def test_when_all_workers_gave_up_others_begin_before_kubernetes_would_start_them(here: Stage) -> None:
     await started(here)
     gave_up(here, 17, code="UNREACHABLE", error="away")
-    before = [here.kube.objects[key]["metadata"]["resourceVersion"] for key in here.workers()]
+    before = [here.get(key)["metadata"]["resourceVersion"] for key in here.workers()]
     later(here, 25)
     await here.reconcile()
-    after = [here.kube.objects[key]["metadata"]["resourceVersion"] for key in here.workers()]
+    after = [here.get(key)["metadata"]["resourceVersion"] for key in here.workers()]
     assert len(after) == 1
     assert after != before
 
 
-async def test_a_kafka_that_doesnt_answer_the_operator_is_away_since_it_was_first_asked(
-    here: Stage, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_a_kafka_that_doesnt_answer_the_operator_is_away_since_it_was_first_asked(here: Stage) -> None:
     await started(here)
     since = here.now.strftime("%Y-%m-%dT%H:%M:%SZ")
 
-    async def away(*_: Any, **__: Any) -> Any:
-        raise KafkaUnreachableError("nobody answers")
-
-    with monkeypatch.context() as meanwhile:
-        meanwhile.setattr("sluice.engine.replay.identity.read_positions", away)
-        assert str(await here.error()) == "nobody answers"
-        later(here, 60)
-        assert str(await here.error()) == f"nobody answers (since {since})"
-        here.restart()
-        later(here, 60)
-        assert str(await here.error()) == f"nobody answers (since {since})"
-    here.kafka.at(70, 10, 10)
+    here.kafka.unreachable = True
+    away = str(await here.error())
+    assert "since" not in away
+    later(here, 60)
+    assert str(await here.error()).endswith(f" (since {since})")
+    here.restart()
+    later(here, 60)
+    assert str(await here.error()).endswith(f" (since {since})")
+    here.kafka.unreachable = False
+    here.traces.at(70, 10, 10)
     await here.reconcile()
     assert "outage" not in here.status["progress"]
 
@@ -131,35 +114,36 @@ async def test_positions_of_workers_that_never_start_dont_expire(here: Stage) ->
     """Nobody else commits them, and Kafka forgets them after some days."""
     await started(here)
     pod(here, {"phase": "Pending"}, annotations={"batch.kubernetes.io/job-completion-index": "0"})
-    here.kafka.did.clear()
+    here.traces.did.clear()
     for _ in range(5):
         later(here, 3600)
         await here.reconcile()
-    assert here.kafka.did == []
+    assert here.traces.did == []
     for _ in range(2):
         later(here, 3600)
         await here.reconcile()
-    assert here.kafka.did == ["kept [0, 1, 2]"]
+    assert here.traces.did == ["kept [0, 1, 2]"]
 
 
 async def test_a_worker_that_waits_for_long_is_left_alone(here: Stage) -> None:
     await started(here)
     running = {"phase": "Running", "startTime": here.now.isoformat()}
     pod(here, running, annotations={"batch.kubernetes.io/job-completion-index": "0"})
-    here.kafka.did.clear()
+    here.traces.did.clear()
     for _ in range(10):
         later(here, 3600)
         await here.reconcile()
-    assert here.kafka.did == []
+    assert here.traces.did == []
 
 
 async def test_a_kafka_that_is_too_old_is_told_before_anything_is_made_there(here: Stage) -> None:
-    here.kafka.fetch = 12
+    here.kafka.max_versions["Fetch"] = 12
     here.apply()
     error = await here.error()
     assert isinstance(error, KafkaRefusedError)
     assert "replays need Kafka 3.1 or newer" in error.message
-    assert (here.kafka.entries, here.kafka.did, here.kafka.audit, here.secret()) == ({}, [], [], None)
-    here.kafka.fetch = 13
+    assert (here.traces.entries, here.traces.did, here.traces.audit, here.secret()) == ({}, [], [], None)
+    here.kafka.max_versions["Fetch"] = 13
+    await here.context.clusters.close()
     await here.reconcile(2)
     assert here.status["phase"] == "Running"

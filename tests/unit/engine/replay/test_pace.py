@@ -7,13 +7,11 @@ from typing import Any
 
 import pytest
 
-from sluice.api.reasons import Reason
 from sluice.api.replay import ReplayJobSpec
 from sluice.api.replay_pace import Pace
 from sluice.engine.replay.assignment import rates
 from sluice.engine.replay.credentials.access import rights
 from sluice.engine.replay.credentials.quota import quota
-from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.replay.control_record import pace_act
 from sluice.plan.replay.planning.topics import watched
 from sluice.worker.assignment import Limits
@@ -22,7 +20,7 @@ from sluice.worker.pace.original_rhythm import Rhythm
 from sluice.worker.pace.rate import Rates
 from sluice.worker.selection.fetched_batches import MOST_TOGETHER
 from tests.unit.engine.replay.credentials.test_access import login
-from tests.unit.engine.replay.replay_fakes import JOB, Stage, stage
+from tests.unit.engine.replay.replay_stage import JOB, Stage, stage
 
 BILLING = {"group": "billing", "lagAbove": 1000}
 REDRIVE = {
@@ -81,36 +79,34 @@ def here(monkeypatch: pytest.MonkeyPatch) -> Stage:
 
 async def paced(here: Stage, **pace: int) -> None:
     """Somebody changes the pace."""
-    body = here.kube.objects[JOB]
-    body["spec"]["pace"] = pace
-    here.context.index.put(here.kube.put(body))
+    here.edit(pace=pace)
     await here.reconcile()
 
 
 async def test_kafka_holds_the_replays_user_to_its_bytes_whatever_the_pace_becomes(here: Stage) -> None:
     here.apply(pace={"bytesPerSecond": 100_000})
     await here.reconcile(2)
-    (user,) = here.kafka.scram
+    (user,) = here.traces.scram
     assert here.kafka.quotas == {user: {"producer_byte_rate": 110_000.0}}
     here.kafka.quotas.clear()  # by somebody else
     here.now += timedelta(seconds=10)
     await here.reconcile()
     assert here.kafka.quotas == {user: {"producer_byte_rate": 110_000.0}}
     await paced(here, recordsPerSecond=5)
-    assert not here.kafka.quotas[user]
+    assert user not in here.kafka.quotas
     await paced(here, bytesPerSecond=2048)
     assert here.kafka.quotas == {user: {"producer_byte_rate": 2252.0}}
     here.now += timedelta(minutes=31)  # another user name follows, and the former one goes
     await here.reconcile()
     here.now += timedelta(minutes=16)
     await here.reconcile()
-    assert not here.kafka.quotas[user]
-    (after,) = here.kafka.scram
+    assert user not in here.kafka.quotas
+    (after,) = here.traces.scram
     assert here.kafka.quotas[after] == {"producer_byte_rate": 2252.0}
-    here.mark_deleted(JOB)
+    here.delete(JOB)
     await here.reconcile()
     assert not any(here.kafka.quotas.values())
-    assert not here.kafka.scram
+    assert not here.traces.scram
 
 
 @pytest.mark.parametrize(
@@ -137,20 +133,20 @@ def test_what_goes_out_together_gets_through_kafkas_quota_well_within_a_transact
 async def test_a_changed_pace_is_in_the_audit_with_who_changed_it_before_workers_have_it(here: Stage) -> None:
     here.apply(pace={"recordsPerSecond": 100})
     await here.reconcile(2)
-    assert here.kafka.audit[0].detail["pace"] == {"recordsPerSecond": 100}
+    assert here.traces.audit[0]["pace"] == {"recordsPerSecond": 100}
     slow = pace_act(Pace(records_per_second=5))
     here.recorded(steered_by=[{"act": slow, "user": "ann", "at": "2026-11-24T12:00:00Z"}])
-    here.kafka.audit_refusal = KafkaRefusedError(Reason.KAFKA_REFUSED, "no")
+    here.traces.refuse_audit("TOPIC_AUTHORIZATION_FAILED")
     with pytest.raises(AssertionError):
         await paced(here, recordsPerSecond=5)
     assert "100" in here.pace_of_workers()
-    here.kafka.audit_refusal = None
+    here.traces.refuse_audit(None)
     await here.reconcile()
     assert "100" not in here.pace_of_workers()
     here.restart()
     await here.reconcile()
     assert here.facts() == ["Planned", "Started", "PaceChanged"]
-    told = here.kafka.audit[-1].detail
+    told = here.traces.audit[-1]
     assert (told["by"], told["pace"], told["message"]) == ("ann", {"recordsPerSecond": 5}, "at most 5 records/s")
 
 
@@ -162,7 +158,7 @@ async def test_a_pace_that_was_changed_while_no_operator_ran_is_in_the_audit_tho
     here.restart()
     await paced(here, recordsPerSecond=5)
     assert here.facts() == ["Planned", "Started", "PaceChanged"]
-    assert "by" not in here.kafka.audit[-1].detail
+    assert "by" not in here.traces.audit[-1]
 
 
 async def test_a_pace_that_was_changed_before_it_began_is_in_the_audit(here: Stage) -> None:
@@ -174,21 +170,21 @@ async def test_a_pace_that_was_changed_before_it_began_is_in_the_audit(here: Sta
 
 
 async def test_where_quotas_are_not_ours_to_set_it_runs_and_that_is_said(here: Stage) -> None:
-    here.kafka.quota_refusal = KafkaRefusedError(
-        Reason.KAFKA_REFUSED, "not yours to change", code="CLUSTER_AUTHORIZATION_FAILED"
-    )
+    here.deny("AlterConfigs")
+    here.deny("DescribeConfigs")
     here.apply(pace={"bytesPerSecond": 100_000})
     await here.reconcile(2)
     (warning,) = here.status["plan"]["warnings"]
     assert "because Sluice may not set a quota there" in warning
     assert here.workers()
-    here.mark_deleted(JOB)
+    here.delete(JOB)
     await here.reconcile()
-    assert (here.kafka.scram, here.finalizers) == ({}, [])
+    assert (here.traces.scram, here.finalizers) == ({}, [])
 
 
 async def test_without_a_limit_nobody_is_told_of_quotas(here: Stage) -> None:
-    here.kafka.quota_refusal = KafkaRefusedError(Reason.KAFKA_REFUSED, "no", code="CLUSTER_AUTHORIZATION_FAILED")
+    here.deny("AlterConfigs")
+    here.deny("DescribeConfigs")
     here.apply()
     await here.reconcile(2)
     assert not here.status["plan"].get("warnings")

@@ -8,9 +8,9 @@ from datetime import timedelta
 import pytest
 
 from sluice.engine.runtime.loop import Workers
-from tests.unit.engine.engine_fakes import until
-from tests.unit.engine.replay.replay_fakes import JOB, Stage, stage
-from tests.unit.engine.replay.rewind.rewind_fakes import rewind_stage
+from tests.unit.engine.replay.replay_stage import JOB, Stage, stage
+from tests.unit.engine.replay.rewind.rewind_stage import rewind_stage
+from tests.unit.engine.world import until
 
 PAUSED = {"paused": "true"}
 
@@ -26,13 +26,13 @@ def ready(here: Stage) -> tuple[str, str, str]:
 
 
 def stopped(here: Stage) -> bool:
-    return all(here.kube.objects[key]["spec"].get("suspend") for key in here.workers())
+    return all(here.get(key)["spec"].get("suspend") for key in here.workers())
 
 
 async def running(here: Stage) -> None:
     here.apply()
     await here.reconcile(2)
-    here.kafka.at(60, 60, 60)
+    here.traces.at(60, 60, 60)
     assert here.status["phase"] == "Running"
     assert not stopped(here)
 
@@ -61,7 +61,7 @@ async def test_a_paused_replay_can_be_revoked(here: Stage) -> None:
     here.annotate(revoke="a node was broken into")
     await here.reconcile(2)
     assert (here.status["phase"], ready(here)[1]) == ("Cancelled", "Revoked")
-    assert (here.workers(), here.secret(), here.kafka.acls) == ([], None, set())
+    assert (here.workers(), here.secret(), here.traces.acls) == ([], None, set())
 
 
 async def test_a_paused_replay_can_be_cancelled(here: Stage) -> None:
@@ -88,13 +88,13 @@ async def test_paused_before_it_began_it_moves_nothing(here: Stage) -> None:
     here.apply()
     here.annotate(**PAUSED)
     await here.reconcile(3)
-    assert (here.status["phase"], here.workers(), here.kafka.positions) == ("Suspended", [], {})
+    assert (here.status["phase"], here.workers(), here.traces.positions) == ("Suspended", [], {})
 
 
 async def test_a_paused_replay_that_has_ended_is_not_deleted_by_its_ttl(here: Stage) -> None:
     here.apply(ttlSecondsAfterFinished=60)
     await here.reconcile(2)
-    here.kafka.at(100, 100, 100)
+    here.traces.at(100, 100, 100)
     await here.reconcile(2)
     here.annotate(**PAUSED)
     here.now += timedelta(hours=1)
@@ -102,7 +102,7 @@ async def test_a_paused_replay_that_has_ended_is_not_deleted_by_its_ttl(here: St
     assert here.status["phase"] == "Completed"
     here.annotate(paused="false")
     await here.reconcile()
-    assert JOB not in here.kube.objects
+    assert not here.world.exists(JOB)
 
 
 @pytest.mark.parametrize(("done", "end"), [(True, "Completed"), (False, "DeadlineExceeded")])
@@ -113,7 +113,7 @@ async def test_how_a_replay_ended_is_said_again_after_the_first_release_did_not_
     here.apply(activeDeadlineSeconds=60)
     await here.reconcile(2)
     if done:
-        here.kafka.at(100, 100, 100)
+        here.traces.at(100, 100, 100)
     here.now += timedelta(minutes=2)
     await here.reconcile(2)
     before = here.status["conditions"]
@@ -125,9 +125,9 @@ async def test_how_a_replay_ended_is_said_again_after_the_first_release_did_not_
         "message": "",
         "lastTransitionTime": "2026-01-01T00:00:00Z",
     }
-    body = here.kube.objects[JOB]
+    body = here.get(JOB)
     body["status"]["conditions"] = [unseen, *(c for c in before if c["type"] not in ("Ready", "Stalled"))]
-    here.context.index.put(here.kube.put(body))
+    here.store(body)
     here.restart()
     await here.reconcile(2)
     assert [(c["type"], c["status"], c["message"]) for c in here.status["conditions"]] == [
@@ -140,7 +140,7 @@ async def test_a_paused_rewind_moves_no_position(monkeypatch: pytest.MonkeyPatch
     here.apply()
     here.stage.annotate(**PAUSED)
     await here.until("Suspended")
-    assert (here.kafka.moves, ready(here.stage)[1]) == (0, "Paused")
+    assert (here.moves, ready(here.stage)[1]) == (0, "Paused")
     here.stage.annotate(paused="false")
     await here.until("Completed")
 
@@ -157,4 +157,4 @@ async def test_the_loop_passes_paused_replays_on(here: Stage) -> None:
     finally:
         loop.cancel()
         await asyncio.gather(loop, return_exceptions=True)
-    assert here.kafka.acls == set()
+    assert here.traces.acls == set()

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from tests.unit.engine.replay.planning.test_continuation import ranges, stopped
-from tests.unit.engine.replay.replay_fakes import stage
+from tests.unit.engine.replay.replay_stage import stage
 
 SAID = {"format": "JSONSchema", "definition": '{"type": "object"}'}
 
@@ -26,12 +26,12 @@ async def test_what_it_copies_again_was_accepted_when_it_was_planned(
     here.topic(schema=SAID)
     await stopped(here, 50, 50, 50, **more_than(100))
     # The first release planned each spec by itself, and stored nothing to compare specs by.
-    known = dict(here.kafka.entries)
-    here.kafka.entries.clear()
+    known = dict(here.traces.texts)
+    here.traces.texts.clear()
     here.apply(uid="1", **more_than(5))
     await here.reconcile()
-    here.kafka.entries |= known
-    for entries in here.kafka.entries.values():
+    here.traces.texts.update(known)
+    for entries in here.traces.entries.values():
         for state, entry in entries.items():
             entries[state] = replace(entry, likeness=None, lasting=None, consents=None)
     here.restart()

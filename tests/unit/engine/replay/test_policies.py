@@ -5,11 +5,11 @@ from __future__ import annotations
 import pytest
 
 from sluice.api.objects import Key
-from tests.unit.engine.replay.replay_fakes import CLUSTER, JOB, Stage, stage
+from tests.unit.engine.replay.replay_stage import CLUSTER, JOB, Stage, stage
 
 OWN = Key(CLUSTER.kind, JOB.namespace, CLUSTER.name)
 KAFKA = "cluster"
-"""The id that the fake Kafka tells."""
+"""The id that the Kafka tells."""
 
 
 @pytest.fixture
@@ -21,7 +21,7 @@ def here(monkeypatch: pytest.MonkeyPatch) -> Stage:
 
 
 def seen(here: Stage, cluster: Key, kafka: str) -> None:
-    here.context.index.put(here.kube.put({**here.kube.objects[cluster], "status": {"clusterId": kafka}}))
+    here.store({**here.get(cluster), "status": {"clusterId": kafka}})
 
 
 async def phase(here: Stage) -> tuple[str, str]:

@@ -6,7 +6,7 @@ import pytest
 
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import WaitingError
-from tests.unit.engine.replay.replay_fakes import CLUSTER, JOB, Stage, stage
+from tests.unit.engine.replay.replay_stage import CLUSTER, JOB, Stage, stage
 
 
 @pytest.fixture
@@ -18,7 +18,7 @@ async def running(here: Stage) -> None:
     here.apply()
     await here.reconcile(2)
     assert here.status["phase"] == "Running"
-    here.kafka.at(60, 60, 60)
+    here.traces.at(60, 60, 60)
 
 
 async def stopped(here: Stage) -> None:
@@ -38,7 +38,7 @@ async def test_its_workers_are_stopped_and_go_on_when_it_may_write_again(here: S
     await here.reconcile(2)
     assert here.status["phase"] == "Running"
     assert here.workers()
-    here.kafka.at(100, 100, 100)
+    here.traces.at(100, 100, 100)
     await here.reconcile(2)
     assert here.status["phase"] == "Completed"
 
@@ -50,7 +50,7 @@ async def test_its_workers_are_stopped_though_nothing_else_can_be_done_with_the_
     await running(here)
     if trouble == "deleted":
         here.cluster({"readOnly": True})
-        here.mark_deleted(CLUSTER)
+        here.delete(CLUSTER)
     else:
         here.cluster({"readOnly": True}, deletionPolicy="Archive")
     assert (await here.error()).reason is Reason.READ_ONLY
@@ -60,16 +60,16 @@ async def test_its_workers_are_stopped_though_nothing_else_can_be_done_with_the_
 async def test_its_object_can_be_deleted_and_takes_nothing_with_it(here: Stage) -> None:
     await running(here)
     await stopped(here)
-    passwords, acls = dict(here.kafka.scram), set(here.kafka.acls)
-    here.mark_deleted(JOB)
+    passwords, acls = dict(here.traces.scram), set(here.traces.acls)
+    here.delete(JOB)
     await here.reconcile()
     assert here.finalizers == []
-    assert (here.kafka.scram, here.kafka.acls) == (passwords, acls)
+    assert (here.traces.scram, here.traces.acls) == (passwords, acls)
 
 
 async def test_the_credentials_of_one_that_has_ended_wait_until_they_can_be_removed(here: Stage) -> None:
     await running(here)
-    here.kafka.at(100, 100, 100)
+    here.traces.at(100, 100, 100)
     await here.reconcile()
     assert here.status["phase"] == "Completed"
     here.cluster({"readOnly": True})

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from sluice.journal.ledger import LedgerState
-from tests.unit.engine.replay.replay_fakes import CLUSTER, Stage, stage
+from tests.unit.engine.replay.replay_stage import CLUSTER, Stage, stage
 from tests.unit.engine.replay.test_policies import KAFKA, OWN, phase, seen
 
 OBJECT = {"format": "JSONSchema", "definition": '{"type": "object"}'}
@@ -67,7 +67,7 @@ async def test_until_it_is_known_which_kafka_it_is_nothing_is_planned_past_a_res
     assert "Sluice doesn't know Kafka's cluster id yet, and needs it to find each spec.residency" in str(
         await here.error()
     )
-    assert here.kafka.did == []
+    assert here.traces.did == []
 
 
 @pytest.mark.parametrize("waited", [timedelta(0), timedelta(days=1)])
@@ -75,8 +75,8 @@ async def test_what_the_first_release_had_planned_goes_on(here: Stage, waited: t
     here.apply(**NAMED)
     await here.reconcile()
     assert here.status["phase"] == "Planned"
-    planned = here.kafka.ledger[LedgerState.PLANNED]
-    here.kafka.ledger[LedgerState.PLANNED] = replace(planned, lasting=None, likeness=None, consents=None)
+    planned = here.traces.ledger[LedgerState.PLANNED]
+    here.traces.ledger[LedgerState.PLANNED] = replace(planned, lasting=None, likeness=None, consents=None)
     here.topic(topicName="source", residency=["eu"])
     here.now += waited
     assert (await phase(here))[0] == "Running"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from datetime import timedelta
 from typing import Any
 
@@ -12,12 +13,9 @@ from sluice.engine.replay.clusters import sides
 from sluice.engine.runtime.errors import UserError
 from sluice.journal.ledger import LedgerEntry, LedgerState
 from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.replay.position.counts import Counts
-from sluice.plan.replay.progress import Committed
 from sluice.plan.schema.schema import Schema, Schemas
 from sluice.worker.selection.record_rules import NO_RULES, ValueRule
-from tests.unit.engine.replay.replay_fakes import JOB, Stage, stage
-from tests.unit.worker.records.test_batches import built
+from tests.unit.engine.replay.replay_stage import JOB, Stage, stage
 
 SHOP: dict[str, Any] = {
     "source": {"topics": [{"topic": "orders"}, {"topic": "payments"}]},
@@ -25,22 +23,24 @@ SHOP: dict[str, Any] = {
 }
 
 
+def add_shop(here: Stage) -> None:
+    for name in ("orders", "payments", "customers"):
+        here.add_source(name)
+        here.add_targets(f"{name}-2")
+
+
 @pytest.fixture
 def here(monkeypatch: pytest.MonkeyPatch) -> Stage:
-    return stage(monkeypatch)
-
-
-def at(here: Stage, topic: str, *offsets: int) -> None:
-    """Workers have come so far in a topic."""
-    for number, offset in enumerate(offsets):
-        here.kafka.positions[TopicPartition(topic, number)] = Committed(offset, Counts(offset, 10 * offset))
+    made = stage(monkeypatch)
+    add_shop(made)
+    return made
 
 
 async def test_a_topic_that_is_added_later_can_be_copied_alone(here: Stage) -> None:
     here.apply(**SHOP)
     await here.reconcile(2)
     for topic in ("orders", "payments"):
-        at(here, topic, 100, 100, 100)
+        here.traces.at(100, 100, 100, topic=topic)
     await here.reconcile()
     source, target = ([*SHOP[side]["topics"]] for side in ("source", "target"))
     source.append({"topic": "customers"})
@@ -64,13 +64,13 @@ async def test_it_is_done_when_all_topics_are(here: Stage) -> None:
     assert message.startswith(
         "600 offsets of 6 partitions of orders, payments are to be copied to orders-2, payments-2"
     )
-    at(here, "orders", 100, 100, 100)
-    at(here, "payments", 100, 50, 100)
+    here.traces.at(100, 100, 100, topic="orders")
+    here.traces.at(100, 50, 100, topic="payments")
     here.now += timedelta(seconds=2)
     await here.reconcile()
     assert (here.status["phase"], here.status["progress"]["offsetsDone"]) == ("Running", 550)
     here.restart()
-    at(here, "payments", 100, 100, 100)
+    here.traces.at(100, 100, 100, topic="payments")
     await here.reconcile()
     assert here.status["phase"] == "Completed"
     assert "600 records were copied to orders-2, payments-2" in here.status["conditions"][0]["message"]
@@ -81,8 +81,8 @@ async def test_workers_know_where_each_topic_goes_and_may_use_no_other(here: Sta
     await here.reconcile(2)
     told = here.plan_of_workers()
     assert [(r.source, r.source_id, r.target, r.target_id, r.positions) for r in told.routes] == [
-        ("orders", "id-orders", "orders-2", "id-orders-2", "orders"),
-        ("payments", "id-payments", "payments-2", "id-payments-2", "payments"),
+        ("orders", here.id_of("orders"), "orders-2", here.id_of("orders-2"), "orders"),
+        ("payments", here.id_of("payments"), "payments-2", here.id_of("payments-2"), "payments"),
     ]
     assert [(s.topic, s.partition) for s in told.slices] == [(0, 0), (0, 1), (0, 2), (1, 0), (1, 1), (1, 2)]
     job: ReplayJob | None = here.context.index.resource(JOB)
@@ -94,7 +94,7 @@ async def test_workers_know_where_each_topic_goes_and_may_use_no_other(here: Sta
 async def test_a_position_that_is_lost_is_named_with_its_topic(here: Stage) -> None:
     here.apply(**SHOP)
     await here.reconcile(2)
-    del here.kafka.positions[TopicPartition("payments", 1)]
+    del here.traces.positions[TopicPartition("payments", 1)]
     await here.reconcile()
     assert here.status["phase"] == "Failed"
     assert "position of partition 1 of payments is gone" in here.status["conditions"][0]["message"]
@@ -120,8 +120,8 @@ async def test_values_of_each_topic_go_by_its_own_schemas_as_they_were(here: Sta
     orders, payments = status["plan"]["topics"]
     assert (orders["schemaHash"], orders.get("sourceSchemaHash")) == (WANTED["orders-2"].hash, None)
     assert (payments["schemaHash"], payments["sourceSchemaHash"]) == (WANTED["payments-2"].hash, LONG.hash)
-    assert any(payments["sourceSchemaHash"] in fact.to_json() for fact in here.kafka.audit)
-    entry = here.kafka.ledger[LedgerState.PLANNED]
+    assert any(payments["sourceSchemaHash"] in json.dumps(fact) for fact in here.traces.audit)
+    entry = here.traces.ledger[LedgerState.PLANNED]
     assert entry.schemas == (Schemas(WANTED["orders-2"]), Schemas(WANTED["payments-2"], LONG))
     assert LedgerEntry.from_json(entry.key, entry.to_json()) == entry
     says(here, "payments", Schema("Avro", '"int"'))
@@ -133,7 +133,7 @@ async def test_values_of_each_topic_go_by_its_own_schemas_as_they_were(here: Sta
         "orders": (ValueRule(WANTED["orders-2"], "Fail"), None),
         "payments": (ValueRule(WANTED["payments-2"], "Fail"), LONG),
     }
-    here.kafka.ledger.clear()
+    here.traces.ledger.clear()
     here.apply(status=status, **asked)
     here.restart()
     error = await here.error()
@@ -152,9 +152,10 @@ async def test_batches_of_all_topics_go_whole_where_nothing_is_asked_of_their_re
 
 async def test_a_dry_run_looks_at_all_topics_and_reads_each_by_its_schema(here: Stage) -> None:
     says(here, "payments", LONG)
-    here.kafka.batch = bytes(built([(b"k", b"12", [], 0)]))  # 12 as JSON; as Avro, -25 and a byte too many
+    for topic in ("orders", "payments"):
+        here.add_source(topic, [(b"k", b"12")] * 100)  # 12 as JSON; as Avro, -25 and a byte too many
     here.apply(**SHOP, select={"value": {"cel": "value == 12", "onError": "Exclude"}}, dryRun=True)
     await here.reconcile()
     estimate = here.status["estimate"]
-    assert (estimate["records"], estimate["lookedAt"]) == (300, 6)
+    assert (estimate["records"], estimate["lookedAt"]) == (300, 600)
     assert {shown["topic"] for shown in estimate["samples"]} == {"orders"}

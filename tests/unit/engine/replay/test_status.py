@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from sluice.engine.replay.status import _progress_every
-from tests.unit.engine.replay.replay_fakes import JOB, Stage, stage
+from tests.unit.engine.replay.replay_stage import JOB, Stage, stage
 
 
 @pytest.fixture
@@ -26,16 +26,16 @@ async def test_progress_is_written_at_most_every_two_seconds_and_at_every_look(h
     begun = here.now
     for step in range(1, 60):
         here.now = begun + timedelta(milliseconds=100 * step)
-        here.kafka.at(step, step, step)
-        before = len(here.kube.writes)
+        here.traces.at(step, step, step)
+        before = len(here.writes)
         again = (await here.reconcile()).requeue_after
         assert again == pytest.approx(2 - step % 20 / 10)  # however many looks there were in between
-        if len(here.kube.writes) > before:
+        if len(here.writes) > before:
             assert here.status["progress"]["positions"] == [step] * 3
             written.append(step / 10)
     assert written == [2.0, 4.0]
     here.now = begun + timedelta(seconds=4 + pace)
-    here.kafka.at(70, 70, 70)
+    here.traces.at(70, 70, 70)
     await here.reconcile()
     assert here.status["progress"]["recordsPerSecond"] == 45  # 90 records more than two seconds before
 
@@ -43,11 +43,11 @@ async def test_progress_is_written_at_most_every_two_seconds_and_at_every_look(h
 async def test_what_does_not_move_is_not_written(here: Stage) -> None:
     here.apply()
     await here.reconcile(2)
-    version = here.kube.objects[JOB]["metadata"]["resourceVersion"]
+    version = here.get(JOB)["metadata"]["resourceVersion"]
     for _ in range(3):
         here.now += timedelta(seconds=2)
         await here.reconcile()
-    assert here.kube.objects[JOB]["metadata"]["resourceVersion"] == version
+    assert here.get(JOB)["metadata"]["resourceVersion"] == version
 
 
 def test_large_replays_are_written_less_often() -> None:

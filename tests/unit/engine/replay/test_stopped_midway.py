@@ -12,11 +12,12 @@ import pytest
 
 from sluice.engine.replay import cleanup, control
 from sluice.engine.runtime.reconciler import Outcome
-from sluice.journal.ledger import LedgerState
+from sluice.journal.audit import Audit
+from sluice.journal.ledger import Ledger, LedgerState
 from sluice.kafka.errors import KafkaUnreachableError
+from sluice.worker.protocol import transaction
 from tests.support.lifetime import KilledError, Lifetime
-from tests.unit.engine.replay.replay_fakes import JOB, Stage, stage
-from tests.unit.engine.replay.replay_kafka_fake import FakeAudit, FakeLedger
+from tests.unit.engine.replay.replay_stage import JOB, Stage, stage
 
 
 @pytest.fixture
@@ -25,7 +26,7 @@ async def here(monkeypatch: pytest.MonkeyPatch) -> Stage:
     made = stage(monkeypatch)
     made.apply(parallelism=3, activeDeadlineSeconds=3600)
     await made.reconcile(2)
-    made.kafka.at(60, 60, 60)
+    made.traces.at(60, 60, 60)
     return made
 
 
@@ -33,7 +34,7 @@ def one_has_failed(here: Stage) -> None:
     """Kubernetes has given up, and stops those that still run."""
     (workers,) = here.workers()
     failed = {"type": "FailureTarget", "status": "True", "message": "shard 0 met an invalid record"}
-    here.kube.objects[workers]["status"] = {"conditions": [failed]}
+    here.merge(workers, {"status": {"conditions": [failed]}})
 
 
 def commit_once_more(here: Stage, monkeypatch: pytest.MonkeyPatch, *offsets: int) -> None:
@@ -42,7 +43,7 @@ def commit_once_more(here: Stage, monkeypatch: pytest.MonkeyPatch, *offsets: int
         original = module.end_transactions
 
         async def last(*args: Any, original: Any = original) -> None:
-            here.kafka.at(*offsets)
+            here.traces.at(*offsets)
             await original(*args)
 
         monkeypatch.setattr(module, "end_transactions", last)
@@ -58,8 +59,8 @@ async def test_what_workers_commit_while_they_are_stopped_is_told(here: Stage, m
     await here.reconcile()
     assert here.status["phase"] == "Failed"
     assert here.status["progress"]["positions"] == [60, 75, 60]
-    told = here.kafka.audit[-1]
-    assert (told.fact, told.detail["records"]) == ("Failed", 195)
+    told = here.traces.audit[-1]
+    assert (told["fact"], told["records"]) == ("Failed", 195)
 
 
 async def test_what_comes_to_its_end_while_it_is_stopped_is_complete(
@@ -77,17 +78,13 @@ async def test_until_it_is_known_how_far_it_came_it_says_why_it_has_failed(
 ) -> None:
     one_has_failed(here)
 
-    async def busy(*_: Any) -> None:
-        raise KafkaUnreachableError("Kafka answered CONCURRENT_TRANSACTIONS", code="CONCURRENT_TRANSACTIONS")
-
-    with monkeypatch.context() as until_then:
-        until_then.setattr(control, "end_transactions", busy)
-        error = await here.error()
+    monkeypatch.setattr(transaction, "_RETRY_SECONDS", 0.0)
+    here.kafka.refuses["InitProducerId"] = "CONCURRENT_TRANSACTIONS"
+    error = await here.error()
+    del here.kafka.refuses["InitProducerId"]
     assert isinstance(error, KafkaUnreachableError)
-    assert error.message == (
-        "the workers failed: shard 0 met an invalid record; its progress isn't known yet: Kafka answered"
-        " CONCURRENT_TRANSACTIONS"
-    )
+    assert error.message.startswith("the workers failed: shard 0 met an invalid record; its progress isn't known yet: ")
+    assert "CONCURRENT_TRANSACTIONS" in error.message
     assert here.status["phase"] == "Running"
     await here.reconcile()
     assert here.status["phase"] == "Failed"
@@ -102,21 +99,21 @@ async def test_an_operator_may_die_after_each_effect_and_it_fails_for_the_same_r
     else:
         here.now += timedelta(hours=1)
     lifetime = Lifetime(monkeypatch)
-    lifetime.counts(here.kube, "patch", "delete", "apply", "create_if_absent")
+    lifetime.counts(here.context.kube, "patch", "delete", "apply", "create_if_absent")
     lifetime.counts(control, "end_transactions")
-    lifetime.counts(FakeLedger, "write")
-    lifetime.counts(FakeAudit, "write")
+    lifetime.counts(Ledger, "write")
+    lifetime.counts(Audit, "write")
     for survived in range(20):
         lifetime.left = survived
         here.restart()
-        here.context.index.put(here.kube.put(here.kube.objects[JOB]))
-        result = (await here.reconciler.reconcile([JOB]))[JOB]
+        here.world.deliver(JOB)
+        result = await here.result()
         if isinstance(result, Outcome):
             break
         assert isinstance(result, KilledError), result
-        if "transactions of 3 ended" in here.kafka.did:
+        if "transactions of 3 ended" in here.traces.did:
             (workers,) = here.workers()
-            assert here.kube.objects[workers]["spec"]["suspend"], "another worker would move it again"
+            assert here.get(workers)["spec"]["suspend"], "another worker would move it again"
     assert survived > 2
     assert here.status["phase"] == "Failed"
     assert why in message(here)
@@ -124,10 +121,10 @@ async def test_an_operator_may_die_after_each_effect_and_it_fails_for_the_same_r
 
 async def test_of_what_is_deleted_the_audit_has_what_was_copied(here: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
     commit_once_more(here, monkeypatch, 60, 75, 60)
-    here.mark_deleted(JOB)
+    here.delete(JOB)
     await here.reconcile()
-    told = here.kafka.audit[-1]
-    assert (told.fact, told.detail["records"]) == ("Deleted", 195)
+    told = here.traces.audit[-1]
+    assert (told["fact"], told["records"]) == ("Deleted", 195)
 
 
 async def test_cancelled_and_deleted_at_once_and_applied_again_it_says_how_far_it_came(
@@ -135,9 +132,9 @@ async def test_cancelled_and_deleted_at_once_and_applied_again_it_says_how_far_i
 ) -> None:
     commit_once_more(here, monkeypatch, 60, 75, 60)
     here.annotate(cancel="one")
-    here.mark_deleted(JOB)
+    here.delete(JOB)
     await here.reconcile()
-    assert here.kafka.ledger[LedgerState.CANCELLED].counts.records == 195
+    assert here.traces.ledger[LedgerState.CANCELLED].counts.records == 195
     here.restart()
     here.apply(uid="2", parallelism=3)
     await here.reconcile(2)

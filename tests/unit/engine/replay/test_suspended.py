@@ -12,7 +12,7 @@ from sluice.engine.runtime.reconciler import Outcome
 from sluice.journal.ledger import LedgerState
 from sluice.kafka.errors import KafkaUnreachableError
 from tests.support.lifetime import KilledError, Lifetime
-from tests.unit.engine.replay.replay_fakes import JOB, Stage, stage
+from tests.unit.engine.replay.replay_stage import JOB, Stage, stage
 
 
 @pytest.fixture
@@ -30,7 +30,7 @@ def message(here: Stage) -> str:
 
 def job_suspended(here: Stage) -> bool:
     (key,) = here.workers()
-    return bool(here.kube.objects[key]["spec"].get("suspend"))
+    return bool(here.get(key)["spec"].get("suspend"))
 
 
 async def started(here: Stage, **spec: Any) -> None:
@@ -42,7 +42,7 @@ async def started(here: Stage, **spec: Any) -> None:
 
 async def suspended(here: Stage, **spec: Any) -> None:
     await started(here, **spec)
-    here.kafka.at(60, 60, 60)
+    here.traces.at(60, 60, 60)
     here.annotate(suspend="one")
     await here.reconcile()
     assert here.status["phase"] == "Suspended"
@@ -70,15 +70,15 @@ async def test_a_suspended_replay_has_its_workers_stopped_and_says_how_far_it_is
 async def test_a_suspended_replay_is_left_in_peace(here: Stage) -> None:
     await suspended(here)
     outcome = await here.reconcile()
-    writes, did = len(here.kube.writes), list(here.kafka.did)
+    writes, did = len(here.writes), list(here.traces.did)
     await here.reconcile(3)
     assert outcome.requeue_after == 60
-    assert (len(here.kube.writes), here.kafka.did) == (writes, did)
+    assert (len(here.writes), here.traces.did) == (writes, did)
 
 
 async def test_what_workers_commit_while_they_stop_is_told(here: Stage) -> None:
     await suspended(here)
-    here.kafka.at(70, 60, 60)
+    here.traces.at(70, 60, 60)
     assert (await here.reconcile()).requeue_after == 2
     assert here.status["progress"]["positions"] == [70, 60, 60]
 
@@ -86,16 +86,16 @@ async def test_what_workers_commit_while_they_stop_is_told(here: Stage) -> None:
 async def test_its_positions_are_kept_from_expiring_however_long_it_rests(here: Stage) -> None:
     await suspended(here)
     await here.reconcile()
-    assert "kept [0, 1, 2]" not in here.kafka.did  # its workers have just committed
+    assert "kept [0, 1, 2]" not in here.traces.did  # its workers have just committed
     for _ in range(2):
-        here.kafka.did.clear()
+        here.traces.did.clear()
         here.now += timedelta(minutes=10)
         await here.reconcile(2)
-        assert here.kafka.did == ["kept [0, 1, 2]"]
+        assert here.traces.did == ["kept [0, 1, 2]"]
     here.restart()  # since when it rests isn't known
-    here.kafka.did.clear()
+    here.traces.did.clear()
     await here.reconcile(2)
-    assert here.kafka.did == ["kept [0, 1, 2]"]
+    assert here.traces.did == ["kept [0, 1, 2]"]
 
 
 async def test_a_replay_that_is_suspended_before_it_began_is_planned_and_not_started(here: Stage) -> None:
@@ -105,20 +105,17 @@ async def test_a_replay_that_is_suspended_before_it_began_is_planned_and_not_sta
     assert here.status["phase"] == "Suspended"
     assert here.status["plan"]["offsets"] == 300
     assert message(here).startswith("it hasn't begun, and waits for sluice.dev/resume")
-    assert (here.workers(), here.secret(), here.kafka.did) == ([], None, ["entered planned"])
+    assert (here.workers(), here.secret(), here.traces.did) == ([], None, ["entered planned"])
     here.annotate(resume="two")
     await here.reconcile(2)
     assert here.status["phase"] == "Running"
     assert here.workers()
 
 
-async def test_workers_are_stopped_while_kafka_is_away(here: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_workers_are_stopped_while_kafka_is_away(here: Stage) -> None:
     await started(here)
 
-    async def nobody(*_: Any) -> Any:
-        raise KafkaUnreachableError("nobody answers")
-
-    monkeypatch.setattr(here.context.clusters, "connect", nobody)
+    here.kafka.unreachable = True
     here.annotate(suspend="one")
     assert isinstance(await here.error(), (KafkaUnreachableError, WaitingError))
     assert job_suspended(here)
@@ -129,7 +126,7 @@ async def test_workers_are_stopped_while_kafka_is_away(here: Stage, monkeypatch:
 
 async def test_a_suspended_replay_whose_records_are_all_there_is_complete(here: Stage) -> None:
     await started(here)
-    here.kafka.at(100, 100, 100)
+    here.traces.at(100, 100, 100)
     here.annotate(suspend="one")
     await here.reconcile(2)
     assert here.status["phase"] == "Completed"
@@ -137,18 +134,18 @@ async def test_a_suspended_replay_whose_records_are_all_there_is_complete(here: 
 
 async def test_a_position_that_is_lost_while_it_rests_ends_it(here: Stage) -> None:
     await suspended(here)
-    here.kafka.positions.clear()
+    here.traces.positions.clear()
     await here.reconcile()
     assert conditions(here)["Failed"] == ("True", "PositionLost")
 
 
 async def test_a_suspended_replay_whose_entry_is_lost_was_begun_all_the_same(here: Stage) -> None:
     await suspended(here)
-    here.kafka.ledger.clear()
-    here.kafka.positions.clear()
+    here.traces.ledger.clear()
+    here.traces.positions.clear()
     here.restart()
     await here.reconcile()
-    assert "starts committed" not in here.kafka.did[-2:]
+    assert "starts committed" not in here.traces.did[-2:]
     assert conditions(here)["Failed"] == ("True", "PositionLost")
 
 
@@ -175,8 +172,8 @@ async def test_resumed_it_goes_on_with_the_same_plan(here: Stage, restart: bool)
     assert here.plan_of_workers() == told
     assert not job_suspended(here)
     assert set(conditions(here)) == {"Ready", "Reconciling", "Planned"}
-    assert here.kafka.did.count("starts committed") == 1
-    here.kafka.at(100, 100, 100)
+    assert here.traces.did.count("starts committed") == 1
+    here.traces.at(100, 100, 100)
     await here.reconcile(2)
     assert here.status["phase"] == "Completed"
 
@@ -229,7 +226,7 @@ async def test_an_act_is_done_once_though_its_annotation_stays(here: Stage) -> N
 
 async def test_a_cancelled_replay_leaves_nothing_behind_and_says_how_far_it_came(here: Stage) -> None:
     await started(here, parallelism=3)
-    here.kafka.at(60, 60, 60)
+    here.traces.at(60, 60, 60)
     here.annotate(cancel="one")
     await here.reconcile(2)
     assert here.status["phase"] == "Cancelled"
@@ -244,14 +241,14 @@ async def test_a_cancelled_replay_leaves_nothing_behind_and_says_how_far_it_came
         " it doesn't begin again"
     )
     assert here.status["progress"]["positions"] == [60, 60, 60]
-    assert here.kafka.did[-4:] == [
+    assert here.traces.did[-4:] == [
         "transactions of 3 ended",
         "entered cancelled",
         "rights taken",
         "transactions of 3 ended",
     ]
     assert (here.workers(), here.secret(), here.finalizers) == ([], None, [])
-    assert here.kafka.ledger[LedgerState.CANCELLED].counts.records == 180
+    assert here.traces.ledger[LedgerState.CANCELLED].counts.records == 180
 
 
 @pytest.mark.parametrize("phase", ["new", "suspended"])
@@ -272,7 +269,7 @@ async def test_what_never_moved_a_record_can_be_cancelled(here: Stage, phase: st
 
 async def test_applied_again_it_stays_cancelled_and_says_what_to_do(here: Stage) -> None:
     await started(here)
-    here.kafka.at(60, 60, 60)
+    here.traces.at(60, 60, 60)
     here.annotate(cancel="one")
     await here.reconcile(2)
     here.restart()
@@ -289,11 +286,11 @@ async def test_workers_that_came_back_before_it_was_let_go_are_stopped_too(here:
     """Somebody who didn't lead any more may have started them late."""
     await started(here)
     (key,) = here.workers()
-    body = here.kube.objects[key]
+    body = here.get(key)
     here.annotate(cancel="one")
     await here.reconcile()
     assert here.status["phase"] == "Cancelled"
-    here.kube.put(body)
+    here.kubernetes.put(body)
     await here.reconcile()
     assert (here.workers(), here.finalizers) == ([], [])
 
@@ -301,7 +298,7 @@ async def test_workers_that_came_back_before_it_was_let_go_are_stopped_too(here:
 async def test_cancelled_and_deleted_at_once_it_is_not_begun_again(here: Stage) -> None:
     await started(here)
     here.annotate(cancel="one")
-    here.mark_deleted(JOB)
+    here.delete(JOB)
     await here.reconcile()
     assert here.finalizers == []
     here.restart()
@@ -312,14 +309,14 @@ async def test_cancelled_and_deleted_at_once_it_is_not_begun_again(here: Stage) 
 
 async def test_deleted_without_a_word_it_goes_on_where_it_was(here: Stage) -> None:
     await started(here)
-    here.mark_deleted(JOB)
+    here.delete(JOB)
     await here.reconcile()
-    assert LedgerState.CANCELLED not in here.kafka.ledger
+    assert LedgerState.CANCELLED not in here.traces.ledger
 
 
 async def test_what_is_complete_is_not_cancelled_any_more(here: Stage) -> None:
     await started(here)
-    here.kafka.at(100, 100, 100)
+    here.traces.at(100, 100, 100)
     here.annotate(cancel="one")
     await here.reconcile(2)
     assert here.status["phase"] == "Completed"
@@ -344,15 +341,15 @@ async def test_each_step_may_be_an_operators_last(
     here: Stage, asked: dict[str, str], phase: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     await (suspended(here) if "resume" in asked else started(here))
-    here.kafka.at(60, 60, 60)
+    here.traces.at(60, 60, 60)
     here.annotate(**asked)
     lifetime = Lifetime(monkeypatch)
-    lifetime.counts(here.kube, "patch", "delete", "apply", "create_if_absent")
+    lifetime.counts(here.context.kube, "patch", "delete", "apply", "create_if_absent")
     for survived in range(20):
         lifetime.left = survived
         here.restart()
-        here.context.index.put(here.kube.put(here.kube.objects[JOB]))
-        results = [(await here.reconciler.reconcile([JOB]))[JOB] for _ in range(2)]
+        here.world.deliver(JOB)
+        results = [await here.result() for _ in range(2)]
         if all(isinstance(result, Outcome) for result in results):
             break
         assert all(isinstance(result, (Outcome, KilledError)) for result in results), results

@@ -8,38 +8,33 @@ import pytest
 
 from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.loop import Workers
-from tests.unit.engine.engine_fakes import until
-from tests.unit.engine.replay.replay_fakes import JOB, Stage, stage
+from tests.unit.engine.replay.replay_stage import JOB, Stage, stage
+from tests.unit.engine.world import until
 
 LATER = [{"novelty": "On"}, {"pace": {"tides": "Neap"}}, {"ordering": "ByMoon"}]
 
 
 @pytest.fixture
 def here(monkeypatch: pytest.MonkeyPatch) -> Stage:
-    return stage(monkeypatch)
+    made = stage(monkeypatch)
+    made.know_later_fields()
+    return made
 
 
 def suspended(here: Stage) -> bool:
-    return all(here.kube.objects[key]["spec"].get("suspend") for key in here.workers())
-
-
-def change(here: Stage, **spec: object) -> None:
-    """Fields of a later release are set, whose CRDs are there."""
-    body = here.kube.objects[JOB]
-    body["spec"] = {**body["spec"], **spec}
-    here.context.index.put(here.kube.put(body))
+    return all(here.get(key)["spec"].get("suspend") for key in here.workers())
 
 
 async def running(here: Stage) -> None:
     here.apply()
     await here.reconcile(2)
-    here.kafka.at(60, 60, 60)
+    here.traces.at(60, 60, 60)
 
 
 @pytest.mark.parametrize("spec", LATER)
 async def test_its_workers_go_on_until_somebody_suspends_it(here: Stage, spec: dict[str, object]) -> None:
     await running(here)
-    change(here, **spec)
+    here.edit(**spec)
     assert "Its workers continue with the plan that they have" in str(await here.error())
     assert not suspended(here)
     here.annotate(suspend="one")
@@ -49,7 +44,7 @@ async def test_its_workers_go_on_until_somebody_suspends_it(here: Stage, spec: d
 
 async def test_resumed_it_stays_suspended_and_says_so(here: Stage) -> None:
     await running(here)
-    change(here, novelty="On")
+    here.edit(novelty="On")
     here.annotate(suspend="one")
     await here.error()
     here.annotate(resume="two")
@@ -59,7 +54,7 @@ async def test_resumed_it_stays_suspended_and_says_so(here: Stage) -> None:
 
 async def test_its_workers_are_stopped_when_its_cluster_becomes_read_only(here: Stage) -> None:
     await running(here)
-    change(here, novelty="On")
+    here.edit(novelty="On")
     here.cluster({"readOnly": True})
     assert "is read-only, so this replay can't write there. Its workers are stopped" in str(await here.error())
     assert here.workers() == []
@@ -67,7 +62,7 @@ async def test_its_workers_are_stopped_when_its_cluster_becomes_read_only(here: 
 
 async def test_paused_it_is_suspended(here: Stage) -> None:
     await running(here)
-    change(here, novelty="On")
+    here.edit(novelty="On")
     here.annotate(paused="true")
     assert "Its workers are suspended" in str(await here.error())
     assert suspended(here)
@@ -76,13 +71,12 @@ async def test_paused_it_is_suspended(here: Stage) -> None:
 @pytest.mark.parametrize("act", ["cancel", "revoke"])
 async def test_cancelled_or_revoked_its_workers_go_and_the_next_operator_does_the_rest(here: Stage, act: str) -> None:
     await running(here)
-    change(here, novelty="On")
+    here.edit(novelty="On")
     here.annotate(**{act: "one"})
     assert "Its workers are stopped" in str(await here.error())
     assert here.workers() == []
     assert (here.secret() is None) == (act == "revoke")
-    del here.kube.objects[JOB]["spec"]["novelty"]
-    here.context.index.put(here.kube.put(here.kube.objects[JOB]))
+    here.merge(JOB, {"spec": {"novelty": None}})
     here.restart()
     await here.reconcile(2)
     assert here.status["phase"] == "Cancelled"
@@ -99,18 +93,18 @@ async def test_one_that_has_not_begun_does_not_begin(here: Stage) -> None:
 
 async def test_one_that_has_ended_stays_as_it_ended(here: Stage) -> None:
     await running(here)
-    here.kafka.at(100, 100, 100)
+    here.traces.at(100, 100, 100)
     await here.reconcile(2)
     before = here.status
     assert before["phase"] == "Completed"
-    change(here, novelty="On")
+    here.edit(novelty="On")
     await here.reconcile()
     assert here.status == before
 
 
 async def test_the_loop_passes_it_on_and_says_why_it_stands_still(here: Stage) -> None:
     await running(here)
-    change(here, novelty="On")
+    here.edit(novelty="On")
     here.annotate(suspend="one")
     workers = Workers(concurrency=1, queue_limit=10)
     workers.equip(here.context, [here.reconciler])

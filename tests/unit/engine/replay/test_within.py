@@ -6,7 +6,8 @@ from typing import Any
 
 import pytest
 
-from tests.unit.engine.replay.replay_fakes import CLUSTER, Stage, stage
+from sluice.api.objects import Key
+from tests.unit.engine.replay.replay_stage import CLUSTER, Stage, stage
 from tests.unit.engine.replay.test_across import TARGET, cluster
 
 
@@ -18,11 +19,7 @@ def here(monkeypatch: pytest.MonkeyPatch) -> Stage:
 
 
 def topic(here: Stage, name: str, on: str = CLUSTER.name, **spec: Any) -> None:
-    meta = {"namespace": CLUSTER.namespace, "name": f"{name}-{on}", "uid": name, "generation": 1}
-    meta["creationTimestamp"] = "2026-11-23T00:00:00Z"
-    body = {"apiVersion": "sluice.dev/v1alpha1", "kind": "Topic", "metadata": meta}
-    body["spec"] = {"clusterRef": {"name": on}, "topicName": name, **spec}
-    here.context.index.put(here.kube.put(body))
+    here.put(Key("Topic", CLUSTER.namespace, f"{name}-{on}"), {"clusterRef": {"name": on}, "topicName": name, **spec})
 
 
 def message(here: Stage) -> str:
@@ -34,7 +31,7 @@ async def test_what_would_leave_is_refused_and_nothing_is_entered(here: Stage) -
     await here.reconcile()
     assert here.status["phase"] == "Refused"
     assert message(here).startswith("records of topic source must stay within eu (spec.residency of Topic kafka/source")
-    assert (here.kafka.did, here.facts()) == ([], ["Refused"])
+    assert (here.traces.did, here.facts()) == ([], ["Refused"])
 
 
 async def test_what_stays_says_so_in_plan_and_audit(here: Stage) -> None:
@@ -42,7 +39,7 @@ async def test_what_stays_says_so_in_plan_and_audit(here: Stage) -> None:
     here.apply()
     await here.reconcile(2)
     assert (here.status["phase"], here.status["plan"]["residency"]) == ("Running", ["eu"])
-    assert here.kafka.audit[0].detail["residency"] == ["eu"]
+    assert here.traces.audit[0]["residency"] == ["eu"]
 
 
 async def test_a_target_that_was_let_loose_since_it_was_planned_is_refused_before_anything_moves(here: Stage) -> None:
@@ -57,7 +54,7 @@ async def test_a_target_that_was_let_loose_since_it_was_planned_is_refused_befor
     await here.reconcile()
     assert here.status["phase"] == "Refused"
     assert "topic target has no spec.residency" in message(here)
-    assert (here.workers(), here.kafka.did) == ([], ["entered planned"])
+    assert (here.workers(), here.traces.did) == ([], ["entered planned"])
 
 
 async def test_what_has_begun_is_never_asked_again(here: Stage) -> None:
@@ -72,6 +69,7 @@ async def test_what_has_begun_is_never_asked_again(here: Stage) -> None:
 
 @pytest.mark.parametrize(("regions", "phase"), [(None, "Refused"), (["us"], "Refused"), (["eu"], "Running")])
 async def test_another_cluster_has_to_say_that_it_is_within(here: Stage, regions: list[str] | None, phase: str) -> None:
+    here.add_kafka("other:9092")
     cluster(here, {}, **({"regions": regions} if regions else {}))
     topic(here, "target", "other", residency=["eu"])
     here.apply(**TARGET)

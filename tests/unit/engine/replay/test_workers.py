@@ -15,7 +15,7 @@ from sluice.cli.main import app
 from sluice.manifests.replay_job import plan_digest_of
 from sluice.worker.assignment import Assignment
 from sluice.worker.errors import AlteredPlanError, ExitCode
-from tests.unit.engine.replay.replay_fakes import JOB, Stage, stage
+from tests.unit.engine.replay.replay_stage import JOB, Stage, stage
 
 NAME = "job-1"
 ANOTHER = '{"everything": true}'
@@ -29,23 +29,23 @@ def here(monkeypatch: pytest.MonkeyPatch) -> Stage:
 def plant(here: Stage, kind: str, name: str, **content: Any) -> Key:
     """Somebody creates an object with a name of Sluice's."""
     body = {"kind": kind, "metadata": {"namespace": JOB.namespace, "name": name, "uid": "theirs"}, **content}
-    here.kube.put(body)
+    here.kubernetes.put(body)
     return Key(kind, JOB.namespace, name)
 
 
 def files(here: Stage, suffix: str) -> Key:
-    (found,) = [key for key in here.kube.objects if key.kind == "ConfigMap" and suffix in key.name]
+    (found,) = [key for key in here.keys("ConfigMap") if suffix in key.name]
     return found
 
 
 def plan_that_workers_take(here: Stage) -> str | None:
     (key,) = here.workers()
-    return plan_digest_of(here.kube.objects[key])
+    return plan_digest_of(here.get(key))
 
 
 async def told(here: Stage) -> str:
     await here.context.events.flush()
-    return " ".join(str(body["note"]) for _, key, body in here.kube.writes if key.kind == "Event")
+    return " ".join(one.body["note"] for one in here.writes if one.key.kind == "Event")
 
 
 async def running(here: Stage) -> None:
@@ -59,7 +59,7 @@ async def test_a_plan_that_somebody_put_there_before_the_replay_began_is_replace
     here.apply(select={"key": {"prefix": ["tenant-a"]}})
     await here.reconcile(2)
     assert "tenant-a" in str(here.plan_of_workers().rules)
-    text = here.kube.objects[files(here, "-plan-0")]["data"]["plan.json"]
+    text = here.get(files(here, "-plan-0"))["data"]["plan.json"]
     assert plan_that_workers_take(here) == hashlib.sha256(text.encode()).hexdigest()
     assert "had another plan than this replay's, and was replaced" in await told(here)
 
@@ -67,19 +67,20 @@ async def test_a_plan_that_somebody_put_there_before_the_replay_began_is_replace
 async def test_the_same_plan_in_a_map_that_can_be_edited_is_replaced_too(here: Stage) -> None:
     await running(here)
     key = files(here, "-plan-")
-    text = here.kube.objects[key]["data"]["plan.json"]
+    text = here.get(key)["data"]["plan.json"]
     for gone in (key, *here.workers()):
-        del here.kube.objects[gone]
+        here.delete(gone, force=True)
     plant(here, "ConfigMap", key.name, data={"plan.json": text})
     here.now += timedelta(seconds=2)
     await here.reconcile(2)
-    assert here.kube.objects[key]["immutable"] is True
+    assert here.get(key)["immutable"] is True
 
 
 async def test_a_job_that_somebody_created_before_the_replay_began_is_not_taken_for_its_workers(here: Stage) -> None:
-    owned = [{"uid": "1", "controller": True, "kind": "ReplayJob", "name": "job", "apiVersion": "v"}]
+    owned = [{"uid": "1", "controller": True, "kind": "ReplayJob", "name": "job", "apiVersion": "sluice.dev/v1alpha1"}]
     key = plant(here, "Job", NAME, spec={})
-    here.kube.objects[key]["metadata"]["ownerReferences"] = owned
+    here.apply()
+    here.merge(key, {"metadata": {"ownerReferences": owned}})
     await running(here)
     assert plan_that_workers_take(here) is not None
     assert "Sluice hadn't created it" in await told(here)
@@ -98,27 +99,27 @@ async def test_a_job_of_somebody_else_is_not_taken_for_the_workers_later_either(
 async def test_a_plan_that_is_replaced_or_deleted_while_workers_run_is_put_back(here: Stage, lost: bool) -> None:
     await running(here)
     key, (workers,) = files(here, "-plan-"), here.workers()
-    before, made = here.kube.objects[key]["data"], here.kube.objects[workers]["metadata"]["uid"]
-    del here.kube.objects[key]
+    before, made = here.get(key)["data"], here.get(workers)["metadata"]["uid"]
+    here.delete(key, force=True)
     if not lost:
         plant(here, "ConfigMap", key.name, data={"plan.json": ANOTHER}, immutable=True)
     here.now += timedelta(seconds=11)
     await here.reconcile()
-    assert here.kube.objects[key]["data"] == before
-    assert here.kube.objects[workers]["metadata"]["uid"] == made, "those that run go on"
+    assert here.get(key)["data"] == before
+    assert here.get(workers)["metadata"]["uid"] == made, "those that run go on"
 
 
 async def test_an_operator_that_words_the_plan_otherwise_leaves_running_workers_alone(here: Stage) -> None:
     await running(here)
     key, before = files(here, "-plan-"), plan_that_workers_take(here)
-    text = here.kube.objects[key]["data"]["plan.json"]
-    here.kafka.limit = 2_000
-    writes = len(here.kube.writes)
+    text = here.get(key)["data"]["plan.json"]
+    here.kafka.set_config("target", {"max.message.bytes": 2_000})
+    writes = len(here.writes)
     here.restart()
     await here.reconcile(2)
-    assert (here.kube.objects[key]["data"]["plan.json"], plan_that_workers_take(here)) == (text, before)
-    assert not [key for _, key, _ in here.kube.writes[writes:] if key.kind == "Job"]
-    del here.kube.objects[key]
+    assert (here.get(key)["data"]["plan.json"], plan_that_workers_take(here)) == (text, before)
+    assert not [one for one in here.writes[writes:] if one.key.kind == "Job"]
+    here.delete(key, force=True)
     here.now += timedelta(seconds=11)
     await here.reconcile(2)
     assert plan_that_workers_take(here) != before, "nobody knows the lost wording, so others begin with this one"
@@ -128,14 +129,16 @@ async def test_an_operator_that_words_the_plan_otherwise_leaves_running_workers_
 async def test_workers_of_a_release_that_told_them_no_digest_go_on(here: Stage) -> None:
     await running(here)
     (workers,) = here.workers()
-    command = here.kube.objects[workers]["spec"]["template"]["spec"]["containers"][0]["command"]
+    body = here.get(workers)
+    command = body["spec"]["template"]["spec"]["containers"][0]["command"]
     del command[command.index("--plan-sha256") :]
     key = files(here, "-plan-")
-    here.kube.objects[key]["data"]["plan.json"] = "as that release worded it"
+    here.kubernetes.put(body)
+    here.merge(key, {"data": {"plan.json": "as that release worded it"}})
     here.restart()
     here.now += timedelta(seconds=11)
     await here.reconcile(2)
-    assert here.kube.objects[key]["data"]["plan.json"] == "as that release worded it"
+    assert here.get(key)["data"]["plan.json"] == "as that release worded it"
     assert plan_that_workers_take(here) is None
 
 
@@ -143,22 +146,22 @@ async def test_a_pace_that_somebody_edits_past_the_spec_is_put_back_and_audited(
     here.apply(pace={"recordsPerSecond": 10})
     await here.reconcile(2)
     key = files(here, "-pace")
-    before = here.kube.objects[key]["data"]
-    here.kube.put({**here.kube.objects[key], "data": {"pace.json": "{}"}})
+    before = here.get(key)["data"]
+    here.kubernetes.put({**here.get(key), "data": {"pace.json": "{}"}})
     here.now += timedelta(seconds=11)
     await here.reconcile()
-    assert here.kube.objects[key]["data"] == before
-    last = here.kafka.audit[-1]
-    assert (last.fact.value, "was edited" in last.detail["message"]) == ("PaceChanged", True)
-    known = len(here.kafka.audit)
+    assert here.get(key)["data"] == before
+    last = here.traces.audit[-1]
+    assert (last["fact"], "was edited" in last["message"]) == ("PaceChanged", True)
+    known = len(here.traces.audit)
     here.now += timedelta(seconds=11)
     await here.reconcile()
-    assert len(here.kafka.audit) == known
+    assert len(here.traces.audit) == known
 
 
 async def test_a_worker_reads_no_other_plan_than_it_was_told(here: Stage, tmp_path: Any) -> None:
     await running(here)
-    text = here.kube.objects[files(here, "-plan-")]["data"]["plan.json"]
+    text = here.get(files(here, "-plan-"))["data"]["plan.json"]
     (tmp_path / "plan.json").write_text(text)
     digest = plan_that_workers_take(here)
     assert Assignment.read(tmp_path / "plan.json", digest) == Assignment.read(tmp_path / "plan.json")
@@ -171,7 +174,7 @@ async def test_a_worker_with_another_plan_ends_before_it_connects_and_is_worth_a
     here: Stage, tmp_path: Any
 ) -> None:
     await running(here)
-    (tmp_path / "plan.json").write_text(here.kube.objects[files(here, "-plan-")]["data"]["plan.json"])
+    (tmp_path / "plan.json").write_text(here.get(files(here, "-plan-"))["data"]["plan.json"])
     command = ["replay-worker", "--plan", str(tmp_path / "plan.json"), "--credentials", str(tmp_path), "--shard", "0"]
     ended = CliRunner().invoke(app, [*command, "--plan-sha256", "0" * 64])
     assert ended.exit_code == ExitCode.UNEXPECTED

@@ -6,11 +6,9 @@ from datetime import timedelta
 
 import pytest
 
-from sluice.api.reasons import Reason
 from sluice.engine.replay.credentials.orphans import Leftovers
-from sluice.kafka.errors import KafkaRefusedError
 from tests.unit.engine.replay.credentials.test_access import login
-from tests.unit.engine.replay.replay_fakes import CLUSTER, JOB, Stage, stage
+from tests.unit.engine.replay.replay_stage import CLUSTER, JOB, Stage, stage
 
 
 @pytest.fixture
@@ -20,42 +18,43 @@ async def here(monkeypatch: pytest.MonkeyPatch) -> Stage:
     login(made, "SCRAM-SHA-512")
     made.apply()
     await made.reconcile(2)
-    assert len(made.kafka.scram) == 1
+    assert len(made.traces.scram) == 1
     return made
 
 
 async def look(here: Stage, leftovers: Leftovers) -> None:
     here.now += timedelta(minutes=10)
-    await leftovers.take(here.context.index.resource(CLUSTER), here.kafka)  # type: ignore[arg-type]
+    await leftovers.take(here.context.index.resource(CLUSTER), await here.world.admin())
 
 
 async def test_of_a_replay_that_went_without_its_end_nothing_stays(here: Stage) -> None:
     others = {"alice", "sluice-replay-of-mine"}  # neither is a name that Sluice gives
-    here.kafka.scram |= dict.fromkeys(others, "SCRAM-SHA-512")
+    for name in others:
+        here.kafka.set_password(name, "secret")
     leftovers = Leftovers(here.context)
-    await leftovers.take(here.context.index.resource(CLUSTER), here.kafka)  # type: ignore[arg-type]
-    here.context.index.remove(JOB, "1")
-    assert len(here.kafka.scram) == 3
+    await leftovers.take(here.context.index.resource(CLUSTER), await here.world.admin())
+    here.delete(JOB, force=True)
+    assert len(here.traces.scram) == 3
     await look(here, leftovers)
-    assert (set(here.kafka.scram), here.kafka.acls) == (others, set())
+    assert (set(here.traces.scram), here.traces.acls) == (others, set())
 
 
 async def test_what_a_replay_uses_stays_under_each_of_its_names(here: Stage) -> None:
-    (user,) = here.kafka.scram
-    here.kafka.scram[f"{user}-2"] = "SCRAM-SHA-512"
-    before = set(here.kafka.acls)
+    (user,) = here.traces.scram
+    here.kafka.set_password(f"{user}-2", "secret")
+    before = set(here.traces.acls)
     leftovers = Leftovers(here.context)
     await look(here, leftovers)
     await look(here, leftovers)
-    assert (set(here.kafka.scram), here.kafka.acls) == ({user, f"{user}-2"}, before)
+    assert (set(here.traces.scram), here.traces.acls) == ({user, f"{user}-2"}, before)
 
 
 async def test_a_kafka_that_refuses_is_asked_again_later(here: Stage) -> None:
-    here.context.index.remove(JOB, "1")
+    here.delete(JOB, force=True)
     leftovers = Leftovers(here.context)
     await look(here, leftovers)
-    here.kafka.refusal = KafkaRefusedError(Reason.KAFKA_REFUSED, "not yours")
+    here.traces.refuse_access("CLUSTER_AUTHORIZATION_FAILED")
     await look(here, leftovers)
-    here.kafka.refusal = None
+    here.traces.refuse_access(None)
     await look(here, leftovers)
-    assert here.kafka.scram == {}
+    assert here.traces.scram == {}

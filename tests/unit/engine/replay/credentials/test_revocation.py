@@ -8,7 +8,6 @@ from typing import Any
 
 import pytest
 
-from sluice.api.reasons import Reason
 from sluice.engine.replay import control, identity
 from sluice.engine.replay.credentials import revocation
 from sluice.engine.runtime.errors import WaitingError
@@ -16,11 +15,10 @@ from sluice.engine.runtime.reconciler import Outcome
 from sluice.journal.ledger import LedgerState
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from sluice.plan.replay.control import Act, digest
-from tests.unit.engine.replay.replay_fakes import JOB, Stage, stage
+from tests.unit.engine.replay.replay_stage import JOB, Stage, stage
 
 LEAKED = "its key leaked"
 BOB = json.dumps([{"act": digest(Act.REVOKE, LEAKED), "user": "bob", "reason": LEAKED, "at": "2026-11-24T00:00:00Z"}])
-REFUSAL = KafkaRefusedError(Reason.KAFKA_REFUSED, "not yours", code="CLUSTER_AUTHORIZATION_FAILED")
 
 
 @pytest.fixture
@@ -36,15 +34,15 @@ async def started(here: Stage, **spec: Any) -> None:
     here.apply(**spec)
     await here.reconcile(2)
     assert here.status["phase"] == "Running"
-    here.kafka.at(60, 60, 60)
+    here.traces.at(60, 60, 60)
 
 
 async def test_rights_go_first_then_what_is_open_is_aborted_and_then_it_is_told(here: Stage) -> None:
     await started(here, parallelism=3)
-    here.kafka.did.clear()
+    here.traces.did.clear()
     here.annotate(**{"revoke": LEAKED, "steered-by": BOB})
     await here.reconcile()
-    assert here.kafka.did == ["rights taken", "transactions of 3 ended", "entered cancelled"]
+    assert here.traces.did == ["rights taken", "transactions of 3 ended", "entered cancelled"]
     assert (here.workers(), here.secret()) == ([], None)
     await here.reconcile()
     assert (here.status["phase"], here.finalizers) == ("Cancelled", [])
@@ -55,19 +53,19 @@ async def test_rights_go_first_then_what_is_open_is_aborted_and_then_it_is_told(
         " of 300 offsets"
     )
     assert here.facts() == ["Planned", "Started", "Revoke", "Cancelled"]
-    fact = here.kafka.audit[-2].detail
+    fact = here.traces.audit[-2]
     assert (fact["by"], fact["reason"]) == ("bob", LEAKED)
 
 
-async def test_rights_do_not_wait_for_an_audit_that_says_nothing(here: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_rights_do_not_wait_for_an_audit_that_says_nothing(here: Stage) -> None:
     await started(here)
-    here.kafka.did.clear()
-    here.kafka.audit_refusal = KafkaUnreachableError("its partition has no leader")
+    here.traces.did.clear()
+    here.traces.refuse_audit("NOT_ENOUGH_REPLICAS")
     here.annotate(revoke=LEAKED)
     await here.error()
-    assert here.kafka.did[0] == "rights taken"
+    assert here.traces.did[0] == "rights taken"
     assert (here.workers(), here.secret()) == ([], None)
-    here.kafka.audit_refusal = None
+    here.traces.refuse_audit(None)
     await here.reconcile(2)
     assert here.facts() == ["Planned", "Started", "Revoke", "Cancelled"], "it is told when it can be"
 
@@ -90,7 +88,7 @@ async def test_one_that_never_began_is_given_up_and_nothing_of_it_asked_for(here
     here.annotate(revoke="never")
     await here.reconcile(2)
     assert (here.status["phase"], condition(here, "Failed")[0]) == ("Cancelled", "Revoked")
-    assert "rights taken" not in here.kafka.did
+    assert "rights taken" not in here.traces.did
     here.apply(uid="2")
     await here.reconcile(2)
     assert here.status["phase"] == "Cancelled"
@@ -105,18 +103,15 @@ async def test_a_suspended_replay_can_be_revoked_and_never_resumed(here: Stage) 
     assert condition(here, "Failed")[0] == "Revoked"
 
 
-async def test_pods_go_while_kafka_is_away(here: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_pods_go_while_kafka_is_away(here: Stage) -> None:
     await started(here)
 
-    async def nobody(*_: Any) -> Any:
-        raise KafkaUnreachableError("nobody answers")
-
-    with monkeypatch.context() as away:
-        away.setattr(here.context.clusters, "connect", nobody)
-        here.annotate(revoke="its key leaked")
-        assert isinstance(await here.error(), (KafkaUnreachableError, WaitingError))
-        assert here.workers() == []
-        assert here.status["phase"] == "Running"
+    here.kafka.unreachable = True
+    here.annotate(revoke="its key leaked")
+    assert isinstance(await here.error(), (KafkaUnreachableError, WaitingError))
+    assert here.workers() == []
+    assert here.status["phase"] == "Running"
+    here.kafka.unreachable = False
     await here.reconcile(2)
     assert condition(here, "Failed")[0] == "Revoked"
 
@@ -124,7 +119,7 @@ async def test_pods_go_while_kafka_is_away(here: Stage, monkeypatch: pytest.Monk
 async def test_pods_do_not_wait_for_a_kafka_that_says_nothing(here: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
     await started(here)
     asked, gone, left = asyncio.Event(), asyncio.Event(), asyncio.Event()
-    delete = here.kube.delete
+    delete = here.context.kube.delete
 
     async def silence(*_: Any) -> Any:
         asked.set()
@@ -136,7 +131,7 @@ async def test_pods_do_not_wait_for_a_kafka_that_says_nothing(here: Stage, monke
         gone.set()
 
     with monkeypatch.context() as silent:
-        silent.setattr(here.kube, "delete", told)
+        silent.setattr(here.context.kube, "delete", told)
         silent.setattr(here.context.clusters, "connect", silence)
         silent.setattr(revocation, "RIGHTS_FIRST_SECONDS", 0.01)
         here.annotate(revoke="its key leaked")
@@ -175,29 +170,29 @@ async def test_who_stops_it_does_not_wait_for_a_look_that_waits_for_kafka(
 
 async def test_rights_are_taken_even_if_the_audit_refuses_but_the_end_waits_for_it(here: Stage) -> None:
     await started(here)
-    here.kafka.audit_refusal = REFUSAL
+    here.traces.refuse_audit("TOPIC_AUTHORIZATION_FAILED")
     here.annotate(revoke="its key leaked")
     assert isinstance(await here.error(), KafkaRefusedError)
-    assert "rights taken" in here.kafka.did
+    assert "rights taken" in here.traces.did
     assert (here.workers(), here.status["phase"]) == ([], "Running")
-    here.kafka.audit_refusal = None
+    here.traces.refuse_audit(None)
     await here.reconcile(2)
     assert here.facts() == ["Planned", "Started", "Revoke", "Cancelled"]
 
 
 async def test_one_that_had_copied_everything_is_complete(here: Stage) -> None:
     await started(here)
-    here.kafka.at(100, 100, 100)
+    here.traces.at(100, 100, 100)
     here.annotate(revoke="too late")
     await here.reconcile(2)
     assert here.status["phase"] == "Completed"
-    assert "rights taken" in here.kafka.did
+    assert "rights taken" in here.traces.did
 
 
 async def test_revoked_and_deleted_at_once_it_is_not_begun_again(here: Stage) -> None:
     await started(here)
     here.annotate(revoke="its key leaked")
-    here.mark_deleted(JOB)
+    here.delete(JOB)
     await here.reconcile()
     assert (here.finalizers, here.workers()) == ([], [])
-    assert LedgerState.CANCELLED in here.kafka.ledger
+    assert LedgerState.CANCELLED in here.traces.ledger

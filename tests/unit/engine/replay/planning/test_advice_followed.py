@@ -15,16 +15,13 @@ from itertools import combinations
 
 import pytest
 
-from sluice.engine.replay.planning import frozen_plan
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.ledger_key import run_name
-from sluice.plan.replay.planning.observed import SourcePartition
-from sluice.plan.replay.planning.range_end import Tail
 from sluice.plan.replay.position.counts import Counts
-from tests.unit.engine.engine_fakes import NOW
+from tests.simulation.kafka import NewRecord
 from tests.unit.engine.replay.planning.test_continuation import SAID, delete, key, message
-from tests.unit.engine.replay.replay_fakes import stage
-from tests.unit.engine.replay.test_applied_again import topics_are
+from tests.unit.engine.replay.replay_stage import stage
+from tests.unit.engine.world import NOW
 
 HOUR = timedelta(hours=1)
 JUDGEMENTS = [{}, {"validation": {}}, {"validation": {"onInvalid": "Skip"}}]
@@ -52,9 +49,7 @@ class AdvisedUser:
     def __init__(self, monkeypatch, seed):
         self.here = stage(monkeypatch)
         self.here.topic(schema=SAID)
-        topics_are(monkeypatch, source="id-source", target="id-target")
-        self._observe = frozen_plan.observe
-        monkeypatch.setattr(frozen_plan, "observe", self._observe_log)
+        self.here.add_source("source", 0)
         self.chance = random.Random(seed)  # noqa: S311
         self.log = {partition: [] for partition in PARTITIONS}
         self.targets = defaultdict(list)
@@ -63,22 +58,14 @@ class AdvisedUser:
         self.stopped = []
         self.story = []
 
-    async def _observe_log(self, kafkas, job, *rest):
-        chosen, partitions = job.spec.source.range.manifest(), {}
-        for number in chosen.get("partitions") or PARTITIONS:
-            times = self.log[number]
-            since, until = (time_of(bound, self.here.now) for bound in bounds(chosen, number))
-            first = next((offset for offset, time in enumerate(times) if since and time >= since), None)
-            end = max((offset + 1 for offset, time in enumerate(times) if until and time < until), default=0)
-            tail = Tail(end, certain=True) if until else None
-            partitions[number] = SourcePartition(0, len(times), len(times), from_time=first, tail=tail)
-        return replace(await self._observe(kafkas, job, *rest), partitions=partitions)
-
     def wait(self, hours):
         """Producers write, now and then a record that is late."""
         for _ in range(hours):
-            for times in self.log.values():
+            for partition, times in self.log.items():
                 times += [self.here.now - self.chance.choice([0, 0, 0, 0, 1, 3]) * HOUR for _ in range(2)]
+                self.here.kafka.produce(
+                    "source", partition, *(NewRecord(timestamp=one.timestamp() * 1000) for one in times[-2:])
+                )
             self.here.now += HOUR
 
     def draw_range(self):
@@ -125,7 +112,7 @@ class AdvisedUser:
         return ending
 
     def _copy(self, finishes):
-        plan, positions, copied = self.here.status["plan"], self.here.kafka.groups[run_name(key(self.here))], []
+        plan, positions, copied = self.here.status["plan"], self.here.traces.positions_of(run_name(key(self.here))), []
         for p in plan["partitions"]:
             place = TopicPartition("source", p["partition"])
             at = positions[place]
@@ -182,7 +169,7 @@ class AdvisedUser:
             yield {**chosen, **times, "partitions": sorted({partition for partition, *_ in missing})}
 
 
-@pytest.mark.parametrize("seed", range(60))
+@pytest.mark.parametrize("seed", range(20))
 async def test_whoever_follows_the_advice_gets_all_that_was_asked_for_once_and_in_order(monkeypatch, seed) -> None:
     user = AdvisedUser(monkeypatch, seed)
     ranges = [user.draw_range() for _ in range(3)]

@@ -13,10 +13,9 @@ from sluice.engine.replay.identity import key_of
 from sluice.journal.ledger import LedgerEntry, LedgerState
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.ledger_key import run_name
-from sluice.plan.replay.planning.observed import SourcePartition
 from sluice.plan.replay.position.counts import Counts
 from sluice.plan.replay.progress import Committed
-from tests.unit.engine.replay.replay_fakes import JOB, Stage, seen_as, stage
+from tests.unit.engine.replay.replay_stage import Stage, stage
 
 SAID = {"format": "JSONSchema", "definition": '{"type": "object"}'}
 FAILS: dict[str, Any] = {"validation": {}}
@@ -28,34 +27,31 @@ WHOLE = [(0, 100), (0, 100), (0, 100)]
 def here(monkeypatch: pytest.MonkeyPatch) -> Stage:
     made = stage(monkeypatch)
     made.topic(schema=SAID)
+    made.add_targets("dead")
     return made
 
 
 def key(here: Stage) -> str:
     """The replay's in the ledger."""
-    job: ReplayJob | None = here.context.index.resource(JOB)
+    job: ReplayJob | None = here.context.index.resource(here.job)
     assert job is not None
     return key_of(job)
 
 
 async def stopped(here: Stage, *offsets: int, **spec: Any) -> str:
     """A replay that has failed at a record, was deleted, and is known by this key."""
-    here.apply(uid="0", **{**FAILS, **spec})
+    here.apply(uid=f"0{here.kubernetes.version}", **{**FAILS, **spec})
     await here.reconcile(2)
     assert here.workers()
-    here.kafka.at(*offsets)
+    here.traces.at(*offsets)
     found = key(here)
     await delete(here)
     return found
 
 
 async def delete(here: Stage) -> None:
-    here.mark_deleted(JOB)
+    here.delete(here.job)
     await here.reconcile()
-    for worker in here.workers():
-        del here.kube.objects[worker]
-    for made in [k for k in here.kube.objects if k.kind == "ConfigMap"]:  # which go with their owner
-        del here.kube.objects[made]
     here.restart()
 
 
@@ -68,10 +64,7 @@ def message(here: Stage) -> str:
 
 
 @pytest.mark.parametrize("validation", [SKIPS["validation"], {"onInvalid": "DeadLetter", "deadLetterTopic": "dead"}])
-async def test_it_goes_on_where_the_other_stopped_and_that_one_is_over(
-    here: Stage, monkeypatch: pytest.MonkeyPatch, validation: dict[str, str]
-) -> None:
-    seen_as(monkeypatch, lambda found: replace(found, dead_letters=found.target))
+async def test_it_goes_on_where_the_other_stopped_and_that_one_is_over(here: Stage, validation: dict[str, str]) -> None:
     before = await stopped(here, 60, 100, 10)
     here.apply(uid="1", validation=validation)
     await here.reconcile()
@@ -82,14 +75,14 @@ async def test_it_goes_on_where_the_other_stopped_and_that_one_is_over(
         "170 of 300 offsets were copied with an earlier spec of this ReplayJob: this run copies the rest"
     )
     assert not [text for text in plan["warnings"] if "again" in text], "each record comes once"
-    here.kafka.did.clear()
+    here.traces.did.clear()
     await here.reconcile()
-    assert here.kafka.did[:4] == ["worker 0 gave [0, 2]", "entered cancelled", "starts committed", "entered started"]
+    assert here.traces.did[:4] == ["worker 0 gave [0, 2]", "entered cancelled", "starts committed", "entered started"]
     assert [s.start for s in here.plan_of_workers().slices] == [60, 100, 10]
-    entry = here.kafka.entries[before][LedgerState.CANCELLED]
+    entry = here.traces.entries[before][LedgerState.CANCELLED]
     assert entry.successor == key(here)
     assert LedgerEntry.from_json(entry.key, entry.to_json()) == entry
-    here.kafka.at(100, 100, 100)
+    here.traces.at(100, 100, 100)
     await here.reconcile()
     assert here.status["phase"] == "Completed"
 
@@ -108,12 +101,11 @@ async def test_applied_again_the_one_that_stopped_says_who_has_gone_on(here: Sta
     assert here.status["phase"] == "Running", "it goes on with its own plan"
 
 
-async def test_a_third_one_goes_on_where_the_second_stopped(here: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
-    seen_as(monkeypatch, lambda found: replace(found, dead_letters=found.target))
+async def test_a_third_one_goes_on_where_the_second_stopped(here: Stage) -> None:
     await stopped(here, 60, 100, 10)
     here.apply(uid="1", **SKIPS)
     await here.reconcile(2)
-    here.kafka.at(70, 100, 100)
+    here.traces.at(70, 100, 100)
     await delete(here)
     third = {"onInvalid": "DeadLetter", "deadLetterTopic": "dead"}
     here.apply(uid="2", validation=third)
@@ -129,11 +121,11 @@ async def test_what_the_first_of_three_left_out_is_told_by_the_third(here: Stage
     here.apply(uid="0", **SKIPS)
     await here.reconcile(2)
     for number in range(3):
-        here.kafka.positions[TopicPartition("source", number)] = Committed(50, Counts(48, 480, invalid=2))
+        here.traces.positions[TopicPartition("source", number)] = Committed(50, Counts(48, 480, invalid=2))
     await delete(here)
     here.apply(uid="1", **FAILS)
     await here.reconcile(2)
-    here.kafka.at(70, 70, 70)
+    here.traces.at(70, 70, 70)
     await delete(here)
     here.apply(uid="2")
     await here.reconcile()
@@ -145,7 +137,7 @@ async def test_what_the_first_of_three_left_out_is_told_by_the_third(here: Stage
 async def test_what_was_completed_with_another_judgement_is_done(here: Stage) -> None:
     here.apply(uid="0", **FAILS)
     await here.reconcile(2)
-    here.kafka.at(100, 100, 100)
+    here.traces.at(100, 100, 100)
     await here.reconcile()
     await delete(here)
     here.apply(uid="1", **SKIPS)
@@ -160,12 +152,12 @@ async def test_what_was_cancelled_is_gone_on_with_by_another_judgement_also_afte
 ) -> None:
     here.apply(uid="0", **FAILS)
     await here.reconcile(2)
-    here.kafka.at(60, 60, 60)
+    here.traces.at(60, 60, 60)
     here.annotate(cancel="now")
     await here.reconcile()
     assert here.status["phase"] == "Cancelled"
     if forgotten:
-        here.kafka.positions.clear()
+        here.traces.positions.clear()
     await delete(here)
     here.apply(uid="1", **SKIPS)
     await here.reconcile(2)
@@ -183,7 +175,8 @@ async def test_after_an_expression_that_said_nothing_of_a_record_it_goes_on_with
 @pytest.mark.parametrize("spec", [SKIPS, {}, {**SKIPS, "select": {"value": {"cel": "has(value.amount)"}}}])
 async def test_what_an_earlier_release_had_begun_is_known_by_its_key(here: Stage, spec: dict[str, Any]) -> None:
     select = {"select": spec["select"]} if "select" in spec else {}
-    entries = here.kafka.entries[await stopped(here, 60, 100, 10, **select)]
+    before = await stopped(here, 60, 100, 10, **select)
+    entries = here.traces.entries[before]
     for state, entry in entries.items():
         entries[state] = replace(entry, likeness=None, lasting=None)
     here.apply(uid="1", **spec)
@@ -209,7 +202,7 @@ async def test_another_expression_waits_for_people_to_choose_and_both_ways_work(
     here.apply(uid="2", select=before)
     await here.reconcile()
     assert (here.status["phase"], ranges(here)) == ("Running", WHOLE)
-    assert [at.offset for at in here.kafka.positions.values()] == [60, 60, 60]
+    assert [at.offset for at in here.traces.positions.values()] == [60, 60, 60]
     await delete(here)
     here.apply(uid="3", select=other, runId="whole")
     await here.reconcile(2)
@@ -221,7 +214,7 @@ async def test_another_expression_waits_for_people_to_choose_and_both_ways_work(
 async def test_a_larger_range_goes_on_behind_the_one_that_is_finished(here: Stage) -> None:
     here.apply(uid="0", source={"topic": "source", "range": {"to": {"offset": 40}}})
     await here.reconcile(2)
-    here.kafka.at(40, 40, 40)
+    here.traces.at(40, 40, 40)
     await here.reconcile()
     assert here.status["phase"] == "Completed"
     await delete(here)
@@ -254,15 +247,15 @@ async def test_what_had_only_been_planned_is_not_gone_on_with(here: Stage) -> No
 
 async def test_a_dry_run_shows_what_is_left_and_changes_nothing(here: Stage) -> None:
     before = await stopped(here, 60, 100, 10)
-    here.kafka.did.clear()
+    here.traces.did.clear()
     here.apply(uid="1", **SKIPS, dryRun=True)
     await here.reconcile()
     assert ranges(here) == [(60, 100), (100, 100), (10, 100)]
-    assert here.kafka.did == []
+    assert here.traces.did == []
     here.apply(uid="2", **FAILS)
     await here.reconcile()
     assert here.status["phase"] == "Running"
-    assert LedgerState.CANCELLED not in here.kafka.entries[before]
+    assert LedgerState.CANCELLED not in here.traces.entries[before]
 
 
 async def test_the_plan_of_what_is_left_needs_an_approval_of_its_own(here: Stage) -> None:
@@ -270,10 +263,10 @@ async def test_the_plan_of_what_is_left_needs_an_approval_of_its_own(here: Stage
     here.cluster({}, replayPolicy={"approvals": 1})
     here.apply(uid="1", **SKIPS)
     here.recorded(requested_by="ann")
-    here.kafka.did.clear()
+    here.traces.did.clear()
     await here.reconcile(2)
-    assert (here.status["phase"], here.kafka.did) == ("AwaitingApproval", ["entered planned"])
-    assert LedgerState.CANCELLED not in here.kafka.entries[before]
+    assert (here.status["phase"], here.traces.did) == ("AwaitingApproval", ["entered planned"])
+    assert LedgerState.CANCELLED not in here.traces.entries[before]
     approval = {"user": "bob", "planHash": here.status["plan"]["hash"], "at": "2026-11-24T12:00:00Z"}
     here.recorded(approved_by=[approval])
     await here.reconcile()
@@ -285,7 +278,7 @@ async def test_what_a_lost_worker_copied_after_the_plan_was_made_is_not_copied_a
     here.apply(uid="1", **SKIPS)
     await here.reconcile()
     planned = here.status["plan"]["hash"]
-    here.kafka.groups[run_name(before)][TopicPartition("source", 0)] = Committed(80)
+    here.traces.positions_of(run_name(before))[TopicPartition("source", 0)] = Committed(80)
     await here.reconcile()
     assert here.status["phase"] == "Planned"
     assert here.status["plan"]["hash"] != planned
@@ -302,20 +295,18 @@ async def test_dead_letters_are_sent_back_from_where_an_invalid_one_had_ended_it
     assert (here.status["phase"], ranges(here)) == ("Running", [(60, 100), (100, 100), (10, 100)])
 
 
-def source_has(monkeypatch: pytest.MonkeyPatch, partition: SourcePartition) -> None:
-    seen_as(monkeypatch, lambda found: replace(found, partitions=dict.fromkeys(range(3), partition)))
-
-
 def within(**chosen: Any) -> dict[str, Any]:
     return {"source": {"topic": "source", "range": chosen}}
 
 
-async def test_the_range_stays_frozen_though_nothing_of_it_was_copied(here: Stage, monkeypatch) -> None:
+async def test_the_range_stays_frozen_though_nothing_of_it_was_copied(here: Stage) -> None:
     last_hour = within(**{"from": {"ago": "1h"}})
-    source_has(monkeypatch, SourcePartition(0, 600, 600, from_time=540))
+    here.write(440)
+    here.write(60, here.now)
     await stopped(here, 540, 540, 540, **last_hour)
     here.now += timedelta(hours=3)
-    source_has(monkeypatch, SourcePartition(0, 780, 780, from_time=720))
+    here.write(120, here.now - timedelta(hours=2))
+    here.write(60, here.now)
     here.apply(uid="1", **last_hour, **SKIPS)
     await here.reconcile(2)
     assert (here.status["phase"], ranges(here)) == ("Running", [(540, 600)] * 3)
@@ -323,14 +314,14 @@ async def test_the_range_stays_frozen_though_nothing_of_it_was_copied(here: Stag
 
 
 @pytest.mark.parametrize("end", [0, 100])
-async def test_another_judgement_copies_nothing_that_came_after_the_end(here: Stage, monkeypatch, end: int) -> None:
-    source_has(monkeypatch, SourcePartition(0, end, end))
+async def test_another_judgement_copies_nothing_that_came_after_the_end(here: Stage, end: int) -> None:
+    here.add_source("source", end)
     here.apply(uid="0", **FAILS)
     await here.reconcile(2)
-    here.kafka.at(end, end, end)
+    here.traces.at(end, end, end)
     await here.reconcile()
     await delete(here)
-    source_has(monkeypatch, SourcePartition(0, 10_000, 10_000))
+    here.write(100)
     here.apply(uid="1", **SKIPS)
     await here.reconcile(2)
     assert (here.status["phase"], here.workers()) == ("AlreadyCompleted", [])
@@ -340,7 +331,7 @@ async def test_a_spec_that_a_narrower_one_has_replaced_names_what_is_missing(her
     await stopped(here, 60, 10, 60)
     here.apply(uid="1", **FAILS, **within(to={"offset": 80}))
     await here.reconcile(2)
-    here.kafka.at(80, 80, 80)
+    here.traces.at(80, 80, 80)
     await here.reconcile()
     await delete(here)
     here.apply(uid="2", **FAILS)

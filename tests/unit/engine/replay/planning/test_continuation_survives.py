@@ -7,14 +7,14 @@ import pytest
 from sluice.engine.replay import running
 from sluice.engine.replay.planning import continuation
 from sluice.engine.runtime.reconciler import Outcome
-from sluice.journal.ledger import LedgerState
+from sluice.journal.audit import Audit
+from sluice.journal.ledger import Ledger, LedgerState
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.ledger_key import run_name
 from sluice.plan.replay.progress import Committed
 from tests.support.lifetime import KilledError, Lifetime
 from tests.unit.engine.replay.planning.test_continuation import FAILS, SAID, SKIPS, delete, key, ranges, stopped
-from tests.unit.engine.replay.replay_fakes import JOB, Stage, stage
-from tests.unit.engine.replay.replay_kafka_fake import FakeAudit, FakeLedger
+from tests.unit.engine.replay.replay_stage import Stage, stage
 
 
 @pytest.fixture
@@ -28,9 +28,9 @@ def here(monkeypatch: pytest.MonkeyPatch) -> Stage:
 def lifetime(here: Stage, monkeypatch: pytest.MonkeyPatch) -> Lifetime:
     """Of operators, in everything that they write."""
     made = Lifetime(monkeypatch)
-    made.counts(here.kube, "patch", "delete", "apply", "create_if_absent")
-    made.counts(FakeLedger, "write")
-    made.counts(FakeAudit, "write")
+    made.counts(here.context.kube, "patch", "delete", "apply", "create_if_absent")
+    made.counts(Ledger, "write")
+    made.counts(Audit, "write")
     made.counts(running, "commit_starts")
     made.counts(continuation, "hand_over")
     return made
@@ -41,7 +41,7 @@ async def survive(here: Stage, lifetime: Lifetime, effects: int) -> bool:
     here.restart()
     lifetime.left = effects
     for _ in range(4):
-        result = (await here.reconciler.reconcile([JOB]))[JOB]
+        result = await here.result()
         if isinstance(result, KilledError):
             break
         assert isinstance(result, Outcome), result
@@ -57,12 +57,12 @@ async def test_an_operator_may_die_after_each_single_effect(here: Stage, lifetim
     own = run_name(key(here))
     for effects in range(40):
         done = await survive(here, lifetime, effects)
-        if here.kafka.groups.get(own):
-            assert LedgerState.CANCELLED in here.kafka.entries[before], "two go on with the same"
+        if here.traces.positions_of(own):
+            assert LedgerState.CANCELLED in here.traces.entries[before], "two go on with the same"
         if done:
             break
     assert effects >= 5
-    assert [at.offset for _, at in sorted(here.kafka.groups[own].items())] == [60, 100, 10]
+    assert [at.offset for _, at in sorted(here.traces.positions_of(own).items())] == [60, 100, 10]
     assert [s.start for s in here.plan_of_workers().slices] == [60, 100, 10]
 
 
@@ -79,7 +79,7 @@ async def test_whoever_is_applied_after_a_death_copies_nothing_twice(
     await here.reconcile(2)
     went_on = here.status["phase"] == "Running"
     if went_on:
-        here.kafka.groups[run_name(before)][TopicPartition("source", 0)] = Committed(80)
+        here.traces.positions_of(run_name(before))[TopicPartition("source", 0)] = Committed(80)
     else:
         assert here.status["phase"] == "Cancelled"
     await delete(here)

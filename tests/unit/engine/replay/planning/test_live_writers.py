@@ -10,7 +10,6 @@ from typing import Any
 import pytest
 
 from sluice.api.reasons import Reason
-from sluice.engine.replay.planning import frozen_plan
 from sluice.engine.replay.planning import live_writers as replay_writers
 from sluice.engine.replay.planning.live_writers import live_writers, written_since_plan
 from sluice.kafka.errors import Answers, KafkaRefusedError
@@ -23,7 +22,7 @@ from sluice.plan.kafka_types import (
     TransactionListing,
 )
 from sluice.plan.replay.ledger_key import RUN_PREFIX
-from tests.unit.engine.replay.replay_fakes import seen_as, stage
+from tests.unit.engine.replay.replay_stage import stage
 
 TOPIC = TopicDescription("orders", "id", tuple(PartitionDescription(n, 0, 0, (0,), (0,)) for n in range(2)))
 NOW = datetime(2026, 1, 1, 12, tzinfo=UTC)
@@ -183,10 +182,6 @@ async def test_a_replay_whose_target_was_written_to_since_the_plan_is_planned_ag
     await here.reconcile()
     assert here.status["phase"] == "Planned"
 
-    async def written(_: Any, topics: Sequence[str]) -> bool:
-        return topics == ["target"]
-
-    monkeypatch.setattr(frozen_plan, "written_since_plan", written)
-    seen_as(monkeypatch, lambda seen: replace(seen, target_writers=("producer 7",)))
+    here.kafka.produce("target", 0, "v")
     await here.reconcile()
-    assert (here.status["phase"], here.workers(), here.kafka.positions) == ("Refused", [], {})
+    assert (here.status["phase"], here.workers(), here.traces.positions) == ("Refused", [], {})

@@ -11,7 +11,7 @@ from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.ledger_key import run_name
 from sluice.plan.replay.progress import Committed
 from tests.unit.engine.replay.planning.test_continuation import SAID, SKIPS, WHOLE, message, ranges, stopped
-from tests.unit.engine.replay.replay_fakes import Stage, seen_as, stage
+from tests.unit.engine.replay.replay_stage import Stage, stage
 
 
 @pytest.fixture
@@ -25,10 +25,10 @@ def here(monkeypatch: pytest.MonkeyPatch) -> Stage:
 async def test_what_nobody_knows_any_more_is_not_begun_again(here: Stage, lost: str) -> None:
     before = await stopped(here, 60, 100, 10)
     if lost == "position":
-        del here.kafka.groups[run_name(before)][TopicPartition("source", 1)]
+        del here.traces.positions_of(run_name(before))[TopicPartition("source", 1)]
     else:
-        entry = here.kafka.entries[before][LedgerState.STARTED]
-        here.kafka.entries[before][LedgerState.LOST] = replace(entry, state=LedgerState.LOST)
+        entry = here.traces.entries[before][LedgerState.STARTED]
+        here.traces.entries[before][LedgerState.LOST] = replace(entry, state=LedgerState.LOST)
     here.apply(uid="1", **SKIPS)
     await here.reconcile()
     assert here.status["phase"] == "Refused"
@@ -38,31 +38,24 @@ async def test_what_nobody_knows_any_more_is_not_begun_again(here: Stage, lost: 
 async def test_a_position_that_was_set_back_before_the_range_is_not_gone_on_from(here: Stage) -> None:
     source = {"topic": "source", "range": {"from": {"offset": 50}}}
     before = await stopped(here, 60, 100, 70, source=source)
-    here.kafka.groups[run_name(before)][TopicPartition("source", 0)] = Committed(0)
+    here.traces.positions_of(run_name(before))[TopicPartition("source", 0)] = Committed(0)
     here.apply(uid="1", source=source, **SKIPS)
     await here.reconcile()
     assert here.status["phase"] == "Refused"
     assert "its progress is no longer known" in message(here)
 
 
-async def test_what_was_copied_to_a_topic_that_is_gone_is_not_taken_for_done(
-    here: Stage, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_what_was_copied_to_a_topic_that_is_gone_is_not_taken_for_done(here: Stage) -> None:
     await stopped(here, 60, 100, 10)
-    seen_as(monkeypatch, lambda found: replace(found, target=replace(found.target, id="another")))
+    here.recreate("target")
     here.apply(uid="1", **SKIPS)
     await here.reconcile()
     assert ranges(here) == WHOLE
 
 
-@pytest.mark.parametrize("forgotten", [False, True])
-async def test_offsets_of_a_source_that_was_made_again_mean_other_records(
-    here: Stage, monkeypatch: pytest.MonkeyPatch, *, forgotten: bool
-) -> None:
-    before = await stopped(here, 60, 100, 10)
-    if forgotten:  # as Kafka does with the positions of a topic that is deleted
-        here.kafka.groups[run_name(before)].clear()
-    seen_as(monkeypatch, lambda found: replace(found, source=replace(found.source, id="another")))
+async def test_offsets_of_a_source_that_was_made_again_mean_other_records(here: Stage) -> None:
+    await stopped(here, 60, 100, 10)
+    here.recreate("source")
     here.apply(uid="1", **SKIPS)
     await here.reconcile()
     assert here.status["phase"] == "Refused"

@@ -9,38 +9,39 @@ import pytest
 from sluice.api.replay import ReplayJobSpec
 from sluice.api.schema import TopicSchema
 from sluice.plan.replay.planning import selection
-from sluice.plan.replay.planning.observed import SourcePartition
 from sluice.plan.schema.schema import problem
+from tests.simulation.kafka import NO_TIMESTAMP, NewRecord
 from tests.unit.engine.replay.planning.test_continuation import delete, message
-from tests.unit.engine.replay.replay_fakes import seen_as, stage
+from tests.unit.engine.replay.replay_stage import stage
 
 SKIPS = {"provenance": "Headers", "skipPresent": {"by": "Provenance"}}
 AVRO = {"format": "Avro", "definition": '"string"'}
 
 
 @pytest.mark.parametrize(
-    ("earlier", "source_id", "stored", "phase"),
+    ("earlier", "recreated", "stored", "phase"),
     [
-        (SKIPS, "id-new", True, "Refused"),
-        (SKIPS, "id-new", False, "Refused"),
-        ({"provenance": "Headers"}, "id-new", False, "Refused"),
-        ({"provenance": "Headers", "excludeReplayed": True}, "id-new", True, "Refused"),
-        ({}, "id-new", True, "Planned"),
-        (SKIPS, "id-source", True, "Planned"),
+        (SKIPS, True, True, "Refused"),
+        (SKIPS, True, False, "Refused"),
+        ({"provenance": "Headers"}, True, False, "Refused"),
+        ({"provenance": "Headers", "excludeReplayed": True}, True, True, "Refused"),
+        ({}, True, True, "Planned"),
+        (SKIPS, False, True, "Planned"),
     ],
 )
 async def test_marks_of_a_source_that_was_created_again_leave_nothing_out(
-    monkeypatch, earlier, source_id, stored, phase
+    monkeypatch, earlier, recreated, stored, phase
 ):
     here = stage(monkeypatch)
     here.apply(**earlier)
     await here.reconcile(2)
-    here.kafka.at(100, 100, 100)
+    here.traces.at(100, 100, 100)
     await here.reconcile(2)
     await delete(here)
     if not stored:
-        here.kafka.ledger.update({state: replace(one, marked_as=None) for state, one in here.kafka.ledger.items()})
-    seen_as(monkeypatch, lambda found: replace(found, source=replace(found.source, id=source_id)))
+        here.traces.ledger.update({state: replace(one, marked_as=None) for state, one in here.traces.ledger.items()})
+    if recreated:
+        here.recreate("source")
     here.apply(uid="2", runId="2", **SKIPS)
     await here.reconcile()
     assert here.status["phase"] == phase
@@ -91,12 +92,13 @@ def test_sizes_of_texts_and_schema_ids_of_another_cluster_are_warned_of(spec, wa
     assert warning in text
 
 
-@pytest.mark.parametrize("others", [None, 0])
+@pytest.mark.parametrize("others", [False, True])
 async def test_records_without_a_timestamp_are_not_called_old(monkeypatch, others):
     here = stage(monkeypatch)
-    undated = SourcePartition(0, 10, 10, first_ms=-1)
-    partitions = {0: undated, 1: replace(undated, from_time=others, first_ms=None)}
-    seen_as(monkeypatch, lambda found: replace(found, partitions=partitions))
+    here.add_source("source", 0)
+    here.kafka.produce("source", 0, *[NewRecord(timestamp=NO_TIMESTAMP)] * 10)
+    if others:
+        here.write(10, here.now, partitions=[1])
     here.apply(source={"topic": "source", "range": {"from": {"ago": "1h"}}})
     await here.reconcile()
     warnings = " ".join(here.status["plan"]["warnings"])

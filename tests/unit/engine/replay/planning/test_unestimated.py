@@ -8,21 +8,15 @@ from typing import Any
 
 import pytest
 
-from sluice.api.reasons import Reason
 from sluice.engine.replay.planning import estimate
-from sluice.kafka.errors import KafkaRefusedError
-from tests.unit.engine.replay.replay_fakes import Stage, stage
-from tests.unit.engine.replay.replay_kafka_fake import ReplayKafka
-from tests.unit.worker.records.test_batches import built
+from tests.unit.engine.replay.replay_stage import Stage, stage
 
 RETRY = "To estimate again, delete this ReplayJob and apply it again"
 
 
 @pytest.fixture
 def here(monkeypatch: pytest.MonkeyPatch) -> Stage:
-    made = stage(monkeypatch)
-    made.kafka.batch = bytes(built([(b"k", b"v", [], 0)]))
-    return made
+    return stage(monkeypatch, judges_in_child=True)
 
 
 async def warning(here: Stage) -> str:
@@ -66,14 +60,17 @@ async def test_that_no_process_can_be_started(here: Stage, monkeypatch: pytest.M
     assert "the trial run on some of the records failed" in await warning(here)
 
 
-async def test_that_the_source_refuses_to_be_read(here: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
-    async def refused(*_: Any) -> None:
-        raise KafkaRefusedError(Reason.KAFKA_REFUSED, "Read on topic source isn't allowed: allow it")
-
-    monkeypatch.setattr(ReplayKafka, "batches_at", refused)
-    assert "records of the source can't be read: Read on topic source isn't allowed: allow it. " in await warning(here)
+async def test_that_the_source_refuses_to_be_read(here: Stage) -> None:
+    here.kafka.refuses["Fetch"] = "TOPIC_AUTHORIZATION_FAILED"
+    found = await warning(here)
+    assert "records of the source can't be read: " in found
+    assert "TOPIC_AUTHORIZATION_FAILED" in found
 
 
 async def test_that_the_range_has_no_records_any_more(here: Stage) -> None:
-    here.kafka.batch = None
+    def delete_before_fetch(call: Any) -> None:
+        for partition in range(3) if call.api == "Fetch" else ():
+            here.kafka.delete_records("source", partition, -1)
+
+    here.kafka.before_request = delete_before_fetch
     assert "no records were found in the range: " in await warning(here)

@@ -29,12 +29,11 @@ from sluice.plan.schema.schema import Schema, Schemas
 from sluice.plan.topic.changes import ObservedTopic
 from sluice.worker.assignment import Access
 from sluice.worker.selection.record_rules import DeadLetters, ValueRule
-from tests.unit.engine.replay.replay_fakes import JOB, Stage, seen_as, stage
+from tests.unit.engine.replay.replay_stage import JOB, Stage, stage
 from tests.unit.plan.replay.planning.test_frozen_plan import KEPT, NOW, observed, spec
 from tests.unit.plan.test_admission import topic as topic_body
 from tests.unit.plan.topic.test_changes import plan, topic
 from tests.unit.plan.topic.test_changes import spec as topic_spec
-from tests.unit.worker.records.test_batches import built
 
 SAID = {"format": "JSONSchema", "definition": '{"type": "object"}'}
 WRONG = {"format": "JSONSchema", "definition": '{"type": "objekt"}'}
@@ -71,7 +70,7 @@ async def test_without_a_schema_to_judge_by_it_is_refused(here: Stage, of_topic:
 
 
 async def test_to_look_at_values_takes_no_schema(here: Stage) -> None:
-    here.kafka.batch = bytes(built([(b"alice", b"who knows", [], 0)]))
+    here.add_source("source", [(b"alice", b"who knows")])
     here.apply(dryRun=True, validation={"samples": "Full"})
     await here.reconcile()
     assert (here.status["phase"], here.status["estimate"]["samples"][0]["value"]) == ("Planned", "who knows")
@@ -86,7 +85,7 @@ async def test_what_the_ledger_has_lost_is_not_replaced_by_another_schema(here: 
     here.apply(validation={})
     await here.reconcile()
     status = here.status
-    here.kafka.ledger.clear()
+    here.traces.ledger.clear()
     here.topic(schema={**SAID, "definition": "{}"})
     here.apply(status=status, validation={})
     here.restart()
@@ -106,15 +105,15 @@ async def test_avro_values_are_read_by_what_the_sources_topic_said_when_the_repl
     here.apply(select=LOOKS)
     await here.reconcile()
     assert here.status["plan"]["sourceSchemaHash"] == READ_BY.hash
-    entry = here.kafka.ledger[LedgerState.PLANNED]
+    entry = here.traces.ledger[LedgerState.PLANNED]
     assert LedgerEntry.from_json(entry.key, entry.to_json()) == entry
-    assert any(f'"sourceSchemaHash":"{READ_BY.hash}"' in fact.to_json() for fact in here.kafka.audit)
+    assert any(fact.get("sourceSchemaHash") == READ_BY.hash for fact in here.traces.audit)
     status = here.status
     here.topic(topicName="source", schema=SAID)
     here.restart()
     await here.reconcile(2)
     assert here.plan_of_workers().rules.read_by == READ_BY
-    here.kafka.ledger.clear()
+    here.traces.ledger.clear()
     here.apply(status=status, select=LOOKS)
     here.restart()
     error = await here.error()
@@ -137,15 +136,15 @@ async def test_fields_of_what_the_target_holds_are_read_by_what_both_topics_said
         there.hash,
         False,
     )
-    assert any(f'"targetSchemaHash":"{there.hash}"' in fact.to_json() for fact in here.kafka.audit)
-    entry = here.kafka.ledger[LedgerState.PLANNED]
+    assert any(fact.get("targetSchemaHash") == there.hash for fact in here.traces.audit)
+    entry = here.traces.ledger[LedgerState.PLANNED]
     assert LedgerEntry.from_json(entry.key, entry.to_json()) == entry
     here.topic(schema=SAID)
     here.restart()
     await here.reconcile(2)
     rules = here.plan_of_workers().rules
     assert (rules.id_field, rules.read_by, rules.read_there, rules.values) == (("id",), READ_BY, there, None)
-    here.kafka.ledger.clear()
+    here.traces.ledger.clear()
     here.apply(status=status, **asked)
     here.restart()
     assert f"the ledger has lost schema {there.hash}, which this replay uses, and topic target has another" in str(
@@ -191,13 +190,13 @@ async def test_invalid_records_are_counted_and_shown_some_of_each_partition(here
     for number in range(3):
         some = tuple(sample(offset, "no") for offset in range(8))
         place = TopicPartition("source", number)
-        here.kafka.positions[place] = Committed(100, Counts(92, 1000, invalid=8, samples=some))
+        here.traces.positions[place] = Committed(100, Counts(92, 1000, invalid=8, samples=some))
     await here.reconcile()
     progress = here.status["progress"]
     assert (here.status["phase"], progress["invalid"]) == ("Completed", 24)
     assert [shown["partition"] for shown in progress["invalidRecords"]] == [0, 0, 0, 0, 1, 1, 1, 2, 2, 2]
     assert "24 were invalid" in here.status["conditions"][0]["message"]
-    entry = here.kafka.ledger[LedgerState.COMPLETED]
+    entry = here.traces.ledger[LedgerState.COMPLETED]
     assert LedgerEntry.from_json(entry.key, entry.to_json()) == entry
     assert entry.schemas == (Schemas(SCHEMA),)
     assert entry.invalid_records[0] == InvalidRecord(partition=0, offset=0, reason="no")
@@ -234,19 +233,17 @@ def test_a_flag_asks_for_it() -> None:
     assert json.dumps(selected(Selected())) == "{}"
 
 
-async def test_workers_may_write_to_the_dead_letter_topic_too_and_are_told_which_it_is(
-    here: Stage, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    seen_as(monkeypatch, lambda found: replace(found, dead_letters=replace(found.target, name="dead", id="id-dead")))
+async def test_workers_may_write_to_the_dead_letter_topic_too_and_are_told_which_it_is(here: Stage) -> None:
+    here.add_targets("dead")
     here.topic(schema=SAID)
     here.apply(validation={"onInvalid": "DeadLetter", "deadLetterTopic": "dead"})
     await here.reconcile()
-    assert here.status["plan"]["deadLetterTopicId"] == "id-dead"
+    assert here.status["plan"]["deadLetterTopicId"] == here.id_of("dead")
     job = here.context.index.resource(JOB)
     assert job is not None
     routes = Routes([(sides(job)[0], Route(Access(("k:1",)), own=True))])
     told = assignment(job, job.status.plan, routes, {"target": 5, "dead": 7}, [Schemas(SCHEMA)]).rules.values
-    assert told == ValueRule(SCHEMA, "DeadLetter", False, DeadLetters("dead", "id-dead", 7, "ns/job"))
+    assert told == ValueRule(SCHEMA, "DeadLetter", False, DeadLetters("dead", here.id_of("dead"), 7, "ns/job"))
     written = {
         (one.name, one.operation) for one in rights("r", "r", ["source"], ["target", "dead"]) if one.resource == "Topic"
     }

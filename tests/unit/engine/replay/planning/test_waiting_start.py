@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from dataclasses import replace
+from datetime import timedelta
 
 import pytest
 
@@ -11,43 +11,36 @@ from sluice.api.objects import Key
 from sluice.engine.replay.identity import run_of
 from sluice.engine.replay.planning import frozen_plan
 from sluice.engine.runtime.errors import WaitingError
-from sluice.plan.group.lag import BatchTime
 from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.replay.planning.observed import SourcePartition
 from sluice.plan.replay.position.counts import Counts
 from sluice.plan.replay.progress import Committed
-from tests.unit.engine.replay import replay_fakes
 from tests.unit.engine.replay.planning.test_continuation import delete, message
-from tests.unit.engine.replay.replay_fakes import JOB, seen_as, stage
+from tests.unit.engine.replay.replay_stage import JOB, stage
+from tests.unit.engine.world import NOW
 
 WAITING = {"from": {"at": "Waiting"}}
 DLQ = TopicPartition("source", 0)
 
 
 class Team:
-    """Its dead-letter topic has ``end`` records in partition 0, and none in partition 1."""
+    """Its dead-letter topic has twelve records in partition 0 at first, and none in the others."""
 
     def __init__(self, monkeypatch):
         self.here = stage(monkeypatch)
-        self._monkeypatch = monkeypatch
         self._uid = 0
-        self.first, self.end, self.topic_id = 0, 12, "id-source"
-        self.here.kafka.batch_times = self._read_times
-        seen_as(monkeypatch, self._observe)
+        self.here.kafka.set_config("target", {"retention.ms": 86_400_000})
+        self.create_topic()
 
-    async def _read_times(self, offsets):
-        return {place: BatchTime(at, at, int(self.here.now.timestamp() * 1000), False) for place, at in offsets.items()}
+    def create_topic(self):
+        self.here.add_source("source", 0)
+        self.here.write(12, NOW - timedelta(days=2), partitions=[0])
 
-    def _observe(self, found):
-        partitions = {0: SourcePartition(self.first, self.end, self.end, oldest_ms=1), 1: SourcePartition(0, 0, 0)}
-        source = replace(found.source, id=self.topic_id)
-        return replace(found, source=source, partitions=partitions, target_config={"retention.ms": "86400000"})
+    def grow_to(self, end):
+        self.here.write(end - self.here.kafka.topics["source"].partitions[0].end, NOW, partitions=[0])
 
     def create(self, name, chosen=WAITING, origins=("orders",), **spec):
-        key = Key(JOB.kind, JOB.namespace, name)
+        key = self.here.job = Key(JOB.kind, JOB.namespace, name)
         self._uid += 1
-        self._monkeypatch.setattr(replay_fakes, "JOB", key)
-        self._monkeypatch.setattr("tests.unit.engine.replay.planning.test_continuation.JOB", key)
         redrive = {"format": "Connect", "topics": [{"origin": one, "target": "target"} for one in origins]}
         source = {"topic": "source", "range": chosen}
         self.here.apply(
@@ -65,10 +58,9 @@ class Team:
     async def send(self, position, **counts):
         """Its worker comes so far, and then the ReplayJob is deleted."""
         run = run_of(self.here.context.index.resource(self._key))
-        self.here.kafka.groups[run][DLQ] = Committed(position, Counts(**{"records": 1, **counts}))
+        self.here.traces.positions_of(run)[DLQ] = Committed(position, Counts(**{"records": 1, **counts}))
         await self.here.reconcile(2)
         await delete(self.here)
-        self.here.context.index.remove(self._key, str(self._uid))
 
     @property
     def warnings(self):
@@ -84,7 +76,7 @@ async def test_each_week_sends_only_the_new_dead_letters(team):
     assert await team.start("week-1") == (0, 12)
     assert "records are as old as" in team.warnings
     await team.send(12)
-    team.end = 15
+    team.grow_to(15)
     assert await team.start("week-2") == (12, 15)
     assert not any(text in team.warnings for text in ("again", "none in the range", "records are as old as"))
     await team.send(15)
@@ -96,11 +88,11 @@ async def test_each_week_sends_only_the_new_dead_letters(team):
 async def test_earliest_sends_all_again_and_says_how_not_to(team):
     await team.start("week-1", {})
     await team.send(12)
-    team.end = 15
+    team.grow_to(15)
     assert await team.start("all", {}) == (0, 15)
     assert "set spec.source.range.from.at to Waiting" in team.warnings
     await team.send(15)
-    team.end = 16
+    team.grow_to(16)
     assert await team.start("week-2") == (15, 16)
 
 
@@ -118,14 +110,14 @@ async def test_earliest_sends_all_again_and_says_how_not_to(team):
 async def test_what_an_earlier_redrive_may_have_passed_over_still_waits(team, chosen, counts, start):
     await team.start("earlier", chosen)
     await team.send(12, **counts)
-    team.end = 15
+    team.grow_to(15)
     assert await team.start("later") == (start, 15)
 
 
 async def test_unroutable_dead_letters_wait_only_for_a_redrive_with_more_origins(team):
     await team.start("week-1")
     await team.send(12, unroutable=2)
-    team.end = 15
+    team.grow_to(15)
     assert await team.start("same", dryRun=True) == (12, 15)
     assert "ReplayJob ns/week-1 left them as unroutable" in team.warnings
     assert await team.start("wider", origins=("orders", "payments"), dryRun=True) == (0, 15)
@@ -143,7 +135,8 @@ async def test_a_gap_closes_whichever_side_was_sent_first(team):
 async def test_dead_letters_that_retention_deleted_unsent_are_told(team):
     await team.start("week-1")
     await team.send(12)
-    team.first, team.end = 14, 20
+    team.grow_to(20)
+    team.here.kafka.delete_records("source", 0, 14)
     assert await team.start("week-2") == (14, 20)
     assert "what was before is deleted" in team.warnings
 
@@ -151,7 +144,7 @@ async def test_dead_letters_that_retention_deleted_unsent_are_told(team):
 async def test_all_dead_letters_of_a_topic_that_was_created_again_are_waiting(team):
     await team.start("week-1")
     await team.send(12)
-    team.topic_id = "id-new"
+    team.create_topic()
     assert await team.start("week-2") == (0, 12)
 
 
@@ -170,7 +163,7 @@ async def test_a_redrive_goes_on_behind_one_that_stopped_which_then_is_refused(t
 async def test_a_redrive_that_stopped_goes_on_when_it_is_applied_again(team):
     await team.start("stopped")
     await team.send(7)
-    team.end = 15
+    team.grow_to(15)
     assert await team.start("stopped") == (0, 12)
     assert team.here.status["phase"] == "Running"
 
@@ -187,7 +180,7 @@ async def test_of_two_redrives_that_are_created_together_one_waits_for_the_other
     results = await team.here.reconciler.reconcile(keys)
     (waits,) = (result for result in results.values() if isinstance(result, WaitingError))
     assert "has some of the waiting dead letters in its plan" in waits.message
-    assert len(team.here.kafka.entries) == 1
+    assert len(team.here.traces.entries) == 1
 
 
 async def test_a_copy_has_nothing_that_waits(team):

@@ -7,8 +7,8 @@ from datetime import timedelta
 import pytest
 
 from sluice.engine.runtime.reconciler import Outcome
-from tests.unit.engine.replay.replay_fakes import JOB
-from tests.unit.engine.replay.rewind.rewind_fakes import MEMBER, RewindStage, place, rewind_stage
+from tests.unit.engine.replay.replay_stage import JOB
+from tests.unit.engine.replay.rewind.rewind_stage import RewindStage, rewind_stage
 
 
 @pytest.fixture
@@ -21,25 +21,25 @@ def here(monkeypatch: pytest.MonkeyPatch) -> RewindStage:
 
 async def test_undone_it_is_where_it_was_and_stays_so(here: RewindStage) -> None:
     await here.completed()
-    here.kafka.positions[place(0)] = 70
+    here.commit(70)
     here.stage.annotate(undo="a")
     await here.until("Undone")
     assert here.at() == [100, 100, 100]
     assert "it was undone at 2026-11-24T00:00:00Z: 3 positions of group billing" in here.message("Complete")
-    here.kafka.did.clear()
+    here.did.clear()
     here.stage.annotate(undo="b")
     assert await here.stage.reconcile(2) == Outcome()
     here.apply(uid="2")
     await here.until("Undone")
-    assert (here.kafka.did, here.at()) == ([], [100, 100, 100])
+    assert (here.did, here.at()) == ([], [100, 100, 100])
 
 
 async def test_a_completed_one_stays_so_when_its_time_to_live_is_edited(here: RewindStage) -> None:
     await here.completed()
-    body = here.stage.kube.objects[JOB]
+    body = here.stage.get(JOB)
     body["spec"]["ttlSecondsAfterFinished"] = 3600
     body["metadata"]["generation"] = 2
-    here.stage.context.index.put(here.stage.kube.put(body))
+    here.stage.store(body)
     await here.stage.reconcile()
     status = here.stage.status
     assert here.phase == "Completed"
@@ -57,12 +57,12 @@ async def test_one_that_was_applied_again_can_be_undone(here: RewindStage) -> No
 
 async def test_members_stand_against_undoing_until_it_is_asked_for_again(here: RewindStage) -> None:
     await here.completed()
-    here.kafka.members = (MEMBER,)
+    here.join()
     here.stage.annotate(undo="a")
     await here.stage.reconcile(2)
     assert (here.phase, here.at()) == ("Completed", [40, 40, 40])
     assert "wasn't undone: group billing has 1 member: billing-1-abc" in here.message()
-    here.kafka.members = ()
+    here.leave()
     assert await here.stage.reconcile(2) == Outcome()
     assert here.at() == [40, 40, 40]
     here.stage.annotate(undo="b")
@@ -71,20 +71,20 @@ async def test_members_stand_against_undoing_until_it_is_asked_for_again(here: R
 
 async def test_without_its_entry_in_the_ledger_it_is_neither_undone_nor_done_again(here: RewindStage) -> None:
     await here.completed()
-    here.kafka.positions[place(0)] = 70
-    here.kafka.values.clear()
-    here.kafka.audit.clear()
+    here.commit(70)
+    here.traces.texts.clear()
+    here.traces.lose_audit()
     here.stage.restart()
     here.stage.annotate(undo="a")
     await here.stage.reconcile(3)
-    assert (here.phase, here.kafka.moves, here.at()) == ("Completed", 1, [70, 40, 40])
+    assert (here.phase, here.moves, here.at()) == ("Completed", 1, [70, 40, 40])
     assert "wasn't undone: its entry is missing from ledger topic sluice-replay-ledger" in here.message()
 
 
 async def test_undoing_waits_as_long_as_the_rewind_would_have(here: RewindStage) -> None:
     await here.completed(wait=60)
     here.stage.now += timedelta(hours=1)
-    here.kafka.members = (MEMBER,)
+    here.join()
     here.stage.annotate(undo="a")
     assert await here.stage.reconcile() == Outcome(requeue_after=2.0)
     assert here.phase == "Completed"
@@ -92,7 +92,7 @@ async def test_undoing_waits_as_long_as_the_rewind_would_have(here: RewindStage)
     here.stage.restart()
     await here.stage.reconcile()
     assert "it waits until" in here.message()
-    here.kafka.members = ()
+    here.leave()
     await here.until("Undone")
     assert here.at() == [100, 100, 100]
 
@@ -129,24 +129,24 @@ async def test_cancelled_before_it_acts_it_never_does(here: RewindStage, planned
     assert "cancelled at 2026-11-24T00:00:00Z, before anything was moved" in here.message("Failed")
     here.apply(uid="2")
     await here.until("Cancelled")
-    assert (here.at(), here.kafka.moves) == ([100, 100, 100], 0)
+    assert (here.at(), here.moves) == ([100, 100, 100], 0)
 
 
 async def test_to_revoke_a_rewind_which_has_no_credentials_is_to_cancel_it(here: RewindStage) -> None:
     here.apply()
     here.stage.annotate(revoke="why not")
     await here.until("Cancelled")
-    assert here.kafka.moves == 0
+    assert here.moves == 0
 
 
 async def test_what_is_asked_while_it_is_about_to_act_is_heard(here: RewindStage) -> None:
     here.apply()
     await here.stage.reconcile()
-    body = here.stage.kube.objects[JOB]
+    body = here.stage.get(JOB)
     body["metadata"]["annotations"] = {"sluice.dev/cancel": "a"}
-    here.stage.kube.put(body)  # the watch comes later
+    here.stage.kubernetes.put(body)  # the watch comes later
     await here.until("Cancelled")
-    assert here.kafka.moves == 0
+    assert here.moves == 0
 
 
 async def test_what_is_done_can_not_be_cancelled(here: RewindStage) -> None:

@@ -3,22 +3,20 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Collection
 from datetime import timedelta
 from typing import Any
 
 import pytest
 
 from sluice.api.objects import Key
-from sluice.api.reasons import Reason
 from sluice.engine.replay.rewind import observation
+from sluice.engine.replay.rewind import reconciler as engine
 from sluice.engine.runtime.reconciler import Outcome
+from sluice.journal import ledger
 from sluice.kafka.errors import KafkaRefusedError
-from sluice.plan.kafka_types import TopicPartition
-from sluice.plan.start_by_time import TimeStart
-from tests.unit.engine.engine_fakes import FakeKube
-from tests.unit.engine.replay.replay_fakes import CLUSTER, JOB
-from tests.unit.engine.replay.rewind.rewind_fakes import MEMBER, KilledError, RewindStage, place, rewind_stage
+from tests.support.lifetime import KilledError, Lifetime
+from tests.unit.engine.replay.replay_stage import CLUSTER, JOB
+from tests.unit.engine.replay.rewind.rewind_stage import RewindStage, rewind_stage
 
 
 @pytest.fixture
@@ -26,23 +24,19 @@ def here(monkeypatch: pytest.MonkeyPatch) -> RewindStage:
     return rewind_stage(monkeypatch)
 
 
+@pytest.fixture
+def lifetime(monkeypatch: pytest.MonkeyPatch) -> Lifetime:
+    """Of operators, in their commits and their entries in the ledger."""
+    made = Lifetime(monkeypatch)
+    made.counts(ledger.Ledger, "put")
+    made.counts(engine, "move", "unmark")
+    return made
+
+
 def group_of(here: RewindStage, namespace: str) -> None:
     """A ConsumerGroup that has the group."""
-    here.stage.context.index.put(
-        here.stage.kube.put(
-            {
-                "apiVersion": "sluice.dev/v1alpha1",
-                "kind": "ConsumerGroup",
-                "metadata": {
-                    "namespace": namespace,
-                    "name": "billing",
-                    "uid": "g",
-                    "creationTimestamp": "2026-11-23T00:00:00Z",
-                },
-                "spec": {"clusterRef": {"name": CLUSTER.name, "namespace": CLUSTER.namespace}, "topics": ["orders"]},
-            }
-        )
-    )
+    spec = {"clusterRef": {"name": CLUSTER.name, "namespace": CLUSTER.namespace}, "topics": ["orders"]}
+    here.stage.put(Key("ConsumerGroup", namespace, "billing"), spec)
 
 
 # -- there -------------------------------------------------------------------------------------------------------------
@@ -55,12 +49,12 @@ async def test_planned_then_kept_then_moved_then_entered(here: RewindStage) -> N
     assert "snapshot" not in here.stage.status["rewind"]
     await here.until("Completed")
     assert here.at() == [40, 40, 40]
-    assert here.kafka.did == ["planned", "snapshot", "moved", "completed", "unmarked"]
-    assert here.kafka.mark is None
+    assert here.did == ["planned", "snapshot", "moved", "completed", "unmarked"]
+    assert not here.marked
     status = here.stage.status["rewind"]
     assert (status["moved"], status["backward"], status["forward"]) == (3, 180, 0)
     assert status["positions"][0] == {"topic": "orders", "partition": 0, "from": 100, "to": 40}
-    snapshot = json.loads(here.kafka.values[f"snapshot:ns/{status['snapshot']}"])
+    snapshot = json.loads(here.traces.texts[f"snapshot:ns/{status['snapshot']}"])
     assert snapshot["positions"] == {"orders": {"0": 100, "1": 100, "2": 100}}
     assert "kubectl sluice replay undo job -n ns puts them back" in here.message("Complete")
     assert here.stage.finalizers == []
@@ -68,19 +62,19 @@ async def test_planned_then_kept_then_moved_then_entered(here: RewindStage) -> N
 
 async def test_what_is_done_is_left_in_peace(here: RewindStage) -> None:
     await here.completed()
-    here.kafka.did.clear()
-    writes = len(here.stage.kube.writes)
+    here.did.clear()
+    writes = len(here.stage.writes)
     assert await here.stage.reconcile(3) == Outcome()
     here.stage.restart()
     await here.stage.reconcile()
-    assert (here.kafka.did, len(here.stage.kube.writes)) == ([], writes)
+    assert (here.did, len(here.stage.writes)) == ([], writes)
 
 
 async def test_a_dry_run_shows_the_plan_and_what_stands_against_it(here: RewindStage) -> None:
-    here.kafka.members = (MEMBER,)
+    here.join()
     here.apply(dryRun=True)
     await here.stage.reconcile(3)
-    assert (here.phase, here.kafka.did, here.at()) == ("Planned", [], [100, 100, 100])
+    assert (here.phase, here.did, here.at()) == ("Planned", [], [100, 100, 100])
     assert "it is a dry run, so nothing moves" in here.message()
     assert here.stage.status["rewind"]["moved"] == 3
     assert any("billing-1-abc (client billing-1 at 10.0.0.7)" in w for w in here.stage.status["rewind"]["warnings"])
@@ -90,16 +84,16 @@ async def test_a_dry_run_shows_the_plan_and_what_stands_against_it(here: RewindS
 async def test_a_kafka_that_is_too_old_for_the_ledger_is_told_before_anything_is_done(
     here: RewindStage, dry: bool
 ) -> None:
-    here.kafka.newest = 12
+    here.kafka.max_versions["Fetch"] = 12
     here.apply(dryRun=dry)
     error = await here.stage.error()
     assert isinstance(error, KafkaRefusedError)
     assert "replays need Kafka 3.1 or newer" in error.message
-    assert (here.kafka.did, here.kafka.audit, here.at()) == ([], [], [100, 100, 100])
+    assert (here.did, here.traces.audit, here.at()) == ([], [], [100, 100, 100])
 
 
 async def test_what_is_skipped_unread_is_said_before_and_after(here: RewindStage) -> None:
-    here.kafka.positions[place(1)] = 20
+    here.commit(None, 20)
     here.apply()
     await here.until("Planned")
     skipped = "the group skips up to 20 records that it hasn't read: 20 in orders"
@@ -119,7 +113,7 @@ async def test_an_offset_beyond_the_end_is_said_when_it_is_done(here: RewindStag
 
 async def test_who_approves_reads_what_is_skipped(here: RewindStage) -> None:
     here.stage.cluster({}, replayPolicy={"approvals": 1})
-    here.kafka.positions[place(1)] = 20
+    here.commit(None, 20)
     here.apply()
     await here.until("AwaitingApproval")
     assert "skips up to 20 records" in here.message("Planned")
@@ -128,46 +122,46 @@ async def test_who_approves_reads_what_is_skipped(here: RewindStage) -> None:
 async def test_a_plan_of_an_earlier_release_is_carried_out(here: RewindStage) -> None:
     here.apply()
     await here.until("Planned")
-    (key,) = (key for key in here.kafka.values if key.startswith("planned:"))
-    entry = json.loads(here.kafka.values[key])
+    (key,) = (key for key in here.traces.texts if key.startswith("planned:"))
+    entry = json.loads(here.traces.texts[key])
     del entry["rewind"]["skipped"]
-    here.kafka.values[key] = json.dumps(entry)
+    here.traces.texts[key] = json.dumps(entry)
     here.stage.restart()
     await here.until("Completed")
-    assert (here.at(), here.kafka.moves) == ([40, 40, 40], 1)
+    assert (here.at(), here.moves) == ([40, 40, 40], 1)
     assert "skipped" not in here.stage.status["rewind"]
 
 
 async def test_nothing_to_move_is_completed_without_a_commit(here: RewindStage) -> None:
     await here.completed(to={"at": "Latest"})
-    assert here.kafka.did == ["planned", "completed"]
+    assert here.did == ["planned", "completed"]
     assert "every position of group billing was where it should be" in here.message()
 
 
 async def test_without_a_snapshot_nothing_moves(here: RewindStage) -> None:
     here.apply()
     await here.stage.reconcile()
-    here.kafka.refusal = KafkaRefusedError(Reason.KAFKA_REFUSED, "it may forget")
+    here.kafka.set_config(ledger.TOPIC, {"cleanup.policy": "delete"})
     assert isinstance(await here.stage.error(), KafkaRefusedError)
-    assert (here.at(), here.kafka.mark) == ([100, 100, 100], None)
-    here.kafka.refusal = None
+    assert (here.at(), here.marked) == ([100, 100, 100], False)
+    here.kafka.set_config(ledger.TOPIC, {"cleanup.policy": "compact"})
     await here.until("Completed")
-    assert here.kafka.moves == 1
+    assert here.moves == 1
 
 
 # -- members -----------------------------------------------------------------------------------------------------------
 
 
 async def test_a_group_with_members_is_refused_and_they_are_named(here: RewindStage) -> None:
-    here.kafka.members = (MEMBER,)
+    here.join()
     here.apply()
     await here.stage.reconcile(2)
-    assert (here.phase, here.kafka.did) == ("Refused", [])
+    assert (here.phase, here.did) == ("Refused", [])
     assert "group billing has 1 member: billing-1-abc (client billing-1 at 10.0.0.7): stop" in here.message("Failed")
 
 
 async def test_it_waits_for_a_group_to_be_empty_and_goes_on_with_where_it_is_then(here: RewindStage) -> None:
-    here.kafka.members = (MEMBER,)
+    here.join()
     here.apply({"shift": -10}, wait=60)
     assert await here.stage.reconcile() == Outcome(requeue_after=2.0)
     assert here.phase == "Pending"
@@ -176,29 +170,29 @@ async def test_it_waits_for_a_group_to_be_empty_and_goes_on_with_where_it_is_the
     here.stage.restart()
     await here.stage.reconcile()
     assert here.phase == "Pending"
-    here.kafka.positions[place(0)] = 90
-    here.kafka.members = ()
+    here.commit(90)
+    here.leave()
     await here.until("Completed")
     assert here.at() == [80, 90, 90]
 
 
 async def test_its_patience_has_an_end(here: RewindStage) -> None:
-    here.kafka.members = (MEMBER,)
+    here.join()
     here.apply(wait=60)
     await here.stage.reconcile()
     here.stage.now += timedelta(seconds=60)
     await here.stage.reconcile()
-    assert (here.phase, here.kafka.did) == ("Refused", [])
+    assert (here.phase, here.did) == ("Refused", [])
 
 
 async def test_records_are_read_for_their_times_once_however_long_people_take_to_approve(
     here: RewindStage, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    looks = []
+    looks, find = [], observation.starts_by_time
 
-    async def starts(_: Any, since_ms: int, places: Collection[TopicPartition], __: Any) -> Any:
+    async def starts(admin: Any, since_ms: int, *rest: Any) -> Any:
         looks.append(since_ms)
-        return dict.fromkeys(places, TimeStart(50))
+        return await find(admin, since_ms, *rest)
 
     monkeypatch.setattr(observation, "starts_by_time", starts)
     here.stage.cluster({}, replayPolicy={"approvals": 1})
@@ -206,7 +200,7 @@ async def test_records_are_read_for_their_times_once_however_long_people_take_to
     await here.until("AwaitingApproval")
     await here.stage.reconcile(3)
     assert len(looks) == 1
-    here.kafka.positions[place(0)] = 90  # it is planned anew
+    here.commit(90)  # it is planned anew
     here.stage.now += timedelta(minutes=2)
     await here.stage.reconcile(3)
     assert (here.phase, len(looks)) == ("AwaitingApproval", 2)
@@ -217,19 +211,19 @@ async def test_the_time_that_people_take_to_approve_uses_up_none_of_its_patience
     here.apply(wait=60, activeDeadlineSeconds=3600)
     await here.until("AwaitingApproval")
     here.stage.now += timedelta(hours=1)
-    here.kafka.members = (MEMBER,)
+    here.join()
     assert await here.stage.reconcile() == Outcome(requeue_after=2.0)
     assert "it waits until 2026-11-24T01:01:00Z for the group to be empty" in here.message()
-    here.kafka.members = ()
+    here.leave()
     await here.until("AwaitingApproval")
-    here.kafka.members = (MEMBER,)
+    here.join()
     await here.stage.reconcile()
     here.stage.now += timedelta(seconds=60)
     await here.until("Refused")
 
 
 async def test_the_deadline_bounds_the_waiting_too(here: RewindStage) -> None:
-    here.kafka.members = (MEMBER,)
+    here.join()
     here.apply(wait=3600, activeDeadlineSeconds=30)
     await here.stage.reconcile()
     here.stage.now += timedelta(seconds=30)
@@ -242,33 +236,37 @@ async def test_a_member_that_joins_at_the_last_moment_is_seen_by_kafka(here: Rew
     here.apply(wait=60)
     await here.stage.reconcile()
 
-    def join() -> None:
-        here.kafka.members = (MEMBER,)
+    def join(call: Any) -> None:
+        if call.api == "OffsetCommit":
+            here.kafka.before_request = None
+            here.join()
 
-    here.kafka.before_move = join
+    here.kafka.before_request = join
     await here.stage.reconcile()
     assert here.at() == [100, 100, 100]
     await here.stage.reconcile()
     assert here.phase == "Pending"
-    here.kafka.members = ()
-    here.kafka.positions[place(1)] = 101
+    here.leave()
+    here.stage.write(1, topic="orders")
+    here.commit(None, 101)
     here.stage.now += timedelta(seconds=40)
     await here.until("Completed")
     assert here.stage.status["rewind"]["positions"][1]["from"] == 101
-    assert here.kafka.moves == 1
+    assert here.moves == 1
 
 
-async def test_what_it_has_done_is_seen_though_members_came_back_at_once(here: RewindStage) -> None:
+async def test_what_it_has_done_is_seen_though_members_came_back_at_once(here: RewindStage, lifetime: Lifetime) -> None:
     here.apply(wait=3600)
     await here.stage.reconcile()
-    here.kafka.members = (MEMBER,)
+    here.join()
     await here.stage.reconcile()
     assert here.phase == "Pending"
-    here.kafka.members = ()
+    here.leave()
     await here.until("Planned")
-    here.kafka.left = 1  # the snapshot, then the move
+    lifetime.left = 1  # the snapshot, then the move
     await here.stage.error()
-    here.kafka.left, here.kafka.members = None, (MEMBER,)
+    lifetime.left = None
+    here.join()
     here.stage.restart()
     await here.until("Completed")
 
@@ -276,7 +274,7 @@ async def test_what_it_has_done_is_seen_though_members_came_back_at_once(here: R
 async def test_a_group_that_moves_without_members_is_not_fought_with(here: RewindStage) -> None:
     here.apply()
     await here.stage.reconcile()
-    here.kafka.positions[place(0)] += 1
+    here.commit(99)
     await here.stage.reconcile()
     assert here.phase == "Refused"
     assert "clients commit offsets for it without staying members" in here.message("Failed")
@@ -287,8 +285,8 @@ async def test_a_group_that_moves_without_members_is_not_fought_with(here: Rewin
 
 async def test_applied_again_after_the_ledger_was_lost_it_moves_nothing_either(here: RewindStage) -> None:
     await here.completed()
-    here.kafka.values.clear()
-    here.kafka.positions = {place(n): 100 for n in range(3)}
+    here.traces.texts.clear()
+    here.commit(100, 100, 100)
     here.apply(uid="2")
     await here.until("Refused")
     assert here.at() == [100, 100, 100]
@@ -296,7 +294,7 @@ async def test_applied_again_after_the_ledger_was_lost_it_moves_nothing_either(h
 
 async def test_applied_again_it_moves_nothing_and_another_run_does(here: RewindStage) -> None:
     await here.completed()
-    here.kafka.positions = {place(n): 100 for n in range(3)}
+    here.commit(100, 100, 100)
     here.apply(uid="2")
     await here.until("AlreadyCompleted")
     assert here.at() == [100, 100, 100]
@@ -310,7 +308,7 @@ async def test_applied_again_it_moves_nothing_and_another_run_does(here: RewindS
 @pytest.mark.parametrize("undo", [False, True])
 @pytest.mark.parametrize("survived", range(9))
 async def test_each_step_may_be_an_operators_last(
-    here: RewindStage, monkeypatch: pytest.MonkeyPatch, undo: bool, survived: int
+    here: RewindStage, lifetime: Lifetime, undo: bool, survived: int
 ) -> None:
     """And if it has moved the group, consumers come and go before the next one, to where they were at first."""
     if undo:
@@ -318,40 +316,33 @@ async def test_each_step_may_be_an_operators_last(
         here.stage.annotate(undo="a")
     else:
         here.apply()
-    real = FakeKube.patch
-
-    async def patch(*args: Any, **kwargs: Any) -> Any:
-        done = await real(here.stage.kube, *args, **kwargs)
-        here.kafka.effect("patched")
-        return done
-
-    monkeypatch.setattr(here.stage.kube, "patch", patch)
-    before, start = here.kafka.moves, dict(here.kafka.positions)
-    here.kafka.left = survived
+    lifetime.counts(here.stage.context.kube, "patch")
+    before, start = here.moves, here.at()
+    lifetime.left = survived
     for _ in range(6):
-        result = (await here.stage.reconciler.reconcile([JOB]))[JOB]
+        result = await here.stage.result()
         if isinstance(result, KilledError):
             break
         assert isinstance(result, Outcome), result
-    moved = here.kafka.moves > before
+    moved = here.moves > before
     if moved:
-        here.kafka.positions = dict(start)
-    here.kafka.left = None
+        here.commit(*start)
+    lifetime.left = None
     here.stage.restart()
-    here.stage.context.index.put(here.stage.kube.put(here.stage.kube.objects[JOB]))
+    here.stage.world.deliver(JOB)
     await here.stage.reconcile(6)
     assert here.phase == ("Undone" if undo else "Completed")
-    assert here.kafka.moves == before + 1
-    assert here.kafka.mark is None
-    assert here.at() == list(start.values()) if moved else [100, 100, 100] if undo else [40, 40, 40]
+    assert here.moves == before + 1
+    assert not here.marked
+    assert here.at() == (start if moved else [100, 100, 100] if undo else [40, 40, 40])
 
 
-async def test_a_commit_that_another_rewind_died_after_is_entered_for_it(here: RewindStage) -> None:
+async def test_a_commit_that_another_rewind_died_after_is_entered_for_it(here: RewindStage, lifetime: Lifetime) -> None:
     here.apply({"offset": 20})
     await here.stage.reconcile()
-    here.kafka.left = 1  # the snapshot, then the move
+    lifetime.left = 1  # the snapshot, then the move
     await here.stage.error()
-    here.kafka.left = None
+    lifetime.left = None
     here.stage.restart()
     here.apply({"offset": 60}, uid="2", runId="other")
     await here.until("Completed")
@@ -372,26 +363,28 @@ async def test_a_group_of_another_namespace_is_not_ours_to_move(here: RewindStag
     await here.until(phase)
     if phase == "Refused":
         assert "belongs to ConsumerGroup elsewhere/billing" in here.message("Failed")
-        assert here.kafka.did == []
+        assert here.did == []
 
 
 async def test_a_share_group_has_nothing_to_move(here: RewindStage) -> None:
-    here.kafka.kind = "share"
+    here.kafka.delete_group("billing")
+    here.kafka.join("billing", "orders", type="share")
+    here.leave()
     here.apply()
     await here.until("Refused")
-    assert here.kafka.did == []
+    assert here.did == []
 
 
 async def test_it_goes_when_its_time_has_come(here: RewindStage) -> None:
     await here.completed(ttlSecondsAfterFinished=60)
     here.stage.now += timedelta(seconds=61)
     await here.stage.reconcile()
-    assert JOB not in here.stage.kube.objects
+    assert not here.stage.world.exists(JOB)
 
 
 async def test_deleted_it_leaves_at_once(here: RewindStage) -> None:
     here.apply()
     await here.stage.reconcile()
-    here.stage.mark_deleted(JOB)
+    here.stage.delete(JOB)
     assert await here.stage.reconcile() == Outcome()
-    assert Key("Job", "ns", "job") not in here.stage.kube.objects
+    assert (here.stage.get(JOB), here.stage.workers()) == (None, [])

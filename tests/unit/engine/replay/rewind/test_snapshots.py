@@ -7,21 +7,25 @@ from typing import Any
 
 import pytest
 
-from sluice.api.reasons import Reason
+from sluice.api.objects import Key
+from sluice.journal import group_snapshots
 from sluice.journal.snapshot_format import snapshot_key, snapshot_to
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.group.snapshot import Snapshot
-from tests.unit.engine.group.snapshot_fakes import MemoryTopic
-from tests.unit.engine.replay.rewind.rewind_fakes import GROUP, RewindStage, place, rewind_stage
+from tests.unit.engine.replay.replay_stage import LOGIN
+from tests.unit.engine.replay.rewind.rewind_stage import GROUP, RewindStage, place, rewind_stage
 
 NAME = "billing-20260101t135935z"
 AT_TWO = {"snapshotAt": {"time": "2026-01-01T15:00:00+01:00"}}
 
 
-def staged(monkeypatch: pytest.MonkeyPatch, offset: int = 40, topic_id: str = "id", space: str = "ns") -> RewindStage:
+def staged(monkeypatch: pytest.MonkeyPatch, offset: int = 40, topic_id: str = "", space: str = "ns") -> RewindStage:
+    here = rewind_stage(monkeypatch)
+    topic_id = topic_id or here.stage.id_of("orders")
     snapshot = Snapshot(NAME, GROUP, "2026-01-01T13:59:35Z", {"orders": topic_id}, {place(n): offset for n in range(3)})
-    MemoryTopic(monkeypatch).records.append((snapshot_key(space, NAME).encode(), snapshot_to(snapshot).encode()))
-    return rewind_stage(monkeypatch)
+    here.kafka.create_topic(group_snapshots.TOPIC, 1, {"cleanup.policy": "compact"})
+    here.kafka.produce(group_snapshots.TOPIC, 0, (snapshot_key(space, NAME), snapshot_to(snapshot)))
+    return here
 
 
 async def test_by_time_it_says_which_snapshot_it_took_and_how_far_that_is(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -50,7 +54,7 @@ async def test_a_snapshot_that_would_mislead_or_is_another_namespaces_moves_noth
     here.apply(to)
     await here.until("Refused")
     assert why in here.message()
-    assert here.kafka.moves == 0
+    assert here.moves == 0
 
 
 async def test_with_consent_it_goes_to_the_first_records_that_are_left(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -66,7 +70,7 @@ async def test_a_time_after_a_rewind_leads_to_its_goal_and_not_to_where_the_grou
     await here.completed(to={"offset": 20})
     time = here.stage.now + timedelta(minutes=20)
     here.stage.now += timedelta(hours=1)
-    here.kafka.positions = dict.fromkeys(here.kafka.positions, 60)
+    here.commit(60, 60, 60)
     await here.completed(to={"snapshotAt": {"time": time.isoformat()}}, uid="2")
     assert here.at() == [20] * 3
     assert "their goals are used; the moved positions are in orders" in here.message()
@@ -74,18 +78,11 @@ async def test_a_time_after_a_rewind_leads_to_its_goal_and_not_to_where_the_grou
 
 async def test_nothing_moves_while_kafka_hides_a_topic_of_the_consumer_group(monkeypatch):
     here = rewind_stage(monkeypatch)
-    describe = here.kafka.describe_topics
-
-    async def hide_payments(names):
-        if "payments" in names:
-            raise KafkaRefusedError(Reason.KAFKA_REFUSED, "payments", code="TOPIC_AUTHORIZATION_FAILED")
-        return await describe(names)
-
-    here.kafka.describe_topics = hide_payments
-    metadata = {"namespace": "ns", "name": GROUP, "uid": "g", "creationTimestamp": "2026-01-01T00:00:00Z"}
+    here.stage.add_source("payments")
+    here.stage.cluster(LOGIN)
+    here.stage.deny("All", "Topic", "payments")
     spec = {"clusterRef": {"name": "demo", "namespace": "kafka"}, "topics": ["orders", "payments"]}
-    group = {"apiVersion": "sluice.dev/v1alpha1", "kind": "ConsumerGroup", "metadata": metadata, "spec": spec}
-    here.stage.context.index.put(here.stage.kube.put(group))
+    here.stage.put(Key("ConsumerGroup", "ns", GROUP), spec)
     here.apply()
     assert isinstance(await here.stage.error(), KafkaRefusedError)
     assert here.at() == [100] * 3
