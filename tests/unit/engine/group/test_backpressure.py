@@ -9,10 +9,9 @@ import pytest
 
 from sluice.api.objects import Key
 from sluice.plan.backpressure.quota import STEP
-from sluice.plan.group.members import Member, Membership
 from sluice.plan.kafka_types import TopicPartition
-from tests.unit.engine.group.backpressure_fakes import FLOOR, ORDERS, PAUSED, RATE, Plant
-from tests.unit.engine.kafka_fakes import CLUSTER, refusal
+from tests.unit.engine.group.plant import FLOOR, ORDERS, PAUSED, RATE, Plant
+from tests.unit.engine.world import CLUSTER
 
 SHOP, BILLING = Key("User", "ns", "shop"), Key("ConsumerGroup", "ns", "billing")
 ELSEWHERE = {"name": "shop", "namespace": "other"}
@@ -86,7 +85,8 @@ async def test_a_group_that_is_catching_up_slows_nobody(plant: Plant) -> None:
 async def test_a_backlog_that_shrinks_slows_nobody_despite_rare_commits_pauses_and_restarts(
     plant: Plant, commit_seconds: int
 ) -> None:
-    plant.commit_seconds, plant.kafka.ends[ORDERS] = commit_seconds, 5_000_000
+    plant.commit_seconds = commit_seconds
+    plant.fill(ORDERS, 5_000_000)
     plant.user()
     plant.group(capacity=1280, after="5m")
     for turn in range(4):
@@ -120,7 +120,7 @@ async def test_a_limit_is_halved_again_only_when_commits_have_shown_its_effect(p
 
 
 async def test_limits_end_during_a_backlog_once_the_group_is_faster_than_its_producers_were(slowed: Plant) -> None:
-    slowed.kafka.ends[ORDERS] += 5_000_000
+    slowed.fill(ORDERS, slowed.end(ORDERS) + 5_000_000)
     slowed.capacity["billing"] = 800
     await slowed.run(600)
     assert slowed.condition(BILLING, "LagWithinObjective")[0] == "False"
@@ -130,10 +130,10 @@ async def test_limits_end_during_a_backlog_once_the_group_is_faster_than_its_pro
 @pytest.mark.parametrize(("committed", "reason"), [(True, "CannotSlow"), (False, "NotNeeded")])
 async def test_old_records_of_a_quiet_partition_slow_nobody(plant: Plant, committed: bool, reason: str) -> None:
     quiet = TopicPartition("orders", 1)
-    plant.kafka.add_topic("orders", 2, **{"compression.type": "producer"})
-    plant.kafka.ends[quiet] = 50_000
-    plant.kafka.offsets["billing"] = {ORDERS: 0} | ({quiet: 0} if committed else {})
-    plant.kafka.memberships["billing"] = Membership("Stable", "classic", (Member("m", "app", "/10.0.0.1"),))
+    plant.kafka.add_partitions("orders", 2)
+    plant.fill(quiet, 50_000)
+    plant.commit({ORDERS: 0} | ({quiet: 0} if committed else {}), "billing")
+    plant.kafka.join("billing", "orders")
     plant.user()
     plant.group(capacity=1000)
     await plant.run(300)
@@ -151,12 +151,12 @@ async def test_a_group_within_its_objective_measures_nothing_and_has_a_plan(plan
     plant.user(acls=[{"resource": "Topic", "name": n, "pattern": p, "operations": [o]} for n, p, o in rights])
     plant.group(capacity=1000)
     await plant.run()
-    writes = len(plant.kube.writes)
+    writes = len(plant.writes)
     await plant.run(60)
     planned = {"name": "shop", "namespace": "ns", "alsoWrites": ["audit-*"]}
     assert plant.status(BILLING)["backpressure"] == {"users": [planned]}
     assert plant.condition(BILLING, "Backpressure") == ("False", "NotNeeded")
-    assert (plant.kafka.asked["describe_log_dirs"], len(plant.kube.writes)) == (0, writes)
+    assert (plant.asked["DescribeLogDirs"], len(plant.writes)) == (0, writes)
 
 
 # The four troubles of backlog quotas in Pulsar
@@ -192,7 +192,7 @@ async def test_the_lag_of_other_groups_does_not_count(plant: Plant) -> None:
     plant.user()
     plant.group(capacity=1000)
     plant.group("archive", capacity=0, users=())
-    plant.kafka.offsets["sluice-replay"] = {ORDERS: 0}
+    plant.commit({ORDERS: 0}, "sluice-replay")
     await plant.run(120)
     assert plant.condition(Key("ConsumerGroup", "ns", "archive"), "LagWithinObjective")[0] == "False"
     assert plant.quota() is None
@@ -250,7 +250,7 @@ async def test_a_user_that_was_paused_for_a_moment_takes_the_steps_again(slowed:
 
 
 async def test_an_adopted_principal_outlives_its_object_with_its_own_quota(plant: Plant) -> None:
-    plant.kafka.quotas["shop"] = {RATE: 90_000}
+    plant.kafka.set_quotas("shop", {RATE: 90_000})
     plant.user(namespace="kafka", adoptExisting=True, quotas={"producerByteRate": 90_000})
     plant.group(namespace="kafka")
     await plant.run(30)
@@ -272,9 +272,9 @@ async def test_unknown_lag_slows_nobody_further_nor_for_ever(plant: Plant, refus
     plant.group(capacity=0)
     await plant.run(30)
     if refused:
-        plant.kafka.refused["billing"] = refusal("GROUP_AUTHORIZATION_FAILED")
+        plant.deny("All", "Group", "billing")
     else:
-        plant.kafka.leaderless("orders", 0)
+        plant.kafka.offline.add(("orders", 0))
     await plant.run(570)
     assert quotas(plant) == [plant.quota()] == [32_000]
     await plant.run(15)
@@ -311,7 +311,7 @@ async def test_a_user_of_another_namespace_is_slowed_only_on_its_own_terms(plant
     await plant.run(120)
     assert plant.quota() == 20_000
     plant.user(namespace="other")
-    plant.kafka.refused["billing"] = refusal("GROUP_AUTHORIZATION_FAILED")  # its status still has the limit
+    plant.deny("All", "Group", "billing")  # its status still has the limit
     await plant.run()
     assert plant.quota() is None
 
@@ -326,7 +326,7 @@ async def test_a_user_below_the_floor_is_not_slowed_and_the_group_says_so(plant:
 
 
 async def test_a_limit_is_never_above_the_default_quota(plant: Plant) -> None:
-    plant.kafka.default_quotas = {RATE: 10_000}
+    plant.kafka.set_quotas({"user": None}, {RATE: 10_000})
     for name in ("shop", "till", "app", "web"):
         plant.user(name)
     plant.group(capacity=0)
@@ -340,8 +340,8 @@ async def test_a_limit_that_replaces_a_lower_quota_for_a_client_id_is_told(
 ) -> None:
     plant.user()
     plant.group(capacity=0)
-    plant.kafka.default_client_quotas = {client: {RATE: 4000}}
-    plant.kafka.default_quotas = {RATE: 10_000}
+    plant.kafka.set_quotas({"user": None, "client-id": client}, {RATE: 4000})
+    plant.kafka.set_quotas({"user": None}, {RATE: 10_000})
     plant.rate = lambda _: 64_000  # type: ignore[method-assign,assignment]
     await plant.run(30)
     assert plant.quota() == first
@@ -375,7 +375,7 @@ async def test_a_group_may_leave_disks_to_others(plant: Plant) -> None:
 
 
 async def test_without_a_measured_rate_nobody_is_slowed(plant: Plant) -> None:
-    plant.kafka.refused["disks"] = refusal("CLUSTER_AUTHORIZATION_FAILED")
+    plant.kafka.refuses["DescribeLogDirs"] = "CLUSTER_AUTHORIZATION_FAILED"
     plant.user()
     plant.group()
     await plant.run(60)
@@ -385,10 +385,7 @@ async def test_without_a_measured_rate_nobody_is_slowed(plant: Plant) -> None:
 
 
 async def test_a_quota_that_kafka_refuses_is_told_and_not_lowered_meanwhile(plant: Plant) -> None:
-    async def refuse(*_: object) -> None:
-        raise refusal("CLUSTER_AUTHORIZATION_FAILED")
-
-    plant.kafka.alter_user_quotas = refuse  # type: ignore[method-assign,assignment]
+    plant.kafka.refuses["AlterClientQuotas"] = "CLUSTER_AUTHORIZATION_FAILED"
     plant.user()
     plant.group()
     await plant.run(120)
@@ -403,7 +400,7 @@ async def test_a_read_only_cluster_gets_no_quota(plant: Plant) -> None:
     plant.user()
     plant.group()
     await plant.run()
-    spec = plant.kube.objects[CLUSTER]["spec"]
+    spec = plant.get(CLUSTER)["spec"]
     plant.put("MessagingCluster", "demo", spec | {"external": spec["external"] | {"readOnly": True}}, namespace="kafka")
     await plant.run(60)
     assert plant.quota() is None
@@ -413,7 +410,8 @@ async def test_a_read_only_cluster_gets_no_quota(plant: Plant) -> None:
 async def test_a_user_with_a_topic_that_sluice_may_not_see_is_not_cut_by_a_rate_that_is_too_low(plant: Plant) -> None:
     plant.user(acls=[{"resource": "Topic", "name": name, "operations": ["Write"]} for name in ("orders", "secret")])
     plant.user("till")
-    plant.kafka.refused["secret"] = refusal("TOPIC_AUTHORIZATION_FAILED")
+    plant.kafka.create_topic("secret")
+    plant.deny("All", "Topic", "secret")
     plant.group(capacity=0, users=["shop", "till"])
     await plant.run(60)
     assert plant.quota("shop") is None

@@ -2,17 +2,14 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import pytest
 
 from sluice.api.base import PAUSED_ANNOTATION
 from sluice.api.objects import Key
 from sluice.engine.cluster import reconciler as clusters
 from sluice.engine.runtime.reconciler import Outcome
-from sluice.kafka.errors import KafkaUnreachableError
-from tests.unit.engine.group.backpressure_fakes import FLOOR, RATE, Plant
-from tests.unit.engine.kafka_fakes import CLUSTER
+from tests.unit.engine.group.plant import FLOOR, RATE, Plant
+from tests.unit.engine.world import CLUSTER
 
 SHOP, BILLING = Key("User", "ns", "shop"), Key("ConsumerGroup", "ns", "billing")
 COMMAND = "--alter --entity-type users --entity-name shop --delete-config producer_byte_rate"
@@ -34,10 +31,7 @@ class Site(Plant):
         return [message for _, reason, message in self.events if reason == "LimitKept"]
 
     def lose_kafka(self) -> None:
-        async def silent(*_: Any) -> None:
-            raise KafkaUnreachableError("no broker answers")
-
-        self.kafka.alter_user_quotas = silent  # type: ignore[method-assign,assignment]
+        self.kafka.unreachable = True
 
 
 class Unprobed:
@@ -67,10 +61,10 @@ async def test_a_deleted_cluster_stays_until_the_limit_has_ended(site: Site, wit
     site.pass_time(away)
     site.restart()
     await site.look_at_cluster()
-    assert CLUSTER in site.kube.objects
+    assert site.exists(CLUSTER)
     await site.run()
     await site.look_at_cluster()
-    assert (site.quota(), CLUSTER in site.kube.objects, site.told()) == (None, False, [])
+    assert (site.quota(), site.exists(CLUSTER), site.told()) == (None, False, [])
 
 
 async def test_a_kafka_that_is_gone_delays_the_deletion_for_half_a_minute(site: Site) -> None:
@@ -79,7 +73,7 @@ async def test_a_kafka_that_is_gone_delays_the_deletion_for_half_a_minute(site: 
     await site.look_at_cluster()
     await site.run(30)
     await site.look_at_cluster()
-    assert CLUSTER not in site.kube.objects
+    assert not site.exists(CLUSTER)
     await site.run(120)
     assert site.condition(SHOP, "Slowed") == ("True", "ClusterNotFound")
     assert site.told() == [site.message(SHOP, "Slowed")]
@@ -91,7 +85,7 @@ async def test_a_user_that_goes_with_its_cluster_leaves_the_command_in_an_event(
     site.delete(CLUSTER)
     site.delete(SHOP)
     await site.run()
-    assert SHOP not in site.kube.objects
+    assert not site.exists(SHOP)
     assert site.told()[0].endswith(COMMAND)
 
 
@@ -99,34 +93,29 @@ async def test_a_user_that_goes_with_its_cluster_leaves_the_command_in_an_event(
 async def test_a_read_only_cluster_keeps_the_limit_until_the_command_is_run(site: Site, own: int | None) -> None:
     site.user(**({"quotas": {"producerByteRate": own}} if own else {}))
     await site.run()
-    spec = site.kube.objects[CLUSTER]["spec"]
+    spec = site.get(CLUSTER)["spec"]
     site.put("MessagingCluster", "demo", spec | {"external": spec["external"] | {"readOnly": True}}, namespace="kafka")
     await site.run(900)
     assert (site.quota(), site.condition(SHOP, "Slowed")) == (FLOOR, ("True", "ReadOnly"))
     assert site.told() == [site.message(SHOP, "Slowed")]
     assert site.told()[0].endswith(f"--add-config {RATE}={own}" if own else COMMAND)
-    await site.kafka.alter_user_quotas("shop", {RATE: own})
+    site.kafka.set_quotas("shop", {RATE: own})
     await site.run(60)
     assert not site.slowed(SHOP)
 
 
-async def test_the_cluster_has_its_finalizer_only_while_a_user_is_slowed(
-    site: Site, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    async def answers(*_: Any) -> None: ...
-
-    monkeypatch.setattr(clusters, "report_external", answers)
+async def test_the_cluster_has_its_finalizer_only_while_a_user_is_slowed(site: Site) -> None:
     await site.look_at_cluster()
-    assert site.kube.objects[CLUSTER]["metadata"]["finalizers"] == ["sluice.dev/messagingcluster"]
+    assert site.get(CLUSTER)["metadata"]["finalizers"] == ["sluice.dev/messagingcluster"]
     site.delete(BILLING)
     await site.run()
     await site.look_at_cluster()
-    assert not site.kube.objects[CLUSTER]["metadata"].get("finalizers")
+    assert not site.get(CLUSTER)["metadata"].get("finalizers")
 
 
 async def test_the_probe_stops_when_a_paused_cluster_becomes_read_only() -> None:
     site = Site()
-    spec = site.kube.objects[CLUSTER]["spec"]
+    spec = site.get(CLUSTER)["spec"]
     read_only = spec | {"external": spec["external"] | {"readOnly": True}}
     site.put("MessagingCluster", "demo", read_only, namespace="kafka", annotations={PAUSED_ANNOTATION: "true"})
     assert site.context.index.resource(CLUSTER).paused

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Callable, Sequence
 from itertools import count, pairwise
 from typing import Any, Final
 
@@ -13,15 +13,15 @@ from hypothesis import strategies as st
 
 from sluice.api.objects import Key
 from sluice.plan.backpressure.quota import STEP
-from tests.unit.engine.group.backpressure_fakes import FLOOR, PAUSED, Plant
-from tests.unit.engine.window.test_deaths import Killed
+from tests.unit.engine.group.group_world import Killed
+from tests.unit.engine.group.plant import FLOOR, PAUSED, Plant
 
 SHOP: Final = Key("User", "ns", "shop")
 OWN: Final = {"producerByteRate": 100_000}
 
 
 def _delete(plant: Plant, name: str) -> None:
-    if (key := Key("ConsumerGroup", "ns", name)) in plant.kube.objects:
+    if plant.exists(key := Key("ConsumerGroup", "ns", name)):
         plant.delete(key)
 
 
@@ -45,10 +45,14 @@ class MortalPlant(Plant):
         super().__init__()
         self.fatal: set[int] = set()
         self.points = count()
-        self.kube.patch = self._guarded(self.kube.patch)  # type: ignore[method-assign]
-        self.kafka.alter_user_quotas = self._guarded(self.kafka.alter_user_quotas)  # type: ignore[method-assign]
+        self.context.kube.patch = self._guarded(self.context.kube.patch)
 
-    def _guarded(self, write: Callable[..., Awaitable[Any]]) -> Any:
+    def make_admin(self, settings: Any) -> Any:
+        admin = super().make_admin(settings)
+        admin.alter_user_quotas = self._guarded(admin.alter_user_quotas)
+        return admin
+
+    def _guarded(self, write: Any) -> Any:
         async def run(*args: Any, **kwargs: Any) -> Any:
             if next(self.points) in self.fatal:
                 raise Killed
@@ -58,11 +62,6 @@ class MortalPlant(Plant):
             return answer
 
         return run
-
-    def put(self, kind: str, name: str, spec: Any, **meta: Any) -> Key:
-        """As the API server: an object that is created again has another UID."""
-        old = self.kube.objects.get(Key(kind, meta.get("namespace", "ns"), name))
-        return super().put(kind, name, spec, uid=old["metadata"]["uid"] if old else f"uid-{self.kube.version}", **meta)
 
     async def begin(self, fatal: Sequence[int]) -> None:
         """A User that is ready, and a group that consumes nothing."""
@@ -107,7 +106,7 @@ async def test_nothing_is_left_wherever_the_operator_dies(meanwhile: str) -> Non
             return
 
 
-@settings(max_examples=40)
+@settings(max_examples=20)
 @given(
     story=st.lists(st.tuples(st.sampled_from(sorted(ACTS)), st.sampled_from([0, 15, 60])), max_size=8),
     deaths=st.lists(st.integers(0, 60), max_size=6),

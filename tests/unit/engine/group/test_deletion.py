@@ -9,7 +9,7 @@ import pytest
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import WaitingError
-from tests.unit.engine.group.snapshot_fakes import RUNNING, A, B, Groups
+from tests.unit.engine.group.group_world import A, B, Groups
 
 
 @pytest.fixture
@@ -27,14 +27,14 @@ async def stays(world: Groups, key: Key) -> bool:
     """Delete the object; whether its group stays."""
     world.delete(key)
     await world.settle(key)
-    assert key not in world.kube.objects
-    assert ("g" in world.kafka.offsets) == bool(world.topic.stored())
-    return "g" in world.kafka.offsets
+    assert not world.exists(key)
+    assert ("g" in world.offsets) == bool(world.topic.stored())
+    return "g" in world.offsets
 
 
 async def test_by_default_group_and_snapshots_stay_and_no_finalizer_is_set(world: Groups) -> None:
     key = await applied(world, deletionPolicy=None)
-    assert "finalizers" not in world.kube.objects[key]["metadata"]
+    assert "finalizers" not in world.get(key)["metadata"]
     assert await stays(world, key)
 
 
@@ -47,7 +47,7 @@ async def test_a_group_that_came_after_its_object_goes_with_its_snapshots(world:
 
 @pytest.mark.parametrize(("consent", "kept"), [(None, True), ("another", True), ("g", False)])
 async def test_a_group_that_existed_before_needs_consent(world: Groups, consent: str | None, kept: bool) -> None:
-    world.kafka.offsets["g"] = {A: 1, B: 2}
+    world.commit({A: 1, B: 2})
     key = await applied(world, allowRemovalOf=consent)
     assert world.condition(key, "DeletedWithObject") == (("False", "Kept") if kept else ("True", "Ready"))
     assert await stays(world, key) == kept
@@ -56,7 +56,7 @@ async def test_a_group_that_existed_before_needs_consent(world: Groups, consent:
 
 async def test_the_group_of_an_object_of_an_earlier_release_needs_consent(world: Groups) -> None:
     key = world.group(deletionPolicy="Delete")
-    world.context.index.put(world.kube.put({**world.kube.objects[key], "status": {"groupId": "g"}}))
+    world.store({**world.get(key), "status": {"groupId": "g"}})
     await world.settle(key)
     assert "origin" not in world.status(key)
     assert await stays(world, key)
@@ -64,12 +64,12 @@ async def test_the_group_of_an_object_of_an_earlier_release_needs_consent(world:
 
 async def test_a_group_with_members_is_waited_for_until_the_policy_is_taken_back(world: Groups) -> None:
     key = await applied(world)
-    world.kafka.memberships["g"] = RUNNING
+    world.kafka.join("g", "a")
     world.delete(key)
     waiting = (await world.reconcile(key))[key]
     assert isinstance(waiting, WaitingError)
     assert waiting.reason is Reason.GROUP_ACTIVE
-    world.kube.objects[key]["spec"]["deletionPolicy"] = "Retain"
+    world.merge(key, {"spec": {"deletionPolicy": "Retain"}})
     assert await stays(world, key)
 
 
@@ -90,6 +90,6 @@ async def test_an_operator_killed_after_any_effect_of_a_deletion_is_continued(wo
     key = await applied(world)
     world.delete(key)
     assert await world.killed(key, effects)
-    if key in world.kube.objects:
+    if world.exists(key):
         await world.settle(key)
-    assert (key in world.kube.objects, world.kafka.offsets, world.topic.stored()) == (False, {}, {})
+    assert (world.exists(key), world.offsets, world.topic.stored()) == (False, {}, {})

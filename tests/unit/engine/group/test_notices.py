@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from sluice.kafka.errors import Answers
+from sluice.journal.group_snapshots import TOPIC
 from sluice.plan.kafka_types import TopicPartition
-from tests.unit.engine.group.snapshot_fakes import RUNNING, A, B, Groups
+from tests.unit.engine.group.group_world import A, B, Groups
 from tests.unit.engine.group.test_protection import READ, expired, stopped
-from tests.unit.engine.kafka_fakes import refusal
 
 ADDED, OTHER = TopicPartition("a", 2), TopicPartition("b", 0)
 
@@ -20,9 +19,9 @@ def world(monkeypatch):
 
 async def test_a_restored_offset_that_retention_has_passed_is_moved_to_the_first_record(world):
     key = await expired(world)
-    world.kafka.starts[A] = 50
+    world.kafka.delete_records(*A, 50)
     await world.settle(key)
-    assert (world.kafka.offsets["g"], world.reasons()) == ({A: 50, B: 7}, ["OffsetsRestored", "PositionOutOfRange"])
+    assert (world.offsets["g"], world.reasons()) == ({A: 50, B: 7}, ["OffsetsRestored", "PositionOutOfRange"])
     assert world.condition(key, "OffsetsKept") == ("False", "PositionOutOfRange")
 
 
@@ -30,9 +29,9 @@ async def test_an_idle_group_follows_the_start_of_the_log_and_the_loss_is_a_cond
     key = world.group(startPosition={"from": "Earliest"}, snapshots=None)
     await world.settle(key)
     for start in (20, 50):
-        world.kafka.starts[A] = start
+        world.kafka.delete_records(*A, start)
         await world.after(key, minutes=5)
-        assert world.kafka.offsets["g"] == {A: start, B: 0}
+        assert world.offsets["g"] == {A: start, B: 0}
     world.restart()
     await world.after(key, hours=23)
     assert "up to 50 records were deleted" in world.message(key, "OffsetsKept")
@@ -46,41 +45,41 @@ async def test_an_idle_group_follows_the_start_of_the_log_and_the_loss_is_a_cond
 async def test_an_operator_that_dies_while_it_moves_a_group_still_reports_the_loss(world, effects):
     key = await stopped(world)
     await world.after(key, minutes=2)
-    world.kafka.starts[A] = 50
+    world.kafka.delete_records(*A, 50)
     assert await world.killed(key, effects)
     await world.after(key, seconds=15)
-    assert (world.kafka.offsets["g"][A], world.condition(key, "OffsetsKept")[0]) == (50, "False")
+    assert (world.offsets["g"][A], world.condition(key, "OffsetsKept")[0]) == (50, "False")
 
 
 async def test_the_marker_behind_the_last_consumed_record_is_no_loss(world):
     key = await stopped(world)
-    world.kafka.starts[A] = READ[A] + 1
+    world.kafka.delete_records(*A, READ[A] + 1)
     await world.after(key, minutes=2)
-    assert (world.kafka.offsets["g"][A], world.condition(key, "OffsetsKept")[0]) == (7, "True")
+    assert (world.offsets["g"][A], world.condition(key, "OffsetsKept")[0]) == (7, "True")
 
 
 @pytest.mark.parametrize("obstacle", ["members", "Client", "Rewind"])
 async def test_a_position_that_sluice_must_not_move_is_reported(world, obstacle):
     key = await stopped(world, startPosition={"from": "Client" if obstacle == "Client" else "Latest"})
     if obstacle == "members":
-        world.kafka.memberships["g"] = RUNNING
+        world.kafka.join("g", "a")
     if obstacle == "Rewind":
         world.put("ReplayJob", "back", {"mode": "Rewind", "rewind": {"group": "g", "to": {"at": "Earliest"}}})
-    world.kafka.starts[A] = 50
+    world.kafka.delete_records(*A, 50)
     for _ in range(2):
         await world.after(key, minutes=2)
-    assert (world.kafka.offsets["g"], world.reasons()) == (READ, ["PositionOutOfRange"])
+    assert (world.offsets["g"], world.reasons()) == (READ, ["PositionOutOfRange"])
     assert world.condition(key, "OffsetsKept") == ("False", "PositionOutOfRange")
 
 
 @pytest.mark.parametrize("commits_first", [False, True])
 async def test_a_partition_that_is_added_under_running_consumers_gets_a_warning(world, commits_first):
     key = await stopped(world, snapshots=None)
-    world.kafka.memberships["g"] = RUNNING
-    await world.kafka.create_partitions({"a": 3})
-    world.kafka.ends[ADDED] = 40
+    world.kafka.join("g", "a")
+    world.kafka.add_partitions("a", 3)
+    world.fill(ADDED, 40)
     if commits_first:
-        world.kafka.offsets["g"][ADDED] = 40
+        world.commit({ADDED: 40})
     for _ in range(2):
         await world.after(key, minutes=2)
     assert world.reasons() == ["StartNotSet"]
@@ -89,67 +88,58 @@ async def test_a_partition_that_is_added_under_running_consumers_gets_a_warning(
 async def test_a_partition_that_is_added_after_an_interrupted_first_start_is_read_from_its_start(world):
     key = world.group(snapshots=None)
     assert await world.killed(key, 1)
-    assert world.kafka.offsets["g"] == {A: 100, B: 100}
-    await world.kafka.create_partitions({"a": 3})
-    world.kafka.ends[ADDED] = 40
+    assert world.offsets["g"] == {A: 100, B: 100}
+    world.kafka.add_partitions("a", 3)
+    world.fill(ADDED, 40)
     await world.after(key, minutes=2)
-    assert (world.kafka.offsets["g"][ADDED], world.reasons()) == (0, [])
+    assert (world.offsets["g"][ADDED], world.reasons()) == (0, [])
 
 
 async def test_a_topic_that_comes_back_after_a_snapshot_without_it_is_reported(world):
     key = await stopped(world, snapshots={"every": "1m"})
-    del world.kafka.topics["a"]
-    world.kafka.offsets["g"] = {}
+    world.kafka.delete_topic("a")
     await world.after(key, minutes=2)
-    world.kafka.add_topic("a", 1)
+    world.kafka.create_topic("a", 1)
     await world.after(key, minutes=2)
-    assert (world.kafka.offsets["g"], world.reasons()) == ({A: 0}, ["TopicRecreated"])
+    assert (world.offsets["g"], world.reasons()) == ({A: 0}, ["TopicRecreated"])
     assert "created again" in world.status(key)["snapshots"]["lastLoss"]
 
 
 @pytest.mark.parametrize("hidden", [False, True])
 async def test_offsets_in_an_unlisted_topic_are_reported_and_restored_with_the_group(world, hidden):
-    world.kafka.add_topic("b")
+    world.kafka.create_topic("b")
     key = await stopped(world)
-    world.kafka.offsets["g"][OTHER] = 3
+    world.commit({OTHER: 3})
     await world.after(key, days=7)
     assert world.reasons() == ["TopicsNotListed"]
-    del world.kafka.offsets["g"]
+    world.lose_offsets()
     if hidden:
-        world.kafka.refused["b"] = refusal("TOPIC_AUTHORIZATION_FAILED")
+        world.deny("All", "Topic", "b")
     await world.after(key, seconds=15)
-    assert world.kafka.offsets["g"] == (READ if hidden else {**READ, OTHER: 3})
+    assert world.offsets["g"] == (READ if hidden else {**READ, OTHER: 3})
     assert ("in topic b stay lost" in world.message(key, "OffsetsKept")) is hidden
 
 
 async def test_failing_snapshots_are_an_event_and_a_restore_from_an_old_one_is_a_loss(world):
     key = await stopped(world)
-    world.topic.write_error = refusal("TOPIC_AUTHORIZATION_FAILED")
+    world.deny("Write", "Topic", TOPIC)
     for _ in range(3):
         await world.after(key, days=10)
-    del world.kafka.offsets["g"]
+    world.lose_offsets()
     await world.after(key, seconds=15)
     assert world.reasons() == ["KafkaRefused", "OffsetsRestored"]
     assert world.condition(key, "OffsetsKept") == ("False", "OffsetsRestored")
     assert "The snapshot is 30 days old" in world.message(key, "OffsetsKept")
 
 
-async def test_dead_letters_that_retention_deletes_are_a_loss_and_no_recovery(world, monkeypatch):
-    async def no_batches(*_):
-        return {}
-
-    async def no_times(*_, **__):
-        return Answers()
-
-    monkeypatch.setattr(world.kafka, "batch_times", no_batches, raising=False)
-    monkeypatch.setattr(world.kafka, "each_offset", no_times, raising=False)
-    world.kafka.add_topic("b")
-    world.kafka.ends[OTHER] = 5000
+async def test_dead_letters_that_retention_deletes_are_a_loss_and_no_recovery(world):
+    world.kafka.create_topic("b")
+    world.fill(OTHER, 5000)
     key = world.group(deadLetters={"topic": "b", "maxRecords": 1000})
     await world.settle(key)
     world.restart()
     for start in (3000, 5000):
-        world.kafka.starts[OTHER] = start
+        world.kafka.delete_records(*OTHER, start)
         await world.after(key, hours=1)
     assert world.condition(key, "DeadLettersWithinLimit") == ("False", "DeadLettersDeleted")
     await world.after(key, days=1)
@@ -160,6 +150,6 @@ async def test_dead_letters_that_retention_deletes_are_a_loss_and_no_recovery(wo
 
 async def test_a_single_offset_that_expires_without_snapshots_is_reported(world):
     key = await stopped(world, snapshots=None)
-    del world.kafka.offsets["g"][B]
+    world.lose_offsets(B)
     await world.after(key, minutes=2)
-    assert (world.kafka.offsets["g"][B], world.reasons()) == (100, ["NoOffset"])
+    assert (world.offsets["g"][B], world.reasons()) == (100, ["NoOffset"])

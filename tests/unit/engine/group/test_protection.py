@@ -11,9 +11,8 @@ from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.bulk import readable
 from sluice.engine.runtime.conditions import not_guarded
-from sluice.kafka.errors import KafkaError, KafkaUnreachableError
-from tests.unit.engine.group.snapshot_fakes import RUNNING, A, B, Groups
-from tests.unit.engine.kafka_fakes import refusal
+from sluice.journal.group_snapshots import TOPIC
+from tests.unit.engine.group.group_world import A, B, Groups, once_at
 
 READ = {A: 6, B: 7}
 
@@ -25,12 +24,13 @@ def world(monkeypatch: pytest.MonkeyPatch) -> Groups:
 
 async def stopped(world: Groups, **spec: Any) -> Key:
     """A group whose members committed between its two snapshots, and then left."""
-    world.kafka.offsets["g"], world.kafka.memberships["g"] = {A: 5, B: 7}, RUNNING
+    world.kafka.join("g", "a")
+    world.commit({A: 5, B: 7})
     key = world.group(**spec)
     await world.settle(key)
-    world.kafka.offsets["g"] = dict(READ)
+    world.commit(READ)
     await world.after(key, hours=1)
-    del world.kafka.memberships["g"]
+    world.kafka.leave("g")
     return key
 
 
@@ -38,7 +38,7 @@ async def expired(world: Groups, **spec: Any) -> Key:
     """Such a group a week later, before the next scan."""
     key = await stopped(world, **spec)
     await world.after(key, days=7)
-    del world.kafka.offsets["g"]
+    world.lose_offsets()
     world.now += timedelta(seconds=15)
     return key
 
@@ -47,7 +47,7 @@ async def expired(world: Groups, **spec: Any) -> Key:
 async def test_expired_offsets_are_restored_instead_of_the_start_position(world: Groups, start: str) -> None:
     key = await expired(world, startPosition={"from": start})
     await world.settle(key)
-    assert (world.kafka.offsets["g"], world.reasons()) == (READ, ["OffsetsRestored"])
+    assert (world.offsets["g"], world.reasons()) == (READ, ["OffsetsRestored"])
     await world.after(key, hours=2)
     assert "restores them from snapshot g-20261201t011000z" in world.status(key)["snapshots"]["lastLoss"]
     assert world.condition(key, "OffsetsKept") == ("True", "Kept")
@@ -55,15 +55,16 @@ async def test_expired_offsets_are_restored_instead_of_the_start_position(world:
 
 async def test_a_single_partition_is_restored_and_the_others_stay(world: Groups) -> None:
     key = await stopped(world)
-    world.kafka.offsets["g"] = {A: 50}
+    world.commit({A: 50})
+    world.lose_offsets(B)
     await world.after(key, seconds=15)
-    assert world.kafka.offsets["g"] == {A: 50, B: 7}
+    assert world.offsets["g"] == {A: 50, B: 7}
 
 
 async def test_offsets_that_expired_while_kubernetes_was_lost_are_restored(world: Groups) -> None:
     world.lose_kubernetes(await expired(world))
     await world.settle(world.group())
-    assert world.kafka.offsets["g"] == READ
+    assert world.offsets["g"] == READ
 
 
 @pytest.mark.parametrize("effects", range(3))
@@ -74,24 +75,29 @@ async def test_an_operator_killed_after_any_effect_of_a_restore_commits_no_start
     world.now += timedelta(hours=1)
     assert await world.killed(key, effects)
     await world.after(key, seconds=15)
-    assert world.kafka.offsets["g"] == READ
+    assert world.offsets["g"] == READ
     assert list(world.topic.stored().values())[-1].positions == READ
 
 
-@pytest.mark.parametrize("error", [KafkaUnreachableError("no leader"), refusal("TOPIC_AUTHORIZATION_FAILED")])
-async def test_no_start_position_is_committed_while_snapshots_can_not_be_read(world: Groups, error: KafkaError) -> None:
+@pytest.mark.parametrize("denied", [False, True])
+async def test_no_start_position_is_committed_while_snapshots_can_not_be_read(world: Groups, denied: bool) -> None:
     key = await expired(world)
-    world.topic.read_error = error
+    if denied:
+        acl = world.deny("Read", "Topic", TOPIC)
+    else:
+        world.kafka.offline.add((TOPIC, 0))
     assert "no start position is committed" in str((await world.reconcile(key))[key])
-    assert "g" not in world.kafka.offsets
-    world.topic.read_error = None
+    assert "g" not in world.offsets
+    if denied:
+        world.kafka.remove_acl(acl)
+    world.kafka.offline.clear()
     await world.settle(key)
-    assert world.kafka.offsets["g"] == READ
+    assert world.offsets["g"] == READ
 
 
 async def test_with_members_the_loss_is_a_condition_and_stays_in_snapshots_until_they_leave(world: Groups) -> None:
     key = await expired(world, snapshots={"keep": 1})
-    world.kafka.memberships["g"] = RUNNING
+    world.kafka.join("g", "a")
     await world.settle(key)
     reads = world.topic.reads
     for _ in range(3):
@@ -99,26 +105,20 @@ async def test_with_members_the_loss_is_a_condition_and_stays_in_snapshots_until
         await world.after(key, seconds=15)
     assert (world.condition(key, "OffsetsKept"), world.topic.reads) == (("False", "OffsetsLost"), reads)
     assert f"snapshot:{world.kept(key)[-1]}" in world.message(key, "OffsetsKept")
-    del world.kafka.memberships["g"]
+    world.kafka.leave("g")
     world.restart()
     await world.settle(key)
-    assert (world.kafka.offsets["g"], world.condition(key, "OffsetsKept")) == (READ, ("True", "Kept"))
+    assert (world.offsets["g"], world.condition(key, "OffsetsKept")) == (READ, ("True", "Kept"))
 
 
-async def test_a_member_that_joins_during_the_restore_and_leaves_again_costs_no_offset(
-    world: Groups, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    key, commit = await expired(world), world.kafka.alter_group_offsets
-
-    async def refuse_once(*_: Any) -> None:
-        monkeypatch.setattr(world.kafka, "alter_group_offsets", commit)
-        raise refusal("UNKNOWN_MEMBER_ID")
-
-    monkeypatch.setattr(world.kafka, "alter_group_offsets", refuse_once)
+async def test_a_member_that_joins_during_the_restore_and_leaves_again_costs_no_offset(world: Groups) -> None:
+    key = await expired(world)
+    once_at(world.kafka, "before_request", "OffsetCommit", lambda: world.kafka.join("g", "a"))
     await world.settle(key)
-    assert "g" not in world.kafka.offsets
+    assert "g" not in world.offsets
+    world.kafka.leave("g")
     await world.after(key, seconds=15)
-    assert world.kafka.offsets["g"] == READ
+    assert world.offsets["g"] == READ
 
 
 @pytest.mark.parametrize(("start", "offsets"), [("Latest", {A: 100, B: 100}), ("Client", None)])
@@ -127,14 +127,14 @@ async def test_a_group_that_somebody_deleted_starts_again_and_is_never_restored_
 ) -> None:
     key = await stopped(world, startPosition={"from": start}, snapshots={"keep": 1})
     last = world.kept(key)[-1]
-    del world.kafka.offsets["g"]
+    world.lose_offsets()
     await world.after(key, minutes=5)
     assert world.reasons() == ["GroupDeleted"]
     assert f"snapshot:{last}" in world.status(key)["snapshots"]["lastLoss"]
     assert world.topic.stored()[last].positions == READ
     world.restart()
     await world.after(key, days=8)
-    assert world.kafka.offsets.get("g") == offsets
+    assert world.offsets.get("g") == offsets
 
 
 @pytest.mark.parametrize("effects", range(3))
@@ -142,16 +142,16 @@ async def test_an_operator_killed_after_any_effect_of_a_deleted_groups_start_res
     world: Groups, effects: int
 ) -> None:
     key = await stopped(world)
-    del world.kafka.offsets["g"]
+    world.lose_offsets()
     assert await world.killed(key, effects)
     await world.after(key, seconds=15)
-    assert world.kafka.offsets["g"] == {A: 100, B: 100}
+    assert world.offsets["g"] == {A: 100, B: 100}
 
 
 async def test_an_idle_group_is_restored_once_and_a_second_deletion_counts(world: Groups) -> None:
     key = await expired(world)
     await world.settle(key)
-    del world.kafka.offsets["g"]
+    world.lose_offsets()
     await world.after(key, minutes=1)
     assert world.reasons() == ["OffsetsRestored", "GroupDeleted"]
 
@@ -160,41 +160,41 @@ async def test_a_rewind_of_an_empty_group_is_no_sign_of_life(world: Groups) -> N
     """Kafka counts from the time at which a classic group became empty, whatever is committed later."""
     key = await stopped(world)
     await world.after(key, days=6)
-    world.kafka.offsets["g"][A] = 1
+    world.commit({A: 1})
     await world.after(key, hours=1)
-    del world.kafka.offsets["g"]
+    world.lose_offsets()
     await world.after(key, days=1)
-    assert world.kafka.offsets["g"] == {A: 1, B: 7}
+    assert world.offsets["g"] == {A: 1, B: 7}
 
 
 async def test_without_the_brokers_setting_offsets_count_as_expired(world: Groups) -> None:
     key = await stopped(world)
-    world.retention = None
-    del world.kafka.offsets["g"]
+    world.deny("DescribeConfigs", "Cluster")
+    world.lose_offsets()
     await world.after(key, minutes=5)
-    assert world.kafka.offsets["g"] == READ
+    assert world.offsets["g"] == READ
 
 
 @pytest.mark.parametrize("kubernetes_lost", [False, True])
 async def test_a_topic_that_was_created_again_is_read_from_its_start(world: Groups, kubernetes_lost: bool) -> None:
     key = await expired(world)
-    world.kafka.add_topic("a", 2)
+    world.recreate("a", 2)
     if kubernetes_lost:
         world.lose_kubernetes(key)
         world.group()
     await world.settle(key)
-    assert (world.kafka.offsets["g"], world.reasons()) == ({A: 0, B: 0}, ["TopicRecreated"])
+    assert (world.offsets["g"], world.reasons()) == ({A: 0, B: 0}, ["TopicRecreated"])
 
 
 async def test_without_snapshots_a_group_starts_again_as_ever_and_an_event_says_so(world: Groups) -> None:
     key = await expired(world, snapshots=None)
     await world.settle(key)
     await world.after(key, seconds=15)
-    assert (world.kafka.offsets["g"], world.reasons()) == ({A: 100, B: 100}, ["OffsetsLost"])
+    assert (world.offsets["g"], world.reasons()) == ({A: 100, B: 100}, ["OffsetsLost"])
 
 
 async def test_a_partition_that_never_had_an_offset_costs_no_read(world: Groups) -> None:
-    world.kafka.offsets["g"] = {A: 5}
+    world.commit({A: 5})
     key = world.group(startPosition={"from": "Client"})
     await world.settle(key)
     world.restart()
@@ -208,14 +208,14 @@ async def test_offsets_that_expire_soon_after_a_rewind_are_restored_as_it_left_t
 ) -> None:
     key = await stopped(world)
     await world.after(key, days=7)
-    world.kafka.offsets["g"] = {A: 1, B: 7}
-    world.topic.write_error = KafkaUnreachableError("no leader") if write_fails_once else None
+    world.commit({A: 1, B: 7})
+    world.kafka.refuses["Produce"] = "NOT_ENOUGH_REPLICAS" if write_fails_once else None
     await world.after(key, seconds=15)
-    world.topic.write_error = None
+    world.kafka.refuses.clear()
     await world.after(key, seconds=15)
-    del world.kafka.offsets["g"]
+    world.lose_offsets()
     await world.after(key, seconds=15)
-    assert world.kafka.offsets["g"] == {A: 1, B: 7}
+    assert world.offsets["g"] == {A: 1, B: 7}
 
 
 async def test_commits_without_members_cause_no_snapshots_out_of_turn(world: Groups) -> None:
@@ -223,16 +223,17 @@ async def test_commits_without_members_cause_no_snapshots_out_of_turn(world: Gro
     await world.after(key, hours=1)
     kept = world.kept(key)
     for offset in range(10, 14):
-        world.kafka.offsets["g"] = {A: offset, B: 7}
+        world.commit({A: offset, B: 7})
         await world.after(key, seconds=15)
     assert world.kept(key) == kept
 
 
 @pytest.mark.parametrize("stored_once", [False, True])
 async def test_a_loss_is_told_though_kafka_has_no_snapshot_of_the_schedule(world: Groups, stored_once: bool) -> None:
-    world.topic.write_error = None if stored_once else refusal("TOPIC_AUTHORIZATION_FAILED")
+    if not stored_once:
+        world.deny("Write", "Topic", TOPIC)
     key = await expired(world)
-    world.topic.records.clear()
+    world.kafka.delete_topic(TOPIC)
     await world.settle(key)
     assert world.reasons() == ([] if stored_once else ["KafkaRefused"]) + ["OffsetsLost"]
 

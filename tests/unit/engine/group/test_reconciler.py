@@ -1,4 +1,4 @@
-"""Consumer groups against a Kafka in memory: one group's trouble stays its own, and what isn't known isn't kept."""
+"""Consumer groups: one group's trouble stays its own, and what isn't known isn't kept."""
 
 from __future__ import annotations
 
@@ -9,57 +9,53 @@ import pytest
 
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
-from sluice.engine.group.reconciler import ConsumerGroupReconciler
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.kafka.errors import KafkaRefusedError
-from sluice.plan.group.lag import BatchTime
-from sluice.plan.group.members import Member, Membership
-from sluice.plan.kafka_types import GroupDescription, TopicPartition
-from tests.unit.engine.engine_fakes import NOW
-from tests.unit.engine.kafka_fakes import World, refusal
+from sluice.plan.kafka_types import TopicPartition
+from tests.simulation.kafka.log import Partition
+from tests.unit.engine.group.group_world import GroupWorld
+from tests.unit.engine.world import ADDRESS, NOW
 
-NOW_MS = int(NOW.timestamp() * 1000)
 A = TopicPartition("a", 0)
 OBJECTIVE = {"maxRecords": 100, "maxSeconds": 60}
 
 
 @pytest.fixture
-def world() -> World:
-    made = World(ConsumerGroupReconciler, allowed=["ns", "other"])
-    made.kafka.add_topic("a", 1)
+def world() -> GroupWorld:
+    made = GroupWorld(allowed=["ns", "other"])
+    made.kafka.create_topic("a", 1)
     return made
 
 
-def group(world: World, name: str = "g", topics: tuple[str, ...] = ("a",), day: int = 1, **spec: Any) -> Key:
+def group(world: GroupWorld, name: str = "g", topics: tuple[str, ...] = ("a",), day: int = 1, **spec: Any) -> Key:
     namespace = spec.pop("namespace", "ns")
     return world.put("ConsumerGroup", name, {"topics": list(topics), **spec}, day=day, namespace=namespace)
 
 
-def stands(world: World, position: int | None, end: int, start: int = 0, age: float | None = None) -> None:
-    """Where the group g stands in topic a, and how old its next record is."""
-    world.kafka.offsets["g"] = {} if position is None else {A: position}
-    world.kafka.starts[A], world.kafka.ends[A] = start, end
-    world.kafka.batches.pop(A, None)
-    if age is not None:
-        first = max(start, position or 0)
-        world.kafka.batches[A] = BatchTime(first, end - 1, int(NOW_MS - age * 1000), control=False)
+def stands(world: GroupWorld, position: int | None, end: int, start: int = 0, age: float = 0) -> None:
+    """Give topic a another log, whose records had this age at `NOW`, and have the group g stand there."""
+    topic = world.kafka.topics["a"]
+    topic.partitions[0] = Partition(topic, 0, topic.partitions[0].replicas)
+    world.fill(A, end, age + (world.now - NOW).total_seconds())
+    world.kafka.delete_records(*A, start)
+    if position is not None:
+        world.commit({A: position})
 
 
-def metric(world: World, name: str) -> dict[str, float]:
+def metric(world: GroupWorld, name: str) -> dict[str, float]:
     samples = (sample for family in world.context.metrics.registry.collect() for sample in family.samples)
     return {f"{s.labels['topic']}-{s.labels['partition']}": s.value for s in samples if s.name == name}
 
 
-async def later(world: World, *keys: Key, seconds: float = 15) -> None:
+async def later(world: GroupWorld, *keys: Key, seconds: float = 15) -> None:
     """The next scan."""
-    now = world.context.clock() + timedelta(seconds=seconds)
-    world.context.clock = lambda: now
+    world.now += timedelta(seconds=seconds)
     await world.settle(*keys)
 
 
-async def objective(world: World, key: Key) -> tuple[str, str]:
+async def objective(world: GroupWorld, key: Key) -> tuple[str, str]:
     await world.settle(key)
     return world.condition(key, "LagWithinObjective")
 
@@ -67,26 +63,26 @@ async def objective(world: World, key: Key) -> tuple[str, str]:
 # One group's trouble
 
 
-async def test_a_topic_or_group_that_kafka_refuses_is_the_trouble_of_its_own_object(world: World) -> None:
-    world.kafka.refused["secret"] = refusal("GROUP_AUTHORIZATION_FAILED")
-    world.kafka.refused["hidden"] = refusal("TOPIC_AUTHORIZATION_FAILED")
+async def test_a_topic_or_group_that_kafka_refuses_is_the_trouble_of_its_own_object(world: GroupWorld) -> None:
+    world.deny("All", "Group", "secret")
+    world.deny("All", "Topic", "hidden")
     topical = group(world, "topical", ("a", "hidden"))
     secret, good = group(world, "secret"), group(world, "good")
     results = await world.reconcile(topical, secret, good)
     assert isinstance(results[topical], KafkaRefusedError)
     assert isinstance(results[secret], KafkaRefusedError)
     assert isinstance(results[good], Outcome)
-    assert world.kafka.offsets["good"] == {A: 0}
+    assert world.offsets["good"] == {A: 0}
 
 
-async def test_a_claim_from_a_namespace_that_the_cluster_refuses_is_none(world: World) -> None:
+async def test_a_claim_from_a_namespace_that_the_cluster_refuses_is_none(world: GroupWorld) -> None:
     stranger = group(world, "g", namespace="stranger", day=1)
     key = group(world, "g", day=2)
     assert isinstance((await world.reconcile(stranger))[stranger], WaitingError)
     await world.settle(key)
 
 
-async def test_an_object_that_can_not_be_read_holds_up_nobody(world: World) -> None:
+async def test_an_object_that_can_not_be_read_holds_up_nobody(world: GroupWorld) -> None:
     group(world, "broken", startPosition="nowhere")
     rival, other = group(world, "rival", groupId="broken", day=2), group(world, "other")
     results = await world.reconcile(rival, other)
@@ -94,8 +90,8 @@ async def test_an_object_that_can_not_be_read_holds_up_nobody(world: World) -> N
     assert isinstance(results[other], Outcome)
 
 
-async def test_a_share_group_without_its_type_is_refused(world: World) -> None:
-    world.kafka.groups["g"] = GroupDescription("g", "Stable", "share", 0)
+async def test_a_share_group_without_its_type_is_refused(world: GroupWorld) -> None:
+    world.kafka.join("g", "a", type="share")
     key, other = group(world), group(world, "other")
     results = await world.reconcile(key, other)
     told = results[key]
@@ -106,55 +102,55 @@ async def test_a_share_group_without_its_type_is_refused(world: World) -> None:
     assert isinstance(results[other], Outcome)
 
 
-async def test_an_active_group_of_the_new_protocol_is_left_to_its_members(world: World) -> None:
-    world.kafka.groups["g"] = GroupDescription("g", "Stable", "consumer", 0)
+async def test_an_active_group_of_the_new_protocol_is_left_to_its_members(world: GroupWorld) -> None:
+    world.kafka.join("g", "a", type="consumer")
     key = group(world)
     await world.settle(key)
-    assert "g" not in world.kafka.offsets
+    assert "g" not in world.offsets
     assert "has members" in world.message(key)
 
 
-async def test_expired_offsets_are_a_first_start_and_a_topic_made_anew_is_none(world: World) -> None:
+async def test_expired_offsets_are_a_first_start_and_a_topic_made_anew_is_none(world: GroupWorld) -> None:
     key = group(world, startPosition={"from": "Latest"})
-    world.kafka.ends[A] = 7
+    world.fill(A, 7)
     await world.settle(key)
-    world.kafka.offsets["g"].clear()
-    world.kafka.ends[A] = 9
+    world.lose_offsets()
+    world.fill(A, 9)
     await world.settle(key)
-    assert world.kafka.offsets["g"] == {A: 9}
+    assert world.offsets["g"] == {A: 9}
     # Deleted, and seen to be gone, before it is made anew and written to.
-    del world.kafka.topics["a"]
-    world.kafka.offsets["g"].clear()
+    world.kafka.delete_topic("a")
     await world.settle(key)
-    world.kafka.add_topic("a")
-    world.kafka.ends[A] = 3
+    world.kafka.create_topic("a")
+    world.fill(A, 3)
     await world.settle(key)
-    assert world.kafka.offsets["g"] == {A: 0}
+    assert world.offsets["g"] == {A: 0}
 
 
 # The objective
 
 
-async def test_an_age_that_is_not_known_is_not_taken_for_kept(world: World) -> None:
+async def test_an_age_that_is_not_known_is_not_taken_for_kept(world: GroupWorld) -> None:
     key = group(world, lagObjective=OBJECTIVE)
-    stands(world, 5, 10)
-    assert await objective(world, key) == ("Unknown", "LagUnknown")
     stands(world, 5, 10, age=30)
+    world.kafka.throttles, world.kafka.throttle_ms = True, 0
+    assert await objective(world, key) == ("Unknown", "LagUnknown")
+    world.kafka.throttles = False
     await later(world, key, seconds=60)
     group(world, lagObjective={"maxSeconds": 100})
     assert await objective(world, key) == ("True", "WithinObjective")
 
 
-async def test_a_partition_without_leader_is_not_taken_for_kept(world: World) -> None:
+async def test_a_partition_without_leader_is_not_taken_for_kept(world: GroupWorld) -> None:
     key = group(world, lagObjective=OBJECTIVE)
     stands(world, 5, 10, age=1)
-    world.kafka.leaderless("a", 0)
+    world.kafka.offline.add(("a", 0))
     assert await objective(world, key) == ("Unknown", "LagUnknown")
     assert world.condition(key) == ("True", "Ready")
     assert metric(world, "sluice_consumer_group_lag_records") == {}
 
 
-async def test_a_topic_that_does_not_exist_is_not_taken_for_kept(world: World) -> None:
+async def test_a_topic_that_does_not_exist_is_not_taken_for_kept(world: GroupWorld) -> None:
     key = group(world, topics=("a", "missing"), lagObjective=OBJECTIVE)
     stands(world, 5, 5)
     assert await objective(world, key) == ("Unknown", "LagUnknown")
@@ -162,7 +158,7 @@ async def test_a_topic_that_does_not_exist_is_not_taken_for_kept(world: World) -
 
 
 @pytest.mark.parametrize("start", ["Latest", "Client", "Earliest"])
-async def test_without_a_commit_only_records_that_arrive_for_a_member_are_lag(world: World, start: str) -> None:
+async def test_without_a_commit_only_records_that_arrive_for_a_member_are_lag(world: GroupWorld, start: str) -> None:
     members(world, "app")
     key = group(world, lagObjective=OBJECTIVE, startPosition={"from": start})
     stands(world, None, 500, start=200, age=86_400)
@@ -176,14 +172,14 @@ async def test_without_a_commit_only_records_that_arrive_for_a_member_are_lag(wo
             assert "no committed offset" in world.message(key, "LagWithinObjective")
             assert metric(world, "sluice_consumer_group_lag_records") == {}
     for scan in range(22):
-        world.kafka.ends[A] = 620 + scan
+        world.fill(A, 620 + scan)
         await later(world, key)
     assert world.condition(key, "LagWithinObjective") == ("False", "Lagging")
     assert metric(world, "sluice_consumer_group_lag_records") == {"a-0": 141}
     assert "has committed nothing" in world.message(key, "Stuck")
 
 
-async def test_consumers_that_neither_join_nor_commit_have_no_known_lag(world: World) -> None:
+async def test_consumers_that_neither_join_nor_commit_have_no_known_lag(world: GroupWorld) -> None:
     key = group(world, lagObjective=OBJECTIVE, startPosition={"from": "Client"})
     for scan in range(1, 9):
         stands(world, None, 500 * scan, age=1)
@@ -191,7 +187,7 @@ async def test_consumers_that_neither_join_nor_commit_have_no_known_lag(world: W
         assert world.condition(key, "LagWithinObjective") == ("Unknown", "LagUnknown")
 
 
-async def test_old_records_that_are_sent_again_use_no_budget_also_across_a_restart(world: World) -> None:
+async def test_old_records_that_are_sent_again_use_no_budget_also_across_a_restart(world: GroupWorld) -> None:
     key = group(world, lagObjective={"maxSeconds": 60, "targetPercent": 99.9})
     await later(world, key)
     for scan in range(20):
@@ -209,7 +205,7 @@ async def test_old_records_that_are_sent_again_use_no_budget_also_across_a_resta
 
 @pytest.mark.parametrize(("position", "shown"), [(50, {}), (2, {"a-0": 10})])
 async def test_a_position_that_the_topic_does_not_have_is_told(
-    world: World, position: int, shown: dict[str, float]
+    world: GroupWorld, position: int, shown: dict[str, float]
 ) -> None:
     key = group(world, lagObjective=OBJECTIVE, startPosition={"from": "Client"})
     stands(world, position, 20, start=10, age=1)
@@ -222,7 +218,7 @@ async def test_a_position_that_the_topic_does_not_have_is_told(
     assert len(world.events) == 1
 
 
-async def test_such_a_position_is_told_without_an_objective_too(world: World) -> None:
+async def test_such_a_position_is_told_without_an_objective_too(world: GroupWorld) -> None:
     key = group(world)
     stands(world, 50, 20)
     await world.settle(key)
@@ -233,37 +229,39 @@ async def test_such_a_position_is_told_without_an_objective_too(world: World) ->
     assert world.message(key) == ""
 
 
-async def test_numbers_that_change_within_a_verdict_write_nothing(world: World) -> None:
+async def test_numbers_that_change_within_a_verdict_write_nothing(world: GroupWorld) -> None:
     key = group(world, lagObjective=OBJECTIVE)
     stands(world, 0, 101, age=10)
     assert await objective(world, key) == ("False", "Lagging")
-    writes = len(world.kube.writes)
+    writes = len(world.writes)
     for end, age in ((150, 50.0), (110, 59.0), (102, 1.0)):
         stands(world, 0, end, age=age)
         world.restart()
         assert await objective(world, key) == ("False", "Lagging")
-    assert len(world.kube.writes) == writes
+    assert len(world.writes) == writes
     stands(world, 0, 90, age=1)
     assert await objective(world, key) == ("True", "WithinObjective")
     assert [reason for _, reason, _ in world.events] == ["Lagging", "WithinObjective"]
 
 
 async def test_a_topic_that_was_created_again_between_two_regular_scans_starts_at_its_first_record(
-    world: World,
+    world: GroupWorld,
 ) -> None:
     key = group(world, startPosition={"from": "Latest"})
     for _ in range(2):
         await later(world, key)
-    world.kafka.add_topic("a")
-    world.kafka.offsets["g"].clear()
-    world.kafka.ends[A] = 3
+    world.recreate("a")
+    world.fill(A, 3)
     await later(world, key)
-    assert world.kafka.offsets["g"] == {A: 0}
+    assert world.offsets["g"] == {A: 0}
 
 
-async def test_a_regular_scan_takes_three_requests_and_writes_nothing(world: World) -> None:
-    world.kafka.memberships["new"] = Membership("Stable", "consumer", (Member("m", "app", "/10.0.0.1"),))
-    world.kafka.offsets["new"] = {A: 0}
+async def test_a_regular_scan_takes_three_requests_and_writes_nothing(world: GroupWorld) -> None:
+    """Of each broker: this Kafka has one."""
+    world.kafka = world.add_kafka(ADDRESS, brokers=1)
+    world.kafka.create_topic("a")
+    world.kafka.join("new", "a", type="consumer")
+    world.commit({A: 0}, "new")
     keys = (
         group(world, lagObjective=OBJECTIVE),
         group(world, "new"),
@@ -272,29 +270,29 @@ async def test_a_regular_scan_takes_three_requests_and_writes_nothing(world: Wor
     stands(world, 0, 5, age=0)
     await later(world, *keys)
     await later(world, *keys)
-    writes, asked = len(world.kube.writes), set()
+    writes, asked = len(world.writes), set()
     for scan in range(1, 9):
-        now_ms = int(world.context.clock().timestamp() * 1000)
-        world.kafka.batches[A] = BatchTime(5 * scan, 5 * scan + 4, now_ms + 1000, control=False)
-        world.kafka.ends[A] = 5 * scan + 5
-        world.kafka.offsets["g"] = {A: 5 * scan}
-        world.kafka.asked.clear()
+        world.fill(A, 5 * scan + 5)
+        world.commit({A: 5 * scan})
+        world.asked.clear()
         await later(world, *keys)
-        assert sum(world.kafka.asked.values()) - world.kafka.asked["describe_cluster"] == 3
-        asked |= world.kafka.asked.keys()
-    assert asked >= {"topics", "classic members", "consumer members", "others members"}
-    assert len(world.kube.writes) == writes
+        assert sum(world.asked.values()) - world.asked["DescribeCluster"] == 3
+        asked |= world.asked.keys()
+    assert asked >= {"Metadata", "DescribeGroups", "ConsumerGroupDescribe", "ListGroups"}
+    assert len(world.writes) == writes
 
 
 # Members
 
 
-def members(world: World, *clients: str, state: str = "Stable") -> None:
-    listed = tuple(Member(f"{client}-1", client, "/10.0.0.1", None, (A,)) for client in clients)
-    world.kafka.memberships["g"] = Membership(state, "classic", listed)
+def members(world: GroupWorld, *clients: str) -> None:
+    if "g" in world.kafka.groups:
+        world.kafka.leave("g")
+    for client in clients:
+        world.kafka.join("g", "a", f"{client}-1", client_id=client)
 
 
-async def test_members_are_shown_and_a_storm_of_rebalances_is_one_write_a_minute(world: World) -> None:
+async def test_members_are_shown_and_a_storm_of_rebalances_is_one_write_a_minute(world: GroupWorld) -> None:
     key = group(world)
     stands(world, 0, 0)
     members(world, "app")
@@ -302,17 +300,17 @@ async def test_members_are_shown_and_a_storm_of_rebalances_is_one_write_a_minute
     assert world.status(key)["membership"]["members"] == [
         {"clientId": "app", "host": "10.0.0.1", "partitions": {"a": "0"}}
     ]
-    writes = len(world.kube.writes)
+    writes = len(world.writes)
     for number in range(60):
         members(world, f"app-{number}")
         await later(world, key, seconds=2)
-    assert len(world.kube.writes) == writes + 2
+    assert len(world.writes) == writes + 2
     await later(world, key, seconds=60)
     assert world.status(key)["membership"]["members"][0]["clientId"] == "app-59"
 
 
 async def test_a_partition_is_stuck_after_five_minutes_without_a_commit_also_for_the_next_operator(
-    world: World,
+    world: GroupWorld,
 ) -> None:
     key = group(world)
     members(world, "app")
@@ -322,10 +320,10 @@ async def test_a_partition_is_stuck_after_five_minutes_without_a_commit_also_for
         await later(world, key)
     assert world.condition(key, "Stuck") == ("True", "NoCommits")
     assert "offset 7 in a-0" in world.message(key, "Stuck")
-    writes = len(world.kube.writes)
+    writes = len(world.writes)
     world.restart()
     await later(world, key)
-    assert len(world.kube.writes) == writes
+    assert len(world.writes) == writes
     assert [reason for _, reason, _ in world.events] == ["NoCommits"]
     stands(world, 8, 40, age=1)
     await later(world, key)
@@ -335,10 +333,10 @@ async def test_a_partition_is_stuck_after_five_minutes_without_a_commit_also_for
 
 @pytest.mark.parametrize(("clients", "growth"), [((), 1), (("app",), 0)])
 async def test_a_group_without_members_or_new_records_is_not_stuck(
-    world: World, clients: tuple[str, ...], growth: int
+    world: GroupWorld, clients: tuple[str, ...], growth: int
 ) -> None:
     key = group(world)
-    members(world, *clients, state="Stable" if clients else "Empty")
+    members(world, *clients)
     for scan in range(10):
         stands(world, 7, 10 + growth * scan, age=1)
         await later(world, key, seconds=60)
@@ -350,12 +348,12 @@ async def test_a_group_without_members_or_new_records_is_not_stuck(
 BUDGETED = {"maxRecords": 100, "targetPercent": 99.9}
 
 
-def burn_rate(world: World, window: str) -> float | None:
+def burn_rate(world: GroupWorld, window: str) -> float | None:
     labels = {"namespace": "ns", "cluster": "demo", "cluster_namespace": "kafka", "group": "g", "window": window}
     return world.context.metrics.registry.get_sample_value("sluice_consumer_group_error_budget_burn_rate", labels)
 
 
-async def test_a_breach_burns_the_budget_and_outlasts_the_operator(world: World) -> None:
+async def test_a_breach_burns_the_budget_and_outlasts_the_operator(world: GroupWorld) -> None:
     key = group(world, lagObjective=BUDGETED)
     stands(world, 0, 500, age=1)
     await later(world, key)
@@ -376,7 +374,7 @@ async def test_a_breach_burns_the_budget_and_outlasts_the_operator(world: World)
     assert not world.status(key)["breaches"]
 
 
-async def test_lag_that_stays_just_below_the_limit_uses_no_budget(world: World) -> None:
+async def test_lag_that_stays_just_below_the_limit_uses_no_budget(world: GroupWorld) -> None:
     key = group(world, lagObjective=BUDGETED)
     for end, seconds in ((101, 15), (92, 36), (92, 1800)):
         stands(world, 0, end, age=1)
@@ -385,7 +383,7 @@ async def test_lag_that_stays_just_below_the_limit_uses_no_budget(world: World) 
     assert burn_rate(world, "1h") == 10
 
 
-async def test_a_pause_ends_a_breach(world: World) -> None:
+async def test_a_pause_ends_a_breach(world: GroupWorld) -> None:
     key = group(world, lagObjective=BUDGETED)
     stands(world, 0, 500, age=1)
     await later(world, key)
@@ -399,7 +397,9 @@ async def test_a_pause_ends_a_breach(world: World) -> None:
     assert burn_rate(world, "1h") == 10
 
 
-async def test_budget_and_stuck_partitions_are_unknown_while_kafka_is_away_and_known_again_after(world: World) -> None:
+async def test_budget_and_stuck_partitions_are_unknown_while_kafka_is_away_and_known_again_after(
+    world: GroupWorld,
+) -> None:
     key = group(world, lagObjective=BUDGETED)
     members(world, "app")
     for scan in range(21):
@@ -418,8 +418,9 @@ async def test_budget_and_stuck_partitions_are_unknown_while_kafka_is_away_and_k
 # Metrics
 
 
-async def test_groups_of_one_id_on_clusters_of_one_name_have_series_of_their_own(world: World) -> None:
+async def test_groups_of_one_id_on_clusters_of_one_name_have_series_of_their_own(world: GroupWorld) -> None:
     """The group beside its cluster has no further label."""
+    world.network.add("b:1", world.kafka)
     world.put("MessagingCluster", "demo", {"external": {"bootstrapServers": ["b:1"]}})
     stands(world, 0, 5, age=1)
     await world.settle(group(world, "far", groupId="g", lagObjective=BUDGETED))

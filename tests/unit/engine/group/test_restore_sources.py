@@ -9,26 +9,27 @@ from typing import Any
 
 import pytest
 
-from sluice.journal.group_snapshots import SnapshotTopic
+from sluice.journal import ledger
+from sluice.journal.group_snapshots import TOPIC, SnapshotTopic
 from sluice.journal.rewind_ledger import RewindEntry, RewindState
-from sluice.kafka.errors import KafkaUnreachableError
 from sluice.plan.group.protection import with_rewinds
 from sluice.plan.group.snapshot import Rewound, Snapshot
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.rewind.model import Move, RewindPlan
 from sluice.plan.times import stamp
-from tests.unit.engine.group.snapshot_fakes import RUNNING, A, B, Groups
+from tests.unit.engine.group.group_world import A, B, Groups
 from tests.unit.engine.group.test_protection import READ, expired
-from tests.unit.engine.kafka_fakes import refusal
 
 
 class Rewinding(Groups):
     def rewind(self, to: Mapping[TopicPartition, int], state: str = "completed", **other: Any) -> None:
         """Enter a Rewind that no scan has seen."""
         moves = tuple(Move(place, 0, offset) for place, offset in to.items())
-        plan = RewindPlan(other.get("group", "g"), self.now, "s", moves, {"a": other.get("topic_id", "id-1")})
+        plan = RewindPlan(
+            other.get("group", "g"), self.now, "s", moves, {"a": other.get("topic_id", self.kafka.topics["a"].id)}
+        )
         entry = RewindEntry("ns/r", RewindState(state), "2", plan, other.get("at", stamp(self.now)))
-        self.ledger[f"{state}:ns/r"] = entry.to_json()
+        self.enter(f"{state}:ns/r", entry.to_json())
 
 
 @pytest.fixture
@@ -44,7 +45,7 @@ async def test_offsets_that_expire_right_after_a_rewind_are_restored_as_it_left_
     world.rewind({A: offset})
     world.restart()
     await world.settle(key)
-    assert world.kafka.offsets["g"] == {A: offset, B: 7}
+    assert world.offsets["g"] == {A: offset, B: 7}
     assert "and the Rewinds that followed it" in world.status(key)["snapshots"]["lastLoss"]
 
 
@@ -53,7 +54,7 @@ async def test_a_rewind_that_was_undone_stays_undone(world: Rewinding) -> None:
     world.rewind({A: 90})
     world.rewind({A: 6}, "undone")
     await world.settle(key)
-    assert world.kafka.offsets["g"] == READ
+    assert world.offsets["g"] == READ
 
 
 @pytest.mark.parametrize(
@@ -63,22 +64,23 @@ async def test_other_rewinds_do_not_count(world: Rewinding, other: dict[str, str
     key = await expired(world)
     world.rewind({A: 90}, **other)
     await world.settle(key)
-    assert world.kafka.offsets["g"] == READ
+    assert world.offsets["g"] == READ
 
 
 async def test_a_rewind_between_two_expiries_counts(world: Rewinding) -> None:
-    key, world.retention = await expired(world, snapshots={"every": "1d"}), None
+    key = await expired(world, snapshots={"every": "1d"})
+    world.deny("DescribeConfigs", "Cluster")
     await world.settle(key)
     world.rewind({A: 90})
-    del world.kafka.offsets["g"]
+    world.lose_offsets()
     await world.after(key, seconds=15)
-    assert world.kafka.offsets["g"] == {A: 90, B: 7}
+    assert world.offsets["g"] == {A: 90, B: 7}
 
 
 async def test_with_members_the_recommended_snapshot_has_the_rewinds_offsets(world: Rewinding) -> None:
     key = await expired(world)
     world.rewind({A: 90})
-    world.kafka.memberships["g"] = RUNNING
+    world.kafka.join("g", "a")
     for _ in range(3):
         await world.after(key, seconds=15)
     name = world.message(key, "OffsetsKept").rpartition("snapshot:")[2]
@@ -86,12 +88,13 @@ async def test_with_members_the_recommended_snapshot_has_the_rewinds_offsets(wor
 
 
 async def test_a_restore_waits_for_the_ledger_unless_sluice_has_no_right_to_it(world: Rewinding) -> None:
-    key, world.ledger_error = await expired(world), KafkaUnreachableError("no leader")
+    key = await expired(world)
+    world.kafka.offline.add((ledger.TOPIC, 0))
     await world.reconcile(key)
-    assert "g" not in world.kafka.offsets
-    world.ledger_error = refusal("TOPIC_AUTHORIZATION_FAILED")
+    assert "g" not in world.offsets
+    world.deny("All", "Topic", ledger.TOPIC)
     await world.settle(key)
-    assert world.kafka.offsets["g"] == READ
+    assert world.offsets["g"] == READ
 
 
 def record(**changed: Any) -> bytes:
@@ -117,22 +120,24 @@ def record(**changed: Any) -> bytes:
 )
 async def test_a_damaged_record_is_told_and_troubles_no_group(world: Rewinding, value: bytes) -> None:
     key, name = await expired(world), "g-20261201t011010z"
-    world.topic.records.append((f"ns/{name}".encode(), value))
+    world.topic.add((f"ns/{name}", value.replace(b"id-1", world.kafka.topics["a"].id.encode())))
     await world.settle(key, world.group("neighbour"))
-    assert (world.kafka.offsets["g"], world.kafka.offsets["neighbour"]) == (READ, {A: 100, B: 100})
+    assert (world.offsets["g"], world.offsets["neighbour"]) == (READ, {A: 100, B: 100})
     assert world.reasons() == ["OffsetsRestored", "SnapshotDamaged"]
     assert name in world.events[-1][2]
-    found = await SnapshotTopic(world.kafka, lambda: None).read("ns", [name], ["g"])  # type: ignore[arg-type]
+    found = await SnapshotTopic(await world.admin(), lambda: None).read("ns", [name], ["g"])
     assert list(found) == world.kept(key)
 
 
 @pytest.mark.parametrize("name", [b"g-20261399t996161z", b"g-99991231t235959z", b"g-\xff", b"g-notes"])
 async def test_a_key_that_names_no_snapshot_is_ignored(world: Rewinding, name: bytes) -> None:
     key = await expired(world)
-    world.topic.records += [(b"ns/" + name, record()), (None, b"x")]
+    world.kafka.set_config(TOPIC, {"cleanup.policy": "delete"})  # so that it takes a record without a key
+    world.topic.add((b"ns/" + name, record().replace(b"id-1", world.kafka.topics["a"].id.encode())), (None, b"x"))
+    world.kafka.set_config(TOPIC, {"cleanup.policy": "compact"})
     await world.settle(key)
-    assert world.kafka.offsets["g"] == READ
-    found = await SnapshotTopic(world.kafka, lambda: None).read("ns", [], ["g"])  # type: ignore[arg-type]
+    assert world.offsets["g"] == READ
+    found = await SnapshotTopic(await world.admin(), lambda: None).read("ns", [], ["g"])
     assert list(found) == world.kept(key)
 
 

@@ -3,15 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable
 
 import pytest
 
 from sluice.api.group_snapshots import SNAPSHOT_ANNOTATION
 from sluice.api.objects import Key, parse
 from sluice.cli.group_snapshots import request
-from sluice.kafka.errors import Answers
-from tests.unit.engine.group.snapshot_fakes import Groups
+from tests.unit.engine.group.group_world import Groups
 
 
 @pytest.fixture
@@ -21,10 +19,10 @@ def world(monkeypatch: pytest.MonkeyPatch) -> Groups:
 
 async def asked(world: Groups, key: Key) -> int:
     """The command's exit code, with an operator that runs meanwhile."""
-    command = asyncio.create_task(request(world.context.kube, parse(world.kube.objects[key]), 60))
+    command = asyncio.create_task(request(world.context.kube, parse(world.get(key)), 60))
     while not command.done():
         await asyncio.wait([command], timeout=0.05)
-        world.context.index.put(world.kube.objects[key])
+        world.deliver(key)
         await world.reconcile(key)
     return command.result()
 
@@ -39,13 +37,8 @@ async def test_a_snapshot_without_offsets_is_no_success(
 
 
 async def test_a_share_group_that_kafka_does_not_know_yet_gets_none(
-    world: Groups, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+    world: Groups, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    async def nothing(groups: Iterable[str]) -> Answers[str, dict[str, str]]:
-        return Answers({group: {} for group in groups})
-
-    for name in ("each_share_offsets", "each_group_config"):
-        monkeypatch.setattr(world.kafka, name, nothing, raising=False)
     key = world.group(snapshots=None, type="Share", topics=["later"], annotations={SNAPSHOT_ANNOTATION: "now"})
     await world.reconcile(key)
     assert (world.topic.records, world.condition(key, "SnapshotsTaken")) == ([], ("False", "InvalidSpec"))

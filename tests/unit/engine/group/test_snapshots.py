@@ -7,24 +7,26 @@ from datetime import timedelta
 import pytest
 
 from sluice.api.group_snapshots import SNAPSHOT_ANNOTATION
+from sluice.journal.group_snapshots import TOPIC
 from sluice.journal.rewind_positions import MARK
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.plan.kafka_types import TopicPartition
-from tests.unit.engine.group.snapshot_fakes import A, B, Groups
-from tests.unit.engine.kafka_fakes import CLUSTER, refusal
+from tests.simulation.kafka.errors import CODES
+from tests.unit.engine.group.group_world import A, B, Groups, edit_replies, lose_connection, once_at
+from tests.unit.engine.world import CLUSTER
 
 
 @pytest.fixture
 def world(monkeypatch: pytest.MonkeyPatch) -> Groups:
     made = Groups(monkeypatch)
-    made.kafka.offsets["g"] = {A: 5, B: 7}
+    made.commit({A: 5, B: 7})
     return made
 
 
 async def test_the_first_is_taken_at_once_and_the_next_just_before_the_hour(world: Groups) -> None:
     key = world.group()
     await world.settle(key)
-    world.kafka.offsets["g"][A] = 9
+    world.commit({A: 9})
     await world.after(key, minutes=49, seconds=20)
     assert world.kept(key) == ["g-20261124t001000z"]
     await world.after(key, seconds=15)
@@ -34,17 +36,17 @@ async def test_the_first_is_taken_at_once_and_the_next_just_before_the_hour(worl
     assert (newest.taken_at, newest.positions, newest.topic_ids) == (
         "2026-11-24T00:59:35Z",
         {A: 9, B: 7},
-        {"a": "id-1"},
+        {"a": world.kafka.topics["a"].id},
     )
     assert world.condition(key, "SnapshotsTaken") == ("True", "Ready")
 
 
 async def test_it_has_the_offsets_in_all_topics_but_no_mark_of_a_rewind(world: Groups) -> None:
-    other = world.kafka.add_topic("other")
-    world.kafka.offsets["g"] |= {TopicPartition("other", 0): 3, TopicPartition("gone", 0): 1, MARK: 0}
+    other = world.kafka.create_topic("other")
+    world.commit({TopicPartition("other", 0): 3, TopicPartition("gone", 0): 1, MARK: 0})
     await world.settle(world.group())
     (snapshot,) = world.topic.stored().values()
-    assert snapshot.topic_ids == {"a": "id-1", "other": other.id, "gone": ""}
+    assert snapshot.topic_ids == {"a": world.kafka.topics["a"].id, "other": other.id, "gone": ""}
 
 
 async def test_old_ones_are_removed_and_manual_ones_are_counted_apart(world: Groups) -> None:
@@ -77,11 +79,11 @@ async def test_many_groups_share_requests_and_a_new_operator_reads_nothing(world
     for batch in (keys[:30], keys[30:]):
         await world.settle(*batch)
     assert (world.topic.reads, world.topic.writes, len(world.topic.stored())) == (1, 2, 60)
-    writes = len(world.kube.writes)
+    writes = len(world.writes)
     world.restart()
     world.now += timedelta(minutes=1)
     await world.settle(*keys)
-    assert (world.topic.reads, world.topic.writes, len(world.kube.writes)) == (1, 2, writes)
+    assert (world.topic.reads, world.topic.writes, len(world.writes)) == (1, 2, writes)
     world.now += timedelta(hours=1)
     await world.settle(*keys)
     assert (world.topic.reads, world.topic.writes) == (1, 3)
@@ -110,10 +112,18 @@ async def test_they_survive_kubernetes_and_stay_in_their_namespace(world: Groups
 
 async def test_none_is_stored_while_a_coordinator_or_a_topic_does_not_answer(world: Groups) -> None:
     key = world.group()
-    world.kafka.refused["g"] = KafkaUnreachableError("the coordinator is gone")
+    world.kafka.refuses["OffsetFetch"] = "COORDINATOR_NOT_AVAILABLE"
     assert isinstance((await world.reconcile(key))[key], KafkaUnreachableError)
-    world.kafka.refused = {"other": KafkaUnreachableError("no metadata")}
-    world.kafka.offsets["g"][TopicPartition("other", 0)] = 1
+    world.kafka.refuses.clear()
+    world.kafka.create_topic("other")
+
+    def withhold(reply, _):
+        for topic in reply.topics:
+            if topic.name == "other":
+                topic.error_code, topic.partitions = CODES["REQUEST_TIMED_OUT"], []
+
+    edit_replies(world.kafka, "Metadata", withhold)
+    world.commit({TopicPartition("other", 0): 1})
     await world.settle(key)
     assert (world.topic.records, world.condition(key, "SnapshotsTaken")) == ([], ("False", "KafkaUnreachable"))
 
@@ -121,19 +131,18 @@ async def test_none_is_stored_while_a_coordinator_or_a_topic_does_not_answer(wor
 async def test_one_that_kafka_did_not_acknowledge_is_not_named_until_it_is_found(world: Groups) -> None:
     key = world.group()
     await world.settle(key)
-    world.topic.write_error, world.topic.stores_anyway = KafkaUnreachableError("timed out"), True
+    once_at(world.kafka, "after_write", "Produce", lose_connection)
     await world.after(key, hours=1)
     assert (len(world.kept(key)), world.condition(key, "SnapshotsTaken")) == (1, ("False", "KafkaUnreachable"))
-    world.topic.write_error = None
     await world.after(key, seconds=15)
     assert world.kept(key) == list(world.topic.stored()) == ["g-20261124t001000z", "g-20261124t011000z"]
 
 
 async def test_missing_rights_are_a_condition_and_the_group_still_starts(world: Groups) -> None:
-    world.topic.read_error = refusal("TOPIC_AUTHORIZATION_FAILED")
+    world.deny("All", "Topic", TOPIC)
     key = world.group("new")
     await world.settle(key)
-    assert world.kafka.offsets["new"] == {A: 100, B: 100}
+    assert world.offsets["new"] == {A: 100, B: 100}
     assert world.condition(key, "SnapshotsTaken") == ("False", "KafkaRefused")
     assert "sluice-group-snapshots" in world.message(key, "SnapshotsTaken")
 

@@ -14,9 +14,11 @@ from sluice.engine.group.reconciler import ConsumerGroupReconciler
 from sluice.engine.group.step import Departure, Report, Reports, Scan
 from sluice.engine.runtime.conditions import condition
 from sluice.engine.runtime.errors import ChangedError, NotLeaderError
+from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.kafka_types import TopicPartition
-from tests.unit.engine.kafka_fakes import World, refusal
+from tests.unit.engine.group.group_world import GroupWorld
 
+DENIED = KafkaRefusedError(Reason.KAFKA_REFUSED, "no", code="GROUP_AUTHORIZATION_FAILED")
 FINALIZER = ["sluice.dev/consumergroup"]
 
 
@@ -54,27 +56,29 @@ def step() -> Scripted:
 
 
 @pytest.fixture
-def world(step: Scripted) -> World:
-    made = World(lambda context: ConsumerGroupReconciler(context, [step, ObjectiveStep(context)]))
-    made.kafka.add_topic("a", 1)
+def world(step: Scripted) -> GroupWorld:
+    made = GroupWorld(lambda context: ConsumerGroupReconciler(context, [step, ObjectiveStep(context)]))
+    made.kafka.create_topic("a", 1)
     return made
 
 
-def group(world: World, name: str = "g", **meta: Any) -> Key:
+def group(world: GroupWorld, name: str = "g", **meta: Any) -> Key:
     return world.put("ConsumerGroup", name, {"topics": ["a"], "lagObjective": {"maxRecords": 5}}, **meta)
 
 
-async def test_a_step_sees_the_groups_that_it_wants_after_their_start(world: World, step: Scripted) -> None:
+async def test_a_step_sees_the_groups_that_it_wants_after_their_start(world: GroupWorld, step: Scripted) -> None:
     place = TopicPartition("a", 0)
-    world.kafka.ends[place] = 9
+    world.fill(place, 9)
     await world.reconcile(group(world), group(world, "unwanted"))
     (observed,) = step.scans[0].groups
     assert (observed.id, observed.committed, observed.lags[place].records) == ("g", {place: 0}, 9)
     assert step.scans[0].ends[place].end == 9
 
 
-async def test_the_failure_for_one_group_is_its_condition_and_lag_is_still_told(world: World, step: Scripted) -> None:
-    step.errors["bad"] = refusal("GROUP_AUTHORIZATION_FAILED")
+async def test_the_failure_for_one_group_is_its_condition_and_lag_is_still_told(
+    world: GroupWorld, step: Scripted
+) -> None:
+    step.errors["bad"] = DENIED
     bad, good = group(world, "bad"), group(world, "good")
     await world.settle(bad, good)
     assert world.condition(bad, "Planned") == ("Unknown", "KafkaRefused")
@@ -82,15 +86,15 @@ async def test_the_failure_for_one_group_is_its_condition_and_lag_is_still_told(
     assert world.condition(good, "Planned") == ("True", "Planned")
 
 
-async def test_the_text_of_an_unforeseen_error_stays_in_the_log(world: World, step: Scripted) -> None:
+async def test_the_text_of_an_unforeseen_error_stays_in_the_log(world: GroupWorld, step: Scripted) -> None:
     step.raises = ValueError("password=hunter2")
     key = group(world)
     await world.settle(key)
     assert world.condition(key, "Planned") == ("Unknown", "InternalError")
-    assert "hunter2" not in str(world.kube.writes)
+    assert "hunter2" not in str(world.writes)
 
 
-async def test_an_object_that_changed_under_a_step_keeps_its_condition(world: World, step: Scripted) -> None:
+async def test_an_object_that_changed_under_a_step_keeps_its_condition(world: GroupWorld, step: Scripted) -> None:
     key = group(world)
     await world.settle(key)
     step.raises = ChangedError("g")
@@ -98,13 +102,13 @@ async def test_an_object_that_changed_under_a_step_keeps_its_condition(world: Wo
     assert world.condition(key, "Planned") == ("True", "Planned")
 
 
-async def test_a_lost_lead_ends_the_scan(world: World, step: Scripted) -> None:
+async def test_a_lost_lead_ends_the_scan(world: GroupWorld, step: Scripted) -> None:
     step.raises = NotLeaderError()
     with pytest.raises(NotLeaderError):
         await world.reconciler.reconcile([group(world)])
 
 
-async def test_steps_are_told_of_groups_that_are_paused_refused_or_gone(world: World, step: Scripted) -> None:
+async def test_steps_are_told_of_groups_that_are_paused_refused_or_gone(world: GroupWorld, step: Scripted) -> None:
     paused = group(world, "paused", annotations={"sluice.dev/paused": "true"})
     stranger, gone = group(world, "stranger", namespace="elsewhere"), group(world, "gone")
     world.reconciler.lane(gone)
@@ -112,16 +116,16 @@ async def test_steps_are_told_of_groups_that_are_paused_refused_or_gone(world: W
     await world.reconcile(paused, stranger, gone)
     assert dict(step.left) == {"paused": Departure.PAUSED, "stranger": Departure.REFUSED, "gone": Departure.GONE}
     assert world.condition(paused) == ("Unknown", "Paused")
-    assert world.kafka.offsets == {}
+    assert world.offsets == {}
 
 
-async def test_the_finalizer_stays_until_every_step_has_cleaned_up(world: World, step: Scripted) -> None:
+async def test_the_finalizer_stays_until_every_step_has_cleaned_up(world: GroupWorld, step: Scripted) -> None:
     key = group(world, finalizers=FINALIZER)
     world.delete(key)
-    step.raises = refusal("GROUP_AUTHORIZATION_FAILED")
+    step.raises = DENIED
     assert (await world.reconcile(key))[key] is step.raises
-    assert key in world.kube.objects
+    assert world.exists(key)
     step.raises = None
     await world.reconcile(key)
     assert step.left == [("g", Departure.DELETING)]
-    assert key not in world.kube.objects
+    assert not world.exists(key)

@@ -1,4 +1,4 @@
-"""Producers and consumers on a Kafka in memory, with both reconcilers, which run only when woken or when they asked."""
+"""Producers and consumers with both reconcilers, which run only when woken or when they asked."""
 
 from __future__ import annotations
 
@@ -13,13 +13,11 @@ from sluice.engine.runtime.index import Change, Index
 from sluice.engine.runtime.reconciler import Outcome, Reconciler
 from sluice.engine.user.reconciler import UserReconciler
 from sluice.kafka.errors import KafkaError
-from sluice.plan.kafka_types import LogDir, LogDirReplica, TopicPartition
-from tests.unit.engine.engine_fakes import NOW
-from tests.unit.engine.kafka_fakes import CLUSTER
-from tests.unit.engine.user.user_fakes import UsersKafka, UsersWorld
+from sluice.plan.kafka_types import TopicPartition
+from tests.simulation.kafka.filling import RECORD_BYTES
+from tests.unit.engine.group.group_world import GroupWorld
+from tests.unit.engine.world import ADDRESS, CLUSTER, NOW
 
-RECORD: Final = 100
-"""Bytes of each record."""
 FLOOR: Final = 2000
 TICK: Final = 15
 ORDERS: Final = TopicPartition("orders", 0)
@@ -27,42 +25,12 @@ PAUSED: Final = {"sluice.dev/paused": "true"}
 RATE: Final = "producer_byte_rate"
 
 
-class QuotaKafka(UsersKafka):
-    """Has sizes of partitions, and a default quota."""
-
-    def __init__(self) -> None:
-        super().__init__()
-        self.default_quotas: dict[str, float] = {}
-        self.default_client_quotas: dict[str | None, dict[str, float]] = {}
-
-    async def each_topic(self, names: Sequence[str] | None) -> Any:
-        return await super().each_topic(list(self.topics) if names is None else names)
-
-    async def describe_log_dirs(self) -> list[LogDir]:
-        self._count("describe_log_dirs")
-        if "disks" in self.refused:
-            raise self.refused["disks"]
-        places = [TopicPartition(name, one.id) for name, topic in self.topics.items() for one in topic.partitions]
-        replicas = tuple(LogDirReplica(0, *place, self.ends.get(place, 0) * RECORD, 0) for place in places)
-        return [LogDir(0, 1000, 500, replicas)]
-
-    async def describe_default_quotas(self) -> dict[str, float]:
-        return self.default_quotas
-
-    async def describe_client_quotas(self, user: str | None) -> dict[str | None, dict[str, float]]:
-        return self.default_client_quotas if user is None else await super().describe_client_quotas(user)
-
-
-class Plant(UsersWorld):
+class Plant(GroupWorld):
     """Users write bytes a second as far as their quotas allow, and groups consume records a second."""
 
-    kafka: QuotaKafka
-
     def __init__(self) -> None:
-        super().__init__(["ns", "other"])
-        self.connect(QuotaKafka())
-        self.now = NOW
-        self.context.clock = lambda: self.now
+        super().__init__(allowed=["ns", "other"])
+        self.kafka = self.add_kafka(ADDRESS, brokers=1)
         self.offered: dict[str, tuple[TopicPartition, int]] = {}
         self.capacity: dict[str, int] = {}
         self.commit_seconds = TICK
@@ -72,16 +40,8 @@ class Plant(UsersWorld):
         self._due: dict[Key, datetime] = {}
         self._reconcilers: dict[str, Reconciler] = {}
         for topic in ("orders", "audit"):
-            self.kafka.add_topic(topic, **{"compression.type": "producer"})
-        alter = self.kafka.alter_user_quotas
-
-        async def watched(user: str, changes: Any) -> None:
-            before = self.rate(user) if user in self.offered else 0
-            await alter(user, changes)
-            if changes.get(RATE) and changes[RATE] < before:
-                self.steps.append((self.now, user, before, changes[RATE]))
-
-        self.kafka.alter_user_quotas = watched  # type: ignore[method-assign]
+            self.kafka.create_topic(topic)
+        self.kafka.after_write = self._note_step
         self.restart()
 
     def restart(self) -> None:
@@ -93,9 +53,9 @@ class Plant(UsersWorld):
         self.context.index.subscribe(
             lambda key, change, *_: self.woken.append(key) if change is Change.OBJECT else None
         )
-        for key, body in self.kube.objects.items():
-            if key.kind in ("MessagingCluster", *self._reconcilers):
-                self.context.index.put(self.kube.put(body))
+        for kind in ("MessagingCluster", *self._reconcilers):
+            for body in self.kubernetes.list(kind):
+                self.context.index.put(body)
 
     def user(self, name: str = "shop", rate: int = 64_000, topic: str = "orders", **spec: Any) -> Key:
         """A User that writes so many bytes a second."""
@@ -104,7 +64,7 @@ class Plant(UsersWorld):
         self.offered[name] = TopicPartition(topic, 0), rate
         key = self.put("User", name, {"authentication": "External", "acls": acls, **spec}, **meta)
         # As accepted by an earlier release: a new one would have to be in the cluster's namespace.
-        self.context.index.put(self.kube.put({"status": {"origin": "Created"}, **self.kube.objects[key]}))
+        self.store({"status": {"origin": "Created"}, **self.get(key)})
         return key
 
     def group(self, name: str = "billing", capacity: int = 100, users: Sequence[Any] = ("shop",), **wanted: Any) -> Key:
@@ -119,20 +79,24 @@ class Plant(UsersWorld):
     def disks(self, room: str) -> None:
         """Have the cluster report a disk."""
         disk = {"broker": 0, "room": room, "size": "1Gi", "used": "1Gi"}
-        self.context.index.put(self.kube.put(self.kube.objects[CLUSTER] | {"status": {"storage": [disk]}}))
+        self.store(self.get(CLUSTER) | {"status": {"storage": [disk]}})
 
     def quota(self, user: str = "shop") -> float | None:
         """A user's limit in Kafka."""
         return self.kafka.quotas.get(user, {}).get(RATE)
 
+    @property
+    def default_quota(self) -> float | None:
+        return self.kafka.quotas.get((("user", None),), {}).get(RATE)
+
     def rate(self, user: str) -> float:
         """Bytes a second that a user writes."""
         offered = self.offered[user][1]
-        return min(offered, self.quota(user) or self.kafka.default_quotas.get(RATE) or offered)
+        return min(offered, self.quota(user) or self.default_quota or offered)
 
     def lag(self, group: str = "billing") -> int:
         """Orders that a group hasn't consumed."""
-        return self.kafka.ends.get(ORDERS, 0) - self.kafka.offsets[group][ORDERS]
+        return self.end(ORDERS) - self.offsets[group][ORDERS]
 
     def slowed(self, user: Key) -> bool:
         """Whether its status shows anything of backpressure on a User."""
@@ -149,17 +113,24 @@ class Plant(UsersWorld):
     def pass_time(self, seconds: int) -> None:
         """Have clients work while the operator doesn't."""
         self.now += timedelta(seconds=seconds)
-        ends = self.kafka.ends
         for user, (place, _) in self.offered.items():
-            ends[place] = ends.get(place, 0) + int(self.rate(user) * seconds / RECORD)
+            self.fill(place, self.end(place) + int(self.rate(user) * seconds / RECORD_BYTES))
         for group, capacity in self.capacity.items():
-            if ORDERS in (offsets := self.kafka.offsets.get(group, {})):
+            if ORDERS in (offsets := self.offsets.get(group, {})):
                 position = offsets[ORDERS] + self._uncommitted.pop(group, 0)
-                position = min(ends.get(ORDERS, 0), position + capacity * seconds)
+                position = min(self.end(ORDERS), position + capacity * seconds)
                 if self.commit_seconds > TICK and (self.now - NOW).total_seconds() % self.commit_seconds:
                     self._uncommitted[group] = position - offsets[ORDERS]
                 else:
-                    offsets[ORDERS] = position
+                    self.commit({ORDERS: position}, group)
+
+    def _note_step(self, call: Any) -> None:
+        for change in call.changes:
+            if change.kind == "quota" and change.subject in self.offered and RATE in change.after:
+                offered = self.offered[change.subject][1]
+                before = min(offered, change.before.get(RATE) or self.default_quota or offered)
+                if change.after[RATE] < before:
+                    self.steps.append((self.now, change.subject, before, change.after[RATE]))
 
     async def _work(self) -> None:
         self.woken += [key for key, at in self._due.items() if at <= self.now]
