@@ -20,34 +20,6 @@ class Killed(BaseException):
     """The operator dies here."""
 
 
-def edit_replies(kafka, api, edit):
-    """Have ``edit(reply, node)`` change the replies to an API in place, until ``del kafka.answer``."""
-    answer = kafka.answer
-
-    def answer_edited(request, version, principal, node):
-        reply = answer(request, version, principal, node)
-        if request.name == f"{api}Request":
-            edit(reply, node)
-        return reply
-
-    kafka.answer = answer_edited
-
-
-def once_at(server, hook, api, act):
-    """Call ``act`` at the next request of an API; ``hook`` is Kafka's ``before_request`` or ``after_write``."""
-
-    def act_once(call):
-        if call.api == api:
-            setattr(server, hook, None)
-            act()
-
-    setattr(server, hook, act_once)
-
-
-def lose_connection(*_):
-    raise ConnectionResetError
-
-
 class GroupWorld(World):
     """A `World` in which producers write and consumers commit."""
 

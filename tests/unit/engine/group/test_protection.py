@@ -12,7 +12,8 @@ from sluice.api.reasons import Reason
 from sluice.engine.runtime.bulk import readable
 from sluice.engine.runtime.conditions import not_guarded
 from sluice.journal.group_snapshots import TOPIC
-from tests.unit.engine.group.group_world import A, B, Groups, once_at
+from tests.unit.engine.group.group_world import A, B, Groups
+from tests.unit.engine.world import once_at
 
 READ = {A: 6, B: 7}
 

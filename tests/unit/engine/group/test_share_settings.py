@@ -21,8 +21,8 @@ from sluice.plan.group.share_groups import (
 )
 from sluice.plan.kafka_types import ConfigValue
 from tests.simulation.kafka.settings import GROUP_SETTINGS
-from tests.unit.engine.group.group_world import GroupWorld, lose_connection
-from tests.unit.engine.world import CLUSTER, NOW
+from tests.unit.engine.group.group_world import GroupWorld
+from tests.unit.engine.world import CLUSTER, NOW, lose_connection
 
 RESET, DELIVERIES = "share.auto.offset.reset", "share.delivery.count.limit"
 

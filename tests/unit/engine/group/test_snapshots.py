@@ -12,8 +12,8 @@ from sluice.journal.rewind_positions import MARK
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.plan.kafka_types import TopicPartition
 from tests.simulation.kafka.errors import CODES
-from tests.unit.engine.group.group_world import A, B, Groups, edit_replies, lose_connection, once_at
-from tests.unit.engine.world import CLUSTER
+from tests.unit.engine.group.group_world import A, B, Groups
+from tests.unit.engine.world import CLUSTER, edit_replies, lose_connection, once_at
 
 
 @pytest.fixture

@@ -8,8 +8,8 @@ import pytest
 
 from sluice.api.objects import Key
 from sluice.plan.kafka_types import TopicPartition
-from tests.unit.engine.group.group_world import GroupWorld, once_at
-from tests.unit.engine.world import ADDRESS
+from tests.unit.engine.group.group_world import GroupWorld
+from tests.unit.engine.world import ADDRESS, once_at
 
 A0, A1 = TopicPartition("a", 0), TopicPartition("a", 1)
 

@@ -18,7 +18,6 @@ from sluice.kafka.errors import KafkaError, KafkaUnreachableError
 from sluice.plan.kafka_types import AclBinding, Broker, Candidates, ClusterDescription, TopicPartition
 from tests.simulation.kubernetes import ApiServer
 from tests.unit.engine.bodies import namespace
-from tests.unit.engine.replay.replay_kafka_fake import FakeAudit
 from tests.unit.engine.world import (
     list_events,
     make_context,
@@ -53,6 +52,12 @@ class Brokers:
         self.elections += 1
         self.leader = 1 if self.able else None
 
+    async def write(self, records: Sequence[AuditRecord]) -> None:
+        """Append to the audit log."""
+        if self.audit_refusal:
+            raise self.audit_refusal
+        self.audit += records
+
     async def describe_acls(self, _: str) -> set[AclBinding]:
         return set()
 
@@ -62,7 +67,7 @@ class Brokers:
 
 @pytest.fixture
 def rig(monkeypatch: pytest.MonkeyPatch) -> Rig:
-    monkeypatch.setattr("sluice.engine.runtime.audit.Audit", FakeAudit)
+    monkeypatch.setattr("sluice.engine.runtime.audit.Audit", lambda brokers, *_: brokers)
     return Rig()
 
 
