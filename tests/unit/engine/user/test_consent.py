@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from tests.unit.engine.kafka_fakes import CLUSTER
 from tests.unit.engine.user.test_origin import ALICE, SCRAM, SPEC, made, password, somebody_elses, untouched
-from tests.unit.engine.user.user_fakes import UsersWorld
+from tests.unit.engine.user.users_world import UsersWorld
+from tests.unit.engine.world import CLUSTER, lose_connection, once_at
 
 
 @pytest.fixture
@@ -19,18 +19,18 @@ def world() -> UsersWorld:
 )
 async def test_an_adopted_principal_that_logs_in_by_itself_outlives_its_user(world: UsersWorld, consents: bool) -> None:
     somebody_elses(world)
-    before = set(world.kafka.acls)
+    before = set(world.acls)
     acls = [{"resource": "Topic", "name": "orders", "operations": ["Write"]}]
     spec = {"authentication": "External", "adoptExisting": True, "acls": acls}
     key = world.put("User", "alice", spec, namespace=CLUSTER.namespace)
     await world.settle(key)
     world.put("User", "alice", {**spec, "adoptExisting": consents}, namespace=CLUSTER.namespace)
     await world.settle(key)
-    assert world.kafka.acls == before, world.status(key)
+    assert world.acls == before, world.status(key)
     world.delete(key)
     await world.settle(key)
-    assert world.kafka.acls == before
-    assert world.kafka.passwords["alice"] == "of a stranger"
+    assert world.acls == before
+    assert world.kafka.accepts("alice", "of a stranger")
     assert [reason for _, reason, _ in world.events if reason == "PrincipalKept"]
 
 
@@ -38,10 +38,10 @@ async def test_a_consent_that_was_never_used_does_not_let_rights_outlive_their_u
     spec = {**SPEC, "authentication": "External", "adoptExisting": True}
     key = world.put("User", "alice", spec, namespace=CLUSTER.namespace)
     await world.settle(key)
-    assert world.kafka.acls == {ALICE}
+    assert world.acls == {ALICE}
     world.delete(key)
     await world.settle(key)
-    assert not world.kafka.acls
+    assert not world.acls
 
 
 @pytest.mark.parametrize("authentication", [SCRAM, "External"])
@@ -52,7 +52,7 @@ async def test_a_consent_that_stayed_in_the_spec_takes_nothing_over_in_another_k
     spec = {**SPEC, "authentication": authentication, "adoptExisting": True}
     key = world.put("User", "alice", spec, namespace="kafka")
     await world.settle(key)
-    assert world.kafka.acls == {ALICE}
+    assert world.acls == {ALICE}
     world.lead_elsewhere()
     somebody_elses(world)
     await untouched(world, key)
@@ -64,7 +64,7 @@ async def test_nor_does_it_after_a_restore_that_brought_the_secret_back_but_no_s
     await world.settle(key)
     world.lead_elsewhere()
     somebody_elses(world)
-    world.context.index.put(world.kube.put({**world.kube.objects[key], "status": {}}))
+    world.store({**world.get(key), "status": {}})
     await untouched(world, key)
 
 
@@ -80,8 +80,8 @@ async def test_consent_replaces_the_password_in_another_kafka_also_after_an_inte
     somebody_elses(world)
     assert "set spec.adoptExisting: true and spec.adoptIn: another" in str((await world.reconcile(key))[key])
     world.put("User", "alice", {**SPEC, "adoptExisting": True, "adoptIn": "another"}, namespace="kafka")
-    world.kafka.hangs_up = True
+    once_at(world.kafka, "before_request", "AlterUserScramCredentials", lose_connection)
     assert isinstance((await world.reconcile(key))[key], Exception)
     await world.settle(key)
-    assert world.kafka.passwords["alice"] == password(world, "kafka")
-    assert world.kafka.acls == {ALICE}
+    assert world.kafka.accepts("alice", password(world, "kafka"))
+    assert world.acls == {ALICE}

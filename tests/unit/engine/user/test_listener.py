@@ -10,8 +10,8 @@ import pytest
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import UserError, WaitingError
-from tests.unit.engine.kafka_fakes import CLUSTER
-from tests.unit.engine.user.user_fakes import UsersWorld
+from tests.unit.engine.user.users_world import UsersWorld
+from tests.unit.engine.world import CLUSTER
 
 POOL = {"name": "a", "roles": ["controller", "broker"], "replicas": 1, "storage": {"size": "1Gi"}}
 INSIDE = {"name": "inside", "port": 9094, "authentication": "SCRAM-SHA-512"}
@@ -28,7 +28,7 @@ OUTSIDE = {
 def world() -> UsersWorld:
     made = UsersWorld()
     data = {"ca.crt": base64.b64encode(b"the authority").decode()}
-    made.kube.put({"kind": "Secret", "metadata": {"namespace": "kafka", "name": "demo-ca-cert"}, "data": data})
+    made.kubernetes.put({"kind": "Secret", "metadata": {"namespace": "kafka", "name": "demo-ca-cert"}, "data": data})
     return made
 
 
@@ -36,8 +36,9 @@ def serve(world: UsersWorld, *listeners: dict[str, Any]) -> None:
     """Set the listeners of the cluster, all of which every broker has."""
     spec = {"nodePools": [POOL], "allowedNamespaces": ["ns"], "listeners": list(listeners)}
     told = [{"name": found["name"], "bootstrapServers": f"{found['name']}:{found['port']}"} for found in listeners]
-    world.kube.objects[CLUSTER]["status"] = {"listeners": told}
     world.put("MessagingCluster", CLUSTER.name, spec, namespace=CLUSTER.namespace)
+    world.merge(CLUSTER, {"status": {"listeners": told}})
+    world.start_nodes()
 
 
 def user(world: UsersWorld, **spec: Any) -> Key:
@@ -45,7 +46,7 @@ def user(world: UsersWorld, **spec: Any) -> Key:
 
 
 def secret(world: UsersWorld) -> dict[str, Any]:
-    return world.kube.objects[Key("Secret", "ns", "alice-kafka")]
+    return world.get(Key("Secret", "ns", "alice-kafka"))
 
 
 def servers(world: UsersWorld) -> str:
@@ -96,6 +97,7 @@ async def test_an_external_cluster_has_no_listeners_to_name(world: UsersWorld) -
 
 
 async def test_an_external_address_without_port_gets_the_one_that_is_used(world: UsersWorld) -> None:
+    world.network.add("kafka.example.com:9092", world.kafka)
     spec = {"external": {"bootstrapServers": ["kafka.example.com", "b:9094"]}, "allowedNamespaces": ["ns"]}
     world.put("MessagingCluster", CLUSTER.name, spec, namespace=CLUSTER.namespace)
     await world.settle(user(world))

@@ -19,9 +19,9 @@ from sluice.engine.user.origin import created_by_sluice
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from sluice.kube.pki import issue, make_authority
 from sluice.plan.kafka_types import AclBinding
-from tests.unit.engine.engine_fakes import FakeKube, make_context, until
-from tests.unit.engine.kafka_fakes import CLUSTER, refusal
-from tests.unit.engine.user.user_fakes import UsersWorld
+from tests.simulation.kubernetes import ApiServer
+from tests.unit.engine.user.users_world import UsersWorld
+from tests.unit.engine.world import ADDRESS, CLUSTER, keep_unknown_fields, make_context, until
 
 SCRAM = "SCRAM-SHA-512"
 ALICE = AclBinding("Topic", "orders", "Literal", "User:alice", "*", "Read", "Allow")
@@ -36,7 +36,7 @@ def world() -> UsersWorld:
 
 
 def secret_of(world: UsersWorld, namespace: str = "ns") -> dict[str, Any]:
-    return world.kube.objects[Key("Secret", namespace, "alice-kafka")]
+    return world.get(Key("Secret", namespace, "alice-kafka"))
 
 
 def password(world: UsersWorld, namespace: str = "ns") -> str:
@@ -53,29 +53,32 @@ def as_the_first_release_wrote_it(
     world: UsersWorld, key: Key, *, ready: str = "True", since: str = FIRST_RELEASE
 ) -> None:
     """Neither status nor Secret name a Kafka."""
-    body = world.kube.objects[key]
+    body = world.get(key)
     del body["status"]["clusterId"]
     for condition in body["status"]["conditions"]:
         condition |= {"status": ready, "lastTransitionTime": since}
-    world.context.index.put(world.kube.put(body))
-    annotations = secret_of(world)["metadata"]["annotations"]
+    world.store(body)
+    stored = secret_of(world)
+    annotations = stored["metadata"]["annotations"]
     del annotations["sluice.dev/cluster-id"]
     digest = hashlib.sha256(f"{key.name}:{password(world)}".encode()).hexdigest()
     annotations["sluice.dev/scram-applied"] = digest[:16]
+    world.kubernetes.put(stored)
 
 
 def somebody_elses(world: UsersWorld) -> None:
-    world.kafka.set_password("alice", "of a stranger")
-    world.kafka.acls = {ALICE._replace(operation="Write")}
+    world.set_password("alice", "of a stranger")
+    world.kafka.acls[:] = []
+    world.add_acls({ALICE._replace(operation="Write")})
 
 
 async def untouched(world: UsersWorld, key: Key) -> None:
-    before = set(world.kafka.acls)
+    before = set(world.acls)
     result = (await world.reconcile(key))[key]
     assert isinstance(result, UserError), result
     assert result.reason is Reason.CONFLICT
-    assert world.kafka.passwords["alice"] == "of a stranger"
-    assert world.kafka.acls == before
+    assert world.kafka.accepts("alice", "of a stranger")
+    assert world.acls == before
 
 
 # Another Kafka behind the same name
@@ -88,7 +91,7 @@ async def test_a_strangers_principal_in_another_kafka_is_left_alone(world: Users
     await untouched(world, key)
     world.delete(key)
     await world.settle(key)
-    assert world.kafka.passwords["alice"] == "of a stranger", "nor does the User take it along"
+    assert world.kafka.accepts("alice", "of a stranger"), "nor does the User take it along"
     [told] = [message for _, reason, message in world.events if reason == "PrincipalKept"]
     assert "User:alice keeps its passwords (SCRAM) and ACLs" in told
 
@@ -98,17 +101,19 @@ async def test_another_kafka_without_the_principal_gets_it_with_the_same_passwor
     kept = password(world)
     world.lead_elsewhere()
     await world.settle(key)
-    assert world.kafka.passwords["alice"] == password(world) == kept
+    assert world.kafka.accepts("alice", kept)
+    assert password(world) == kept
     assert world.status(key)["clusterId"] == "another"
 
 
 async def test_users_that_moved_to_another_kafka_with_their_passwords_go_on(world: UsersWorld) -> None:
     key = await made(world)
     world.lead_elsewhere()
-    world.kafka.set_password("alice", password(world))
-    world.kafka.acls = {ALICE}
+    world.set_password("alice", password(world))
+    world.kafka.acls[:] = []
+    world.add_acls({ALICE})
     await world.settle(key)
-    assert world.kafka.passwords["alice"] == password(world)
+    assert world.kafka.accepts("alice", password(world))
 
 
 # Statuses and Secrets of the first release
@@ -117,35 +122,36 @@ async def test_users_that_moved_to_another_kafka_with_their_passwords_go_on(worl
 async def test_a_user_that_was_ready_goes_on_though_nothing_names_its_kafka(world: UsersWorld) -> None:
     key = await made(world)
     as_the_first_release_wrote_it(world, key)
-    world.kafka.asked.clear()
+    world.asked.clear()
     await world.settle(key)
-    assert world.kafka.asked["logins"] == world.kafka.asked["upsert_scram"] == 0
+    assert world.asked["logins"] == world.asked["AlterUserScramCredentials"] == 0
     assert world.status(key)["clusterId"] == "cluster"
     assert secret_of(world)["metadata"]["annotations"]["sluice.dev/cluster-id"] == "cluster"
-    world.kafka.asked.clear()
+    world.asked.clear()
     await world.settle(key)
-    assert world.kafka.asked["upsert_scram"] == 0
+    assert world.asked["AlterUserScramCredentials"] == 0
 
 
 async def test_a_user_that_was_not_ready_is_known_by_its_password(world: UsersWorld) -> None:
     key = await made(world)
     as_the_first_release_wrote_it(world, key, ready="False", since="2026-01-20T00:00:00Z")
     await world.settle(key)
-    assert world.kafka.asked["logins"] == 1
+    assert world.asked["logins"] == 1
     assert world.status(key)["clusterId"] == "cluster"
 
 
 async def test_a_user_whose_password_can_not_be_tried_now_keeps_no_rights_when_it_is_deleted(world: UsersWorld) -> None:
     key = await made(world)
     as_the_first_release_wrote_it(world, key, ready="False")
-    world.kafka.busy = True
+    world.network.add("c:1", world.kafka)  # its connections stay, and it takes no new ones
+    world.network.remove(ADDRESS)
     assert isinstance((await world.reconcile(key))[key], KafkaUnreachableError)
     world.delete(key)
     assert isinstance((await world.reconcile(key))[key], WaitingError)
-    world.kafka.busy = False
+    world.network.add(ADDRESS, world.kafka)
     await world.settle(key)
-    assert not world.kafka.acls
-    assert not world.kafka.scram["alice"]
+    assert not world.acls
+    assert not world.find_mechanisms("alice")
 
 
 @pytest.mark.parametrize(("ready", "since"), [("True", FIRST_RELEASE), ("False", "2026-01-20T00:00:00Z")])
@@ -161,7 +167,7 @@ async def test_an_old_status_proves_nothing_in_a_kafka_that_came_after_it(
 
 @pytest.mark.parametrize("same", [True, False])
 async def test_a_cluster_that_sluice_runs_is_known_by_its_authority(same: bool) -> None:
-    kube, now = FakeKube(), datetime(2026, 2, 1, tzinfo=UTC)
+    kube, now = ApiServer(), datetime(2026, 2, 1, tzinfo=UTC)
     authorities = [make_authority(name, now).cert_pem for name in ("former", "present", "another")]
     kube.put(secret("demo-ca-cert", {"ca.crt": "\n".join(authorities[:2])}))
     held = Held("alice-kafka", secret("alice-kafka", {"username": "alice", "ca.crt": authorities[0 if same else 2]}))
@@ -187,7 +193,7 @@ def secret(name: str, values: dict[str, str]) -> dict[str, Any]:
 
 @pytest.mark.parametrize(("name", "same"), [("alice", True), ("mallory", False)])
 async def test_elsewhere_only_good_credentials_show_whose_a_principal_is(name: str, same: bool) -> None:
-    kube, now = FakeKube(), datetime(2026, 2, 1, tzinfo=UTC)
+    kube, now = ApiServer(), datetime(2026, 2, 1, tzinfo=UTC)
     authority = make_authority("clients", now)
     kube.put(secret("demo-clients-issuer", {"ca.crt": authority.cert_pem, "ca.key": authority.key_pem}))
     pair = issue(authority, name, (), now)
@@ -202,7 +208,7 @@ async def test_a_secret_that_somebody_else_wrote_takes_no_principal_over(world: 
     somebody_elses(world)
     forged = secret("alice-kafka", {"username": "alice", "password": "guessed"})
     forged["metadata"]["annotations"] = {"sluice.dev/user": "ns/alice", "sluice.dev/cluster-id": "cluster"}
-    world.kube.put(forged)
+    world.kubernetes.put(forged)
     await untouched(world, world.put("User", "alice", SPEC))
 
 
@@ -211,12 +217,12 @@ async def test_a_secret_that_somebody_else_wrote_takes_no_principal_over(world: 
 
 async def test_a_password_changed_in_kafka_becomes_that_of_the_secret_again(world: UsersWorld) -> None:
     key = await made(world)
-    world.kafka.set_password("alice", "by hand", iterations=4096)
+    world.set_password("alice", "by hand", iterations=4096)
     await world.settle(key)
-    assert world.kafka.passwords["alice"] == password(world)
-    world.kafka.asked.clear()
+    assert world.kafka.accepts("alice", password(world))
+    world.asked.clear()
     await world.settle(key)
-    assert world.kafka.asked["upsert_scram"] == 0
+    assert world.asked["AlterUserScramCredentials"] == 0
 
 
 # A namespace that is no longer allowed
@@ -230,17 +236,17 @@ async def test_a_namespace_that_is_no_longer_allowed_loses_its_rights_until_it_i
     assert isinstance(result, WaitingError)
     assert result.reason is Reason.CLUSTER_REFUSES_NAMESPACE
     assert "no ACLs, passwords or quotas" in result.message
-    assert world.kafka.acls == set()
-    assert not world.kafka.scram["alice"]
+    assert world.acls == set()
+    assert not world.find_mechanisms("alice")
     assert password(world) == kept
     assert [(name, reason) for name, reason, _ in world.events] == [("alice", "ClusterRefusesNamespace")]
-    world.kafka.asked.clear()
+    world.asked.clear()
     await world.reconcile(key)
-    assert not world.kafka.asked, "there is nothing left to look for"
+    assert not world.asked, "there is nothing left to look for"
     world.cluster(["ns"])
     await world.settle(key)
-    assert world.kafka.acls == {ALICE}
-    assert world.kafka.passwords["alice"] == kept
+    assert world.acls == {ALICE}
+    assert world.kafka.accepts("alice", kept)
 
 
 async def engine_looks(world: UsersWorld) -> None:
@@ -258,40 +264,32 @@ async def test_a_paused_user_keeps_its_rights_only_as_long_as_its_namespace_is_a
     world.put("User", "alice", {**SPEC, "acls": []}, annotations={"sluice.dev/paused": "true"})
     await engine_looks(world)
     assert world.condition(key) == ("True", "Paused")
-    assert world.kafka.acls == {ALICE}
+    assert world.acls == {ALICE}
     world.cluster([])
     await engine_looks(world)
     assert world.condition(key) == ("False", "ClusterRefusesNamespace")
-    assert world.kafka.acls == set()
-    assert not world.kafka.scram["alice"]
+    assert world.acls == set()
+    assert not world.find_mechanisms("alice")
 
 
-async def refuse(*_: Any) -> None:
-    raise refusal("POLICY_VIOLATION")
-
-
-async def test_a_user_that_never_got_ready_loses_the_rights_that_it_has(
-    world: UsersWorld, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(world.kafka, "alter_user_quotas", refuse)
+async def test_a_user_that_never_got_ready_loses_the_rights_that_it_has(world: UsersWorld) -> None:
+    world.kafka.refuses["AlterClientQuotas"] = "POLICY_VIOLATION"
     key = world.put("User", "alice", {**SPEC, "quotas": {"producerByteRate": 1}})
     assert isinstance((await world.reconcile(key))[key], KafkaRefusedError)
-    assert world.kafka.acls == {ALICE}
+    assert world.acls == {ALICE}
     world.cluster([])
     await world.reconcile(key)
-    assert world.kafka.acls == set()
-    assert not world.kafka.scram["alice"]
+    assert world.acls == set()
+    assert not world.find_mechanisms("alice")
 
 
-async def test_a_user_without_a_secret_knows_its_rights_after_an_interruption(
-    world: UsersWorld, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_a_user_without_a_secret_knows_its_rights_after_an_interruption(world: UsersWorld) -> None:
     spec = {**SPEC, "authentication": "External", "quotas": {"producerByteRate": 1}}
-    with monkeypatch.context() as interrupted:
-        interrupted.setattr(world.kafka, "alter_user_quotas", refuse)
-        key = world.put("User", "alice", spec, namespace=CLUSTER.namespace)
-        assert isinstance((await world.reconcile(key))[key], KafkaRefusedError)
-    assert world.kafka.acls == {ALICE}
+    world.kafka.refuses["AlterClientQuotas"] = "POLICY_VIOLATION"
+    key = world.put("User", "alice", spec, namespace=CLUSTER.namespace)
+    assert isinstance((await world.reconcile(key))[key], KafkaRefusedError)
+    world.kafka.refuses.clear()
+    assert world.acls == {ALICE}
     world.restart()
     await world.settle(key)
     assert world.kafka.quotas["alice"] == {"producer_byte_rate": 1.0}
@@ -308,53 +306,54 @@ async def test_who_has_the_name_since_then_keeps_it(world: UsersWorld) -> None:
 
 async def test_who_has_the_name_through_another_messagingcluster_keeps_it(world: UsersWorld) -> None:
     former = await made(world)
-    spec = world.kube.objects[CLUSTER]["spec"]
+    spec = world.get(CLUSTER)["spec"]
     world.put("MessagingCluster", "renamed", spec, namespace="kafka")
     there = {"clusterRef": {"namespace": "kafka", "name": "renamed"}, "adoptExisting": True}
     heir = world.put("User", "alice", {**SPEC, **there}, namespace="kafka")
     await world.settle(heir)
-    kept = world.kafka.passwords["alice"]
+    kept = password(world, "kafka")
     world.delete(former)
     await world.settle(former)
-    assert former not in world.kube.objects
-    assert world.kafka.acls == {ALICE}
-    assert "SCRAM-SHA-512" in world.kafka.scram["alice"]
-    assert world.kafka.passwords["alice"] == kept
+    assert not world.exists(former)
+    assert world.acls == {ALICE}
+    assert "SCRAM-SHA-512" in world.find_mechanisms("alice")
+    assert world.kafka.accepts("alice", kept)
     world.delete(heir)
     await world.settle(heir)
-    assert not world.kafka.acls, "nobody has it any more"
+    assert not world.acls, "nobody has it any more"
 
 
 async def test_rights_that_can_not_be_taken_now_are_taken_later(world: UsersWorld) -> None:
     key = await made(world)
     world.cluster([])
-    world.kafka.silent = True
+    world.kafka.unreachable = True
     result = (await world.reconcile(key))[key]
     assert isinstance(result, WaitingError)
     assert "still has its rights" in result.message
-    world.kafka.silent = False
+    world.kafka.unreachable = False
     await world.reconcile(key)
-    assert world.kafka.acls == set()
+    assert world.acls == set()
 
 
 @pytest.mark.parametrize("trouble", ["gone", "going", "unreadable", "allows it by now", "a later release's"])
 async def test_a_cluster_that_can_not_say_whom_it_allows_takes_nobodys_rights(world: UsersWorld, trouble: str) -> None:
     key = await made(world)
-    body = world.kube.objects[CLUSTER]
+    body = world.get(CLUSTER)
     if trouble in ("gone", "unreadable"):
         if trouble == "gone":
             world.context.index.remove(CLUSTER, body["metadata"]["uid"])
         else:
             body["spec"] |= {"allowedNamespaces": [], "external": {}}
-            world.context.index.put(world.kube.put(body))
+            world.store(body)
     else:  # only what the operator knows is old
         world.cluster([])
-        if trouble == "a later release's":
-            world.kube.objects[CLUSTER]["spec"]["allowedNamespaceSelector"] = {}
-        elif trouble == "going":
-            world.kube.objects[CLUSTER]["metadata"]["deletionTimestamp"] = "2026-02-01T00:00:00Z"
-        else:
-            world.kube.objects[CLUSTER]["spec"]["allowedNamespaces"] = ["ns"]
+        changes = {
+            "a later release's": {"spec": {"allowedNamespaceSelector": {}}},
+            "going": {"metadata": {"deletionTimestamp": "2026-02-01T00:00:00Z", "finalizers": ["sluice.dev/cluster"]}},
+            "allows it by now": {"spec": {"allowedNamespaces": ["ns"]}},
+        }
+        keep_unknown_fields(world.kubernetes, "MessagingCluster")
+        world.kubernetes.merge(*CLUSTER, changes[trouble])
     assert isinstance((await world.reconcile(key))[key], WaitingError)
-    assert world.kafka.acls == {ALICE}
-    assert world.kafka.scram["alice"]
+    assert world.acls == {ALICE}
+    assert world.find_mechanisms("alice")

@@ -12,7 +12,8 @@ from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.plan.kafka_types import AclBinding
-from tests.unit.engine.user.user_fakes import UsersWorld
+from tests.unit.engine.user.users_world import UsersWorld
+from tests.unit.engine.world import CLUSTER, delay_acls
 
 SCRAM = "SCRAM-SHA-512"
 
@@ -33,7 +34,7 @@ def user(world: UsersWorld, name: str, namespace: str = "ns", day: int = 1, **sp
 
 
 def password(world: UsersWorld, secret: str, namespace: str = "ns") -> str:
-    data = world.kube.objects[Key("Secret", namespace, secret)]["data"]
+    data = world.get(Key("Secret", namespace, secret))["data"]
     return base64.b64decode(data["password"]).decode()
 
 
@@ -56,11 +57,11 @@ async def test_a_name_that_no_certificate_can_hold_is_the_users_to_change_also_w
 
 
 async def test_who_is_ready_may_log_in_at_every_broker(world: UsersWorld) -> None:
-    world.kafka.late_brokers = {1: 2, 2: 1}
+    late = delay_acls(world.kafka, {1: 2, 2: 1})
     keys = [user(world, name) for name in ("ann", "bob", "cem")]
     results = await world.reconcile(*keys)
     assert all(isinstance(result, Outcome) for result in results.values()), results
-    assert world.kafka.late_brokers == {1: 0, 2: 0}
+    assert late == {1: 0, 2: 0}
 
 
 async def test_an_acl_that_was_accepted_and_matches_nothing_is_told(world: UsersWorld) -> None:
@@ -74,18 +75,21 @@ async def test_an_acl_that_was_accepted_and_matches_nothing_is_told(world: Users
 
 
 async def test_the_login_of_sluice_itself_is_nobodys(world: UsersWorld) -> None:
-    world.kafka.scram["admin"] = {SCRAM}
+    world.set_password("admin", "theirs")
+    world.kafka.super_users.add("User:admin")
+    world.put_secret("kafka", "login", {"username": "admin", "password": "theirs"})
+    world.merge(CLUSTER, {"spec": {"external": {"authentication": {"type": SCRAM, "secretName": "login"}}}})
     key = user(world, "thief", "kafka", userName="admin", adoptExisting=True)
     result = (await world.reconcile(key))[key]
     assert isinstance(result, UserError)
     assert "admin" in result.message
-    assert world.kafka.acls == set()
-    assert world.kafka.asked["upsert_scram"] == 0
+    assert world.acls == set()
+    assert world.asked["AlterUserScramCredentials"] == 0
     # Not even by an object that comes with a finalizer and goes.
     world.put("User", "thief", {"userName": "admin"}, namespace="kafka", finalizers=["sluice.dev/user"])
     world.delete(key)
     await world.settle(key)
-    assert world.kafka.scram == {"admin": {SCRAM}}
+    assert world.kafka.credentials.keys() == {"admin"}
 
 
 @pytest.mark.parametrize("traces", ["scram", "acls", "quotas"])
@@ -93,22 +97,22 @@ async def test_a_principal_that_somebody_else_made_is_taken_over_only_with_conse
     world: UsersWorld, traces: str
 ) -> None:
     if traces == "scram":
-        world.kafka.scram["alice"] = {SCRAM}
+        world.set_password("alice", "theirs")
     elif traces == "acls":
-        world.kafka.acls.add(acl("alice", "Write"))
+        world.kafka.store_acl(acl("alice", "Write"))
     else:
         world.kafka.quotas["alice"] = {"producer_byte_rate": 5.0}
-    before = (set(world.kafka.acls), dict(world.kafka.quotas))
+    before = (set(world.acls), dict(world.kafka.quotas))
     key = user(world, "alice", "kafka")
     assert "adoptExisting" in await conflict(world, key)
-    assert (world.kafka.acls, world.kafka.quotas) == before
-    assert world.kafka.asked["upsert_scram"] == 0
-    assert Key("Secret", "kafka", "alice-kafka") not in world.kube.objects
-    assert "finalizers" not in world.kube.objects[key]["metadata"]
+    assert (world.acls, world.kafka.quotas) == before
+    assert world.asked["AlterUserScramCredentials"] == 0
+    assert not world.exists(Key("Secret", "kafka", "alice-kafka"))
+    assert "finalizers" not in world.get(key)["metadata"]
     user(world, "alice", "kafka", adoptExisting=True)
     await world.settle(key)
-    assert world.kafka.acls == {acl("alice")}
-    assert world.kafka.passwords["alice"] == password(world, "alice-kafka", "kafka")
+    assert world.acls == {acl("alice")}
+    assert world.kafka.accepts("alice", password(world, "alice-kafka", "kafka"))
     user(world, "alice", "kafka")  # consent was needed once
     await world.settle(key)
 
@@ -128,7 +132,7 @@ async def test_who_is_let_in_from_another_namespace_is_not_the_clusters_administ
     result = (await world.reconcile(key))[key]
     assert isinstance(result, UserError)
     assert "the cluster's own namespace" in result.message
-    assert not world.kafka.acls
+    assert not world.acls
     await world.settle(user(world, "chief", "kafka", **more))
     harmless = {"resource": "Cluster", "operations": ["Describe", "IdempotentWrite"]}
     await world.settle(user(world, "tenant", acls=[harmless]))
@@ -136,23 +140,19 @@ async def test_who_is_let_in_from_another_namespace_is_not_the_clusters_administ
 
 async def test_what_was_made_before_the_operator_was_killed_is_ours(world: UsersWorld) -> None:
     key = user(world, "alice")
-    world.kube.before_patch = None
     await world.settle(key)
-    del world.kube.objects[key]["status"]
-    secret = world.kube.objects[Key("Secret", "ns", "alice-kafka")]
-    del secret["metadata"]["annotations"]["sluice.dev/scram-applied"]
-    world.context.index.put(world.kube.put(world.kube.objects[key]))
+    world.merge(key, {"status": None})
+    world.merge(Key("Secret", "ns", "alice-kafka"), {"metadata": {"annotations": {"sluice.dev/scram-applied": None}}})
     world.restart()
     await world.settle(key)
-    assert world.kafka.passwords["alice"] == password(world, "alice-kafka")
+    assert world.kafka.accepts("alice", password(world, "alice-kafka"))
 
 
 async def test_a_user_of_a_cluster_that_came_back_finds_its_own(world: UsersWorld) -> None:
     key = user(world, "alice")
     await world.settle(key)
     kept = password(world, "alice-kafka")
-    del world.kube.objects[key]
-    world.context.index.remove(key, "uid-ns-alice")
+    world.delete(key, force=True)
     key = world.put("User", "alice", {"authentication": SCRAM}, uid="another")
     await world.settle(key)
     assert password(world, "alice-kafka") == kept
@@ -161,23 +161,22 @@ async def test_a_user_of_a_cluster_that_came_back_finds_its_own(world: UsersWorl
 async def test_a_secret_that_speaks_of_another_principal_or_cluster_proves_nothing(world: UsersWorld) -> None:
     key = user(world, "alice", userName="bob")
     await world.settle(key)
-    del world.kube.objects[key]
-    world.context.index.remove(key, "uid-ns-alice")
-    world.kafka.scram["carol"] = {SCRAM}
+    world.delete(key, force=True)
+    world.set_password("carol", "theirs")
     key = world.put("User", "alice", {"authentication": SCRAM, "userName": "carol"}, uid="another")
     await conflict(world, key)
-    assert "carol" not in world.kafka.passwords
+    assert world.kafka.accepts("carol", "theirs")
 
 
 async def test_an_object_that_never_had_the_principal_takes_nothing_along(world: UsersWorld) -> None:
-    world.kafka.scram["alice"] = {SCRAM}
-    world.kafka.acls.add(acl("alice", "Write"))
+    world.set_password("alice", "theirs")
+    world.kafka.store_acl(acl("alice", "Write"))
     key = world.put("User", "alice", {}, finalizers=["sluice.dev/user"])
     world.delete(key)
     await world.settle(key)
-    assert world.kafka.acls == {acl("alice", "Write")}
-    assert world.kafka.scram == {"alice": {SCRAM}}
-    assert key not in world.kube.objects
+    assert world.acls == {acl("alice", "Write")}
+    assert world.kafka.credentials.keys() == {"alice"}
+    assert not world.exists(key)
 
 
 async def test_a_claim_from_a_namespace_that_the_cluster_refuses_is_none(world: UsersWorld) -> None:
@@ -200,10 +199,10 @@ async def test_an_object_that_can_not_be_read_holds_up_nobody(world: UsersWorld)
 async def test_nothing_is_changed_for_a_user_that_was_deleted_meanwhile(world: UsersWorld) -> None:
     key = user(world, "alice")
     await world.settle(key)
-    world.kafka.acls.add(acl("alice", "Write"))
-    del world.kube.objects[key]
+    world.kafka.store_acl(acl("alice", "Write"))
+    world.kubernetes.delete(*key, force=True)
     assert isinstance((await world.reconcile(key))[key], WaitingError)
-    assert acl("alice", "Write") in world.kafka.acls
+    assert acl("alice", "Write") in world.acls
 
 
 # Secrets
@@ -216,8 +215,8 @@ async def test_another_name_for_the_secret_is_no_other_credential(world: UsersWo
     user(world, "alice", secretName="elsewhere")
     await world.settle(key)
     assert password(world, "elsewhere") == before
-    assert Key("Secret", "ns", "alice-kafka") not in world.kube.objects
-    assert world.kafka.asked["upsert_scram"] == 1
+    assert not world.exists(Key("Secret", "ns", "alice-kafka"))
+    assert world.asked["AlterUserScramCredentials"] == 1
     assert world.status(key)["secretName"] == "elsewhere"
 
 
@@ -229,15 +228,15 @@ async def test_deletions_have_a_lane_of_their_own_and_are_tried_again_soon(world
     await world.settle(key, other)
     world.delete(key)
     assert world.reconciler.lane(key) != world.reconciler.lane(other)
-    world.kafka.silent = True
+    world.kafka.unreachable = True
     waiting = (await world.reconcile(key))[key]
     assert isinstance(waiting, WaitingError)
     assert waiting.reason is Reason.KAFKA_UNREACHABLE
     assert waiting.retry_after * 1.2 <= 15
-    world.kafka.silent = False
+    world.kafka.unreachable = False
     await world.settle(key)
-    assert world.kafka.acls == {acl("bob")}
-    assert not world.kafka.scram["alice"]
+    assert world.acls == {acl("bob")}
+    assert not world.find_mechanisms("alice")
 
 
 @pytest.mark.parametrize("dead", [False, True])
@@ -245,11 +244,11 @@ async def test_a_namespace_that_goes_takes_its_rights_in_a_living_cluster_along(
     key = user(world, "alice")
     await world.settle(key)
     world.delete(key)
-    world.kube.objects[Key("Namespace", "", "ns")]["metadata"]["deletionTimestamp"] = "2026-02-01T00:00:00Z"
-    world.kafka.silent = dead
+    world.delete(Key("Namespace", "", "ns"))
+    world.kafka.unreachable = dead
     await world.settle(key)
-    assert key not in world.kube.objects, "a dead cluster holds up no namespace"
-    assert world.kafka.acls == ({acl("alice")} if dead else set())
+    assert not world.exists(key), "a dead cluster holds up no namespace"
+    assert world.acls == ({acl("alice")} if dead else set())
 
 
 async def test_who_may_not_come_any_more_can_go_and_leaves_nothing(world: UsersWorld) -> None:
@@ -258,8 +257,8 @@ async def test_who_may_not_come_any_more_can_go_and_leaves_nothing(world: UsersW
     world.cluster(["other"])
     world.delete(key)
     await world.settle(key)
-    assert key not in world.kube.objects
-    assert world.kafka.acls == set()
+    assert not world.exists(key)
+    assert world.acls == set()
 
 
 async def test_who_has_waited_for_a_name_gets_it_afresh(world: UsersWorld) -> None:
@@ -273,7 +272,7 @@ async def test_who_has_waited_for_a_name_gets_it_afresh(world: UsersWorld) -> No
     await world.reconciler.reconcile([first])
     assert world.woken == [second], "thousands of others have nothing to gain"
     await world.settle(second)
-    assert world.kafka.passwords["alice"] == password(world, "heir-kafka")
+    assert world.kafka.accepts("alice", password(world, "heir-kafka"))
 
 
 async def test_a_user_keeps_its_name_when_the_namespace_of_an_older_one_is_allowed(world: UsersWorld) -> None:
@@ -293,5 +292,5 @@ async def test_a_principal_that_another_object_has_by_now_stays(world: UsersWorl
     world.cluster(["ns"])
     world.delete(mine)
     await world.settle(mine)
-    assert world.kafka.acls == {acl("alice")}
-    assert world.kafka.scram["alice"] == {SCRAM}
+    assert world.acls == {acl("alice")}
+    assert world.find_mechanisms("alice") == {SCRAM}

@@ -2,44 +2,32 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import Any
-
 import pytest
 
 from sluice.engine.user.rights import grant
-from sluice.kafka.errors import KafkaError, KafkaRefusedError, KafkaUnreachableError
+from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.user.changes import acl_changes
-from tests.unit.engine.kafka_fakes import MemoryKafka, refusal
+from tests.unit.engine.world import World
 
 
 def acl(operation: str, name: str = "orders", pattern: str = "Literal", permission: str = "Allow") -> AclBinding:
     return AclBinding("Topic", name, pattern, "User:alice", "*", operation, permission)
 
 
-class WatchedKafka(MemoryKafka):
-    """Remembers its ACLs after each request, and answers the request of a number with an error."""
+class Watched(World):
+    """Remembers Kafka's ACLs after each write, and loses the connection at the write of a number."""
 
-    def __init__(self, acls: set[AclBinding], failing: int | None = None, error: KafkaError | None = None) -> None:
-        super().__init__(acls=set(acls))
-        self.moments = [set(acls)]
-        self.failing, self.error = failing, error
+    def __init__(self, acls: set[AclBinding], failing: int | None = None) -> None:
+        super().__init__(lambda _: None)
+        self.add_acls(acls)
+        self.moments, self._failing = [self.acls], failing
+        self.around_writes(self._fail_once, lambda: self.moments.append(self.acls))
 
-    def _next(self) -> None:
-        if len(self.moments) - 1 == self.failing:
-            self.failing = None
-            raise self.error or KafkaUnreachableError("the connection broke")
-
-    async def create_acls(self, acls: Sequence[AclBinding]) -> None:
-        self._next()
-        await super().create_acls(acls)
-        self.moments.append(set(self.acls))
-
-    async def delete_acls(self, acls: Sequence[AclBinding]) -> None:
-        self._next()
-        await super().delete_acls(acls)
-        self.moments.append(set(self.acls))
+    def _fail_once(self) -> None:
+        if len(self.moments) - 1 == self._failing:
+            self._failing = None
+            raise ConnectionResetError
 
 
 def allowed(acls: set[AclBinding], operation: str, topic: str) -> bool:
@@ -61,9 +49,8 @@ DENIALS = (
 )
 
 
-async def change(kafka: WatchedKafka, after: set[AclBinding]) -> None:
-    admin: Any = kafka
-    await grant(admin, acl_changes(after, kafka.acls))
+async def change(world: Watched, after: set[AclBinding]) -> None:
+    await grant(await world.admin(), acl_changes(after, world.acls))
 
 
 @pytest.mark.parametrize(("before", "after"), [WIDER, WIDER[::-1], BY_PREFIX, BY_PREFIX[::-1], DENIALS, DENIALS[::-1]])
@@ -71,22 +58,23 @@ async def change(kafka: WatchedKafka, after: set[AclBinding]) -> None:
 async def test_who_keeps_a_right_has_it_all_the_time_and_nobody_gets_another_meanwhile(
     before: set[AclBinding], after: set[AclBinding], interrupted: int | None
 ) -> None:
-    kafka = WatchedKafka(before, interrupted)
+    world = Watched(before, interrupted)
     try:
-        await change(kafka, after)
+        await change(world, after)
     except KafkaUnreachableError:
-        await change(kafka, after)  # as the next reconciliation does
-    assert kafka.acls == after
+        await change(world, after)  # as the next reconciliation does
+    assert world.acls == after
     for operation in ("Read", "Write", "Delete"):
         for topic in ("orders", "ordinary", "other"):
             ends = {allowed(before, operation, topic), allowed(after, operation, topic)}
-            for moment in kafka.moments:
+            for moment in world.moments:
                 assert allowed(moment, operation, topic) in ends, (operation, topic, moment)
 
 
 async def test_a_new_acl_that_kafka_refuses_takes_no_former_one_away() -> None:
-    kafka = WatchedKafka({acl("Read")}, failing=0, error=refusal("INVALID_REQUEST"))
+    world = Watched({acl("Read")})
+    world.kafka.refuses["CreateAcls"] = "INVALID_REQUEST"
     with pytest.raises(KafkaRefusedError, match="the former ACLs") as caught:
-        await change(kafka, {acl("Write")})
+        await change(world, {acl("Write")})
     assert caught.value.code == "INVALID_REQUEST"
-    assert kafka.acls == {acl("Read")}
+    assert world.acls == {acl("Read")}
