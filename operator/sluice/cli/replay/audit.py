@@ -26,7 +26,7 @@ from sluice.api.replay import Mode
 from sluice.cli.kubernetes import current_namespace, kubernetes, one
 from sluice.cli.printing import show
 from sluice.cli.replay.show import after_phase, say
-from sluice.journal.audit import Audit
+from sluice.journal.audit import TOPIC, Audit
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError, KafkaUnreachableError
 from sluice.kafka.settings import ConnectionSettings
@@ -256,6 +256,9 @@ async def _facts(reader: Reader, job: str | None, namespace: str | None, context
 
 def unreadable(reader: Reader, error: Exception) -> str:
     """The reason that the audit log can't be read, with advice if only pods may be able to reach the User's address."""
+    if isinstance(error, KafkaError) and error.code == "TOPIC_AUTHORIZATION_FAILED":
+        user = f"User {reader.user}" if reader.config is None else f"the user in {reader.config}"
+        return f"the audit log can't be read: {user} lacks the right. Give it an ACL for Read on topic {TOPIC}"
     outside = reader.config is None and isinstance(error, KafkaUnreachableError)
     return f"the audit log can't be read: {error}{_FROM_OUTSIDE if outside else ''}"
 

@@ -35,9 +35,10 @@ def plan_with_constraints(
     # Changes are judged against the topic's own settings, so an override takes no guard away.
     locked = tuple(prefix for one in overrides for prefix in one.locked)
     observed = dataclasses.replace(in_kafka, config=own_settings(in_kafka.config, overrides), locked=locked)
-    if (why := ends_compaction(name, declared, topic.status.retention, observed.config)) is not None:
+    has_ceiling = of is not None and of.at_most is not None
+    if why := ends_compaction(name, declared, topic.status.retention, observed.config, has_ceiling=has_ceiling):
         return TopicPlan(problem=Problem(Reason.INVALID_SPEC, why))
-    observed = _while_catching_up(topic, observed, in_kafka, has_ceiling=of is not None and of.at_most is not None)
+    observed = _while_catching_up(topic, observed, in_kafka, has_ceiling=has_ceiling)
     # A class adds cuts, and consents. Floors come after it, since they cancel consents.
     change = RetentionChange.of(topic, of)
     observed = change.observed(observed)

@@ -186,7 +186,7 @@ def _wrong_policy(spec: TopicSpec, of: RetentionClass) -> str | None:
 
 
 def ends_compaction(
-    name: str, spec: TopicSpec, had: AppliedRetention | None, config: Mapping[str, ConfigValue]
+    name: str, spec: TopicSpec, had: AppliedRetention | None, config: Mapping[str, ConfigValue], *, has_ceiling: bool
 ) -> str | None:
     """The refusal if a class would end a topic's compaction, and the spec doesn't ask for that; else None.
 
@@ -195,10 +195,11 @@ def ends_compaction(
     is_named = CLEANUP_POLICY in spec.config or CLEANUP_POLICY in spec.allow_shorter_retention
     if spec.retention is None or is_named or not is_compacted(config) or (had and had.cleanup_policy is None):
         return None
+    other_class = ", and a class without atMost" if has_ceiling else ""
     return (
         f"topic {name} is compacted, and retention class {spec.retention.class_} would end that. To keep it compacted,"
-        f' set {CLEANUP_POLICY}: "{config[CLEANUP_POLICY].value}" in spec.config. To end its compaction, set'
-        f" {CLEANUP_POLICY}: delete. Until then the topic in Kafka stays as it is"
+        f' set {CLEANUP_POLICY}: "{config[CLEANUP_POLICY].value}" in spec.config{other_class}. To end its compaction,'
+        f" set {CLEANUP_POLICY}: delete. Until then the topic in Kafka stays as it is"
     )
 
 

@@ -128,6 +128,8 @@ def choice(refused: Sequence[Cut], *, of_class: bool = False) -> str:
         f". To delete them, set {consent} in spec.allowShorterRetention" if consent else ", or set another value"
     )
     undo = "undo the change of spec.retention or of its class" if of_class else f"set {keep} in spec.config"
+    if of_class and (policy := next((cut.old for cut in refused if cut.key == CLEANUP_POLICY), None)):
+        undo = f'set {CLEANUP_POLICY}: "{policy}" in spec.config, and undo any change of spec.retention or of its class'
     return f"To keep them, {undo}{alternative}"
 
 
