@@ -7,7 +7,7 @@ The checks compare what Sluice says and does with the lag that the played consum
 from typing import NamedTuple
 
 from sluice.api.objects import Key
-from tests.simulation.kafka import NO_TIMESTAMP, NewRecord, RefusalError
+from tests.simulation.kafka import NO_TIMESTAMP, Change, NewRecord, RefusalError
 from tests.simulation.subject import Subject, action, to_seconds
 from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF
 from tests.simulation.subjects.consumers import list_unread, to_group_key
@@ -286,6 +286,12 @@ class Lag(Subject):
             simulation.violate("producers are slowed for consumers that are gone", message)
         if self._has_been(600, lambda one: one.quota and one.share is not None and one.share < 0.4):
             simulation.violate("a limit ends when the consumers have caught up", message)
+
+    def expects(self, write):
+        """The status of a group that stays behind follows its lag."""
+        if isinstance(write, Change) or write.key.kind != "ConsumerGroup":
+            return False
+        return self.simulation.get_condition(write.key, "LagWithinObjective").get("status") == "False"
 
     def check_calm(self):
         simulation = self.simulation

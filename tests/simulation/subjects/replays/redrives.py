@@ -7,6 +7,8 @@ from collections import Counter
 
 from tests.simulation.kafka import NewRecord
 from tests.simulation.subject import Subject, action
+from tests.simulation.subjects.cluster import CLUSTER_REF
+from tests.simulation.subjects.replays.workers import ENDED
 
 FORMATS = {"spring": "Spring", "pointers": "ShareGroup", "copies": "ShareGroup"}
 _HEADERS = (("tenant", b"acme"),)
@@ -61,7 +63,7 @@ class Redrives(Subject):
     @action(2.5, kind=_list_kinds, which=("all", "waiting", "waiting", "key a"))
     def redrive(self, kind, which):
         workers, attempts, topic = self.simulation.workers, self._attempts[kind], f"tasks-{kind}"
-        if attempts and not workers.remove(attempts[-1]):
+        if not all(workers.remove(attempt) for attempt in attempts[-2:]):
             return
         spec = {
             "mode": "Redrive",
@@ -75,8 +77,42 @@ class Redrives(Subject):
             attempts.append(attempt)
             self.simulation.wait(4)
 
+    @action(1.5, kind=_list_kinds, when=lambda redrives, kind: kind == "spring")
+    def redrive_side_by_side(self, kind):
+        """Two people on call send back what waits for a ConsumerGroup; the first one's is suspended meanwhile."""
+        simulation, attempts, topic = self.simulation, self._attempts[kind], f"tasks-{kind}"
+        if not all(simulation.workers.remove(attempt) for attempt in attempts[-2:]):
+            return
+        letters = {"topic": f"{topic}-dlq", "format": FORMATS[kind]}
+        group = {"clusterRef": CLUSTER_REF, "topics": [topic], "deadLetters": letters}
+        simulation.apply("ConsumerGroup", "shop", "workers", group)
+        for key in "abab":
+            self.fail(kind=kind, key=key, then=0.5)
+        spec = {
+            "mode": "Redrive",
+            "source": {"deadLettersOf": "workers", "range": {"from": {"at": "Waiting"}}},
+            "redrive": {"format": FORMATS[kind], "topics": [{"origin": topic}]},
+            "provenance": "Headers",
+            "ordering": "AcceptReordering",
+        }
+        if not (first := simulation.workers.create(f"{kind}-{len(attempts)}", spec)):
+            return
+        attempts.append(first)
+        for _ in range(20):
+            if not first.has_begun:
+                simulation.wait(0.2)
+        arguments = first.key.name, "-n", first.key.namespace
+        simulation.command("replay", "suspend", *arguments)
+        if second := simulation.workers.create(f"{kind}-{len(attempts)}", spec):
+            attempts.append(second)
+        simulation.wait(5)
+        simulation.command("replay", "resume", *arguments)
+        simulation.wait(5)
+
     def check(self):
         for kind, attempts in self._attempts.items():
+            if any(self.simulation.get(one.key) and one.phase not in ENDED for one in attempts[-2:]):
+                continue
             if attempts and (attempt := attempts[-1]).phase == "Completed" and not attempt.is_judged:
                 attempt.is_judged = True
                 self._check_redrive(kind, attempt)

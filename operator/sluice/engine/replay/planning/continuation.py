@@ -22,6 +22,7 @@ from sluice.api.base import DRY_RUN_OF
 from sluice.api.objects import Key, ReplayJob, parse
 from sluice.api.replay import ENDED, Ordering
 from sluice.api.replay_plan import Place, ReplayPlan
+from sluice.api.replay_source import with_source_topic
 from sluice.engine.replay.identity import key_of, positions_of
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.reconciler import Context
@@ -270,7 +271,8 @@ def _is_there(context: Context, entry: LedgerEntry) -> bool:
     body = context.index.get(Key("ReplayJob", namespace, name))
     if body is None or (body.get("status") or {}).get("phase") in ENDED:
         return False
-    return key_of(parse({**body, "status": {}})) == entry.key  # without its plan, which may be large
+    without_plan = {**body, "spec": with_source_topic(body), "status": {}}  # a plan may be large
+    return key_of(parse(without_plan)) == entry.key
 
 
 def _places(plan: ReplayPlan, committed: Collection[TopicPartition], elsewhere: bool) -> dict[Place, TopicPartition]:

@@ -173,6 +173,7 @@ def key_warnings(spec: ReplayJobSpec, observed: Observed) -> list[str]:
         return []
     return [
         f"topic {observed.target.name} is compacted and refuses records without a key: the first one ends the replay."
+        " While a hold suspends its compaction, it takes them, and drops them afterwards."
         ' To leave such records out, set spec.select.key.regex to ".*"'
     ]
 
