@@ -74,7 +74,9 @@ async def test_a_dry_run_says_what_it_would_come_to_and_which_record_would_end_i
     await here.reconcile(2)
     found = here.status["estimate"]
     assert (found["records"], found["lookedAt"]) == (90, 160)
-    assert [(one["partition"], one["offset"]) for one in found["samples"]] == [(n, i) for n in range(3) for i in (0, 1)]
+    assert [(one["partition"], one["offset"]) for one in found["samples"]] == [
+        (0, first + n) for first in range(0, 100, 20) for n in (0, 1)
+    ], "the first two of each batch that was looked at, up to ten"
     assert "key" not in found["samples"][0], "whoever may read ReplayJobs reads it"
     here.add_source("source", [(b"k", b"no json")])
     here.apply(uid="2", dryRun=True, select={"value": {"cel": "value.n < 3"}})
