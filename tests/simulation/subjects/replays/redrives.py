@@ -136,5 +136,6 @@ class Redrives(Subject):
             )
             if (is_due and not sent[value]) or sent[value] > is_selected:
                 violate("a Redrive sends each record that it selects once", f"{original}: {attempt.words}")
-        if before & set(sent) and "twice" not in attempt.words:
+        beside = [one for one in self._attempts[kind][-2:] if self.simulation.get(one.key) or one is attempt]
+        if before & set(sent) and not any("twice" in one.words for one in beside):
             violate("no dead letter is sent again without a word", attempt.words)

@@ -73,6 +73,10 @@ class Rewinds(Subject):
             return
         attempt.is_judged = True
         after = self._get_offsets()
+        journal = self.simulation.kafka.journal
+        for change in (one for one in journal if one.kind == "offset" and one.time >= attempt.applied):
+            if change.cause == "expiry" and change.subject[0] == GROUP:
+                self._before.pop(change.subject[1:], None)
         moves = {place: after[place] - before for place, before in self._before.items() if place in after}
         details = f"it moved {moves}, and says: {attempt.words}"
         if attempt.phase != "Completed":
