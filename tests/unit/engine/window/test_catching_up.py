@@ -8,18 +8,16 @@ import pytest
 
 from sluice.engine.runtime.holds import all_overrides
 from sluice.engine.runtime.reconciler import Outcome
-from sluice.plan.group.lag import BatchTime
 from sluice.plan.topic.lifetime import Brokers
 from sluice.plan.topic.retention_report import KeptTopic
 from tests.unit.engine.kafka_fakes import CLUSTER
 from tests.unit.engine.window.test_beside_others import hold, release
 from tests.unit.engine.window.test_where_features_meet import WEEK, from_backup
-from tests.unit.engine.window.window_fakes import DAY, ORDERS, Shop
+from tests.unit.engine.window.window_fakes import DAY, Shop
 
 
 async def test_records_that_a_hold_had_kept_come_back_with_the_topic(shop: Shop) -> None:
     key = await shop.in_use()
-    shop.kafka.batches[ORDERS] = BatchTime(0, 99, int(shop.now.timestamp() * 1000), control=False)
     case = hold(shop)
     await shop.run()
     await shop.run(days=100)

@@ -18,6 +18,7 @@ from sluice.engine.window import journal
 from sluice.engine.window.reconciler import DeletedTopicReconciler
 from sluice.journal.audit_entries import AuditRecord
 from sluice.kube.errors import AlreadyExistsError, NotFoundError
+from sluice.plan.group.lag import BatchTime
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.window.opening import restoring_topic
 from tests.unit.engine.audit_fakes import use_audit_log
@@ -124,6 +125,7 @@ class Shop(World):
         key = self.topic(of, **spec)
         await self.run()
         self.kafka.ends[ORDERS] = 100
+        self.kafka.batches[ORDERS] = BatchTime(0, 99, int(self.now.timestamp() * 1000), control=False)
         self.kafka.offsets["billing"] = {ORDERS: 40, TopicPartition("another", 0): 7}
         return key
 
