@@ -90,7 +90,8 @@ def _describe(strays: Positions) -> str:
 async def _keep_in_range(context: Context, scan: Scan, observed: Observed, watched: float) -> Observed:
     """Move offsets that are before a partition's start up to it. A client would apply ``auto.offset.reset`` there."""
     group, name = observed.group, observed.id
-    behind = {place: offset for place, offset in _strays(scan, observed).items() if offset < scan.ends[place].start}
+    strays = _strays(scan, observed)
+    behind = {place: offset for place, offset in strays.items() if offset < scan.ends[place].start}
     if not behind or scan.read_only or group.spec.is_share or group.spec.start_position.from_ is StartFrom.CLIENT:
         return observed
     if observed.membership is None or not observed.membership.empty:
@@ -106,7 +107,8 @@ async def _keep_in_range(context: Context, scan: Scan, observed: Observed, watch
     former = notices_of(context, group)
     notice = notices.moved_to_start(behind, scan.ends, former, scan.now)
     # After a commit that was refused, the status has the loss already, and no further try may count it again.
-    is_told = any(one.message == _describe(_strays(scan, observed)) and one.loss >= notice.loss for one in former)
+    out_of_range = _describe(strays)
+    is_told = any(one.message == out_of_range and one.loss >= notice.loss for one in former)
     if not is_told:
         await record(context, group, notice)
         if not any(one.records and one.loss >= notice.loss for one in former):
