@@ -32,7 +32,7 @@ async def test_workers_are_told_the_leader_epochs_of_the_time_when_the_range_was
 
 
 @pytest.fixture
-def elected(here: Stage) -> Callable[[], None]:
+def elect_leaders(here: Stage) -> Callable[[], None]:
     """Has all partitions get other leaders, who may know less."""
 
     def elect() -> None:
@@ -42,13 +42,13 @@ def elected(here: Stage) -> Callable[[], None]:
     return elect
 
 
-async def test_another_plan_of_the_same_range_keeps_them(here: Stage, elected: Callable[[], None]) -> None:
+async def test_another_plan_of_the_same_range_keeps_them(here: Stage, elect_leaders: Callable[[], None]) -> None:
     here.topic(schema={"format": "JSONSchema", "definition": '{"type": "object"}'})
     here.apply(validation={})
     here.annotate(suspend="one")
     await here.reconcile(2)
     before = here.status["plan"]["hash"]
-    elected()
+    elect_leaders()
     here.topic(schema={"format": "JSONSchema", "definition": "{}"})
     here.now += timedelta(hours=5)
     here.annotate(resume="two")
@@ -58,20 +58,20 @@ async def test_another_plan_of_the_same_range_keeps_them(here: Stage, elected: C
 
 
 async def test_another_spec_that_goes_on_with_the_range_of_an_earlier_one_keeps_them(
-    here: Stage, elected: Callable[[], None]
+    here: Stage, elect_leaders: Callable[[], None]
 ) -> None:
     here.topic(schema={"format": "JSONSchema", "definition": "{}"})
     await stopped(here, 50, 50, 50)
-    elected()
+    elect_leaders()
     here.apply(uid="2", validation={"onInvalid": "Skip"})
     await here.reconcile(3)
     assert ranges(here) == [(50, 100)] * 3
     assert here.plan_of_workers().leader_epochs == (0, 1, 2)
 
 
-async def test_a_range_that_is_frozen_anew_has_those_of_now(here: Stage, elected: Callable[[], None]) -> None:
+async def test_a_range_that_is_frozen_anew_has_those_of_now(here: Stage, elect_leaders: Callable[[], None]) -> None:
     await stopped(here, 50, 50, 50, validation=None)
-    elected()
+    elect_leaders()
     here.apply(uid="2", source={"topic": "source", "range": {"to": {"offset": 90}}})
     await here.reconcile(3)
     assert ranges(here) == [(50, 90)] * 3

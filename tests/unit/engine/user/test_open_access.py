@@ -50,38 +50,38 @@ def asking(world: Guarded) -> OpenAccess:
     return OpenAccess(world.context)
 
 
-async def locked(asking: OpenAccess, world: Guarded, *wanted: AclBinding) -> set[AclBinding] | None:
+async def find_locked(asking: OpenAccess, world: Guarded, *wanted: AclBinding) -> set[AclBinding] | None:
     return await asking.locking_out(CLUSTER, await world.admin(), LOGIN, set(wanted))
 
 
 async def test_an_open_kafka_gets_acls_only_where_others_have_some(asking: OpenAccess, world: Guarded) -> None:
-    assert await locked(asking, world, ORDERS, BILLING) == {ORDERS, BILLING}
+    assert await find_locked(asking, world, ORDERS, BILLING) == {ORDERS, BILLING}
     world.add_acls({acl("orders", "shop"), acl("billing", "sluice-replay-ba9876543210", "Group")})
-    assert await locked(asking, world, ORDERS, BILLING) == {BILLING}, "another replay's are no reason"
+    assert await find_locked(asking, world, ORDERS, BILLING) == {BILLING}, "another replay's are no reason"
     assert world.asked["logins"] == 1
 
 
 async def test_where_all_topics_have_acls_it_is_asked_about_a_group(asking: OpenAccess, world: Guarded) -> None:
     world.add_acls({acl("*", "shop")})
-    assert await locked(asking, world, ORDERS, BILLING) == {BILLING}
+    assert await find_locked(asking, world, ORDERS, BILLING) == {BILLING}
 
 
 async def test_a_kafka_that_denies_by_default_gets_all_and_is_asked_before_each_change(
     asking: OpenAccess, world: Guarded
 ) -> None:
     world.allow_everybody(False)
-    assert await locked(asking, world, ORDERS) is None
+    assert await find_locked(asking, world, ORDERS) is None
     world.add_acls({ORDERS})
-    assert await locked(asking, world, ORDERS) is None
+    assert await find_locked(asking, world, ORDERS) is None
     assert world.asked["logins"] == 1
     world.allow_everybody(True)
     world.kafka.acls.clear()
-    assert await locked(asking, world, ORDERS) == {ORDERS}
+    assert await find_locked(asking, world, ORDERS) == {ORDERS}
 
 
 async def test_acls_that_an_earlier_release_created_are_found_to_lock_out(asking: OpenAccess, world: Guarded) -> None:
     world.add_acls({ORDERS})
-    assert await locked(asking, world, ORDERS) == {ORDERS}
+    assert await find_locked(asking, world, ORDERS) == {ORDERS}
 
 
 async def test_if_it_can_not_be_told_nothing_is_created_and_the_message_says_what_to_do(
@@ -89,7 +89,7 @@ async def test_if_it_can_not_be_told_nothing_is_created_and_the_message_says_wha
 ) -> None:
     world.set_password(USER, "another")
     with pytest.raises(KafkaUnreachableError, match="Make sure that users can log in by SCRAM-SHA-512 at kafka:9094"):
-        await locked(asking, world, ORDERS)
+        await find_locked(asking, world, ORDERS)
 
 
 @pytest.mark.parametrize(
@@ -111,7 +111,7 @@ async def test_a_user_whose_acls_lock_others_out_is_warned_of_it(
 
 
 async def test_an_answer_is_asked_for_again_after_a_while(asking: OpenAccess, world: Guarded) -> None:
-    await locked(asking, world, ORDERS)
+    await find_locked(asking, world, ORDERS)
     world.now = NOW + timedelta(hours=1)
     world.allow_everybody(False)
-    assert await locked(asking, world, ORDERS) is None
+    assert await find_locked(asking, world, ORDERS) is None

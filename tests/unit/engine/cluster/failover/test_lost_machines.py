@@ -41,7 +41,7 @@ def machine(name: str, *taints: Body, ready: bool = True) -> Body:
     }
 
 
-class Rig(World):
+class MachineLoss(World):
     """Three nodes, on machines 0 to 2; a test says what has become of pods and machines."""
 
     def __init__(self, *, policy: str = "Replace", rack: str | None = None) -> None:
@@ -116,13 +116,13 @@ class Rig(World):
 
 
 async def test_nothing_is_asked_while_every_node_is_ready() -> None:
-    rig = Rig()
+    rig = MachineLoss()
     rig.kubernetes.allows = lambda _, asked: asked["resource"] not in ("nodes", "persistentvolumes")
     assert await rig.look() == []
 
 
 async def test_a_silent_machine_keeps_its_pod() -> None:
-    rig = Rig()
+    rig = MachineLoss()
     rig.kubernetes.put(machine("2", ready=False))
     rig.pods[2] = rig.pod(2, "2")
     assert await rig.look() == []
@@ -130,7 +130,7 @@ async def test_a_silent_machine_keeps_its_pod() -> None:
 
 
 async def test_a_pod_that_tolerates_a_machine_out_of_service_is_deleted_and_not_forced() -> None:
-    rig = Rig()
+    rig = MachineLoss()
     rig.kubernetes.put(machine("2", OFF, ready=False))
     rig.pods[2] = rig.pod(2, "2")
     assert await rig.look() == []
@@ -138,7 +138,7 @@ async def test_a_pod_that_tolerates_a_machine_out_of_service_is_deleted_and_not_
 
 
 async def test_only_without_power_is_a_pod_forced_off() -> None:
-    rig = Rig()
+    rig = MachineLoss()
     rig.kubernetes.put(machine("2", {"key": "node.cloudprovider.kubernetes.io/shutdown"}, ready=False))
     rig.pods[2] = rig.pod(2, "2", deletionTimestamp="2026-11-23T23:59:00Z")
     await rig.look()
@@ -146,7 +146,7 @@ async def test_only_without_power_is_a_pod_forced_off() -> None:
 
 
 async def test_a_volume_is_kept_with_a_word_on_how_to_have_it_replaced() -> None:
-    rig = Rig(policy="Retain")
+    rig = MachineLoss(policy="Retain")
     rig.kubernetes.delete("Node", "", "2")
     rig.pods[2] = rig.pod(2, None)
     (problem,) = await rig.look()
@@ -156,7 +156,7 @@ async def test_a_volume_is_kept_with_a_word_on_how_to_have_it_replaced() -> None
 
 
 async def test_of_two_lost_volumes_one_is_given_up_and_the_other_waits() -> None:
-    rig = Rig()
+    rig = MachineLoss()
     rig.kafka.stop_broker(1)
     for number in (1, 2):
         rig.kubernetes.delete("Node", "", str(number))
@@ -172,7 +172,7 @@ async def test_of_two_lost_volumes_one_is_given_up_and_the_other_waits() -> None
 
 
 async def test_a_node_waits_for_another_that_comes_but_not_for_one_whose_machine_is_silent() -> None:
-    rig = Rig()
+    rig = MachineLoss()
     rig.kubernetes.delete("Node", "", "2")
     rig.pods[2] = rig.pod(2, None)
     rig.pods[1]["status"]["conditions"] = [{"type": "Ready", "status": "False"}]
@@ -184,7 +184,7 @@ async def test_a_node_waits_for_another_that_comes_but_not_for_one_whose_machine
 
 
 async def test_a_volume_stays_while_its_rack_has_no_other_machine() -> None:
-    rig = Rig(rack="zone-2")
+    rig = MachineLoss(rack="zone-2")
     rig.kubernetes.delete("Node", "", "2")
     rig.pods[2] = rig.pod(2, None)
     (problem,) = await rig.look()
@@ -196,7 +196,7 @@ async def test_a_volume_stays_while_its_rack_has_no_other_machine() -> None:
 
 
 async def test_a_right_that_is_missing_is_named() -> None:
-    rig = Rig()
+    rig = MachineLoss()
     rig.kubernetes.allows = lambda _, asked: asked["resource"] not in ("nodes", "persistentvolumes")
     rig.pods[2] = rig.pod(2, None)
     (problem,) = await rig.look()

@@ -19,7 +19,9 @@ NAME = "billing-20260101t135935z"
 AT_TWO = {"snapshotAt": {"time": "2026-01-01T15:00:00+01:00"}}
 
 
-def staged(monkeypatch: pytest.MonkeyPatch, offset: int = 40, topic_id: str = "", space: str = "ns") -> RewindStage:
+def stage_rewind(
+    monkeypatch: pytest.MonkeyPatch, offset: int = 40, topic_id: str = "", space: str = "ns"
+) -> RewindStage:
     here = rewind_stage(monkeypatch)
     topic_id = topic_id or here.stage.id_of("orders")
     snapshot = Snapshot(NAME, GROUP, "2026-01-01T13:59:35Z", {"orders": topic_id}, {place(n): offset for n in range(3)})
@@ -29,7 +31,7 @@ def staged(monkeypatch: pytest.MonkeyPatch, offset: int = 40, topic_id: str = ""
 
 
 async def test_by_time_it_says_which_snapshot_it_took_and_how_far_that_is(monkeypatch: pytest.MonkeyPatch) -> None:
-    here = staged(monkeypatch)
+    here = stage_rewind(monkeypatch)
     await here.completed(to=AT_TWO)
     assert here.at() == [40] * 3
     assert (
@@ -50,7 +52,7 @@ async def test_by_time_it_says_which_snapshot_it_took_and_how_far_that_is(monkey
 async def test_a_snapshot_that_would_mislead_or_is_another_namespaces_moves_nothing(
     monkeypatch: pytest.MonkeyPatch, to: dict[str, Any], stored: dict[str, Any], why: str
 ) -> None:
-    here = staged(monkeypatch, **stored)
+    here = stage_rewind(monkeypatch, **stored)
     here.apply(to)
     await here.until("Refused")
     assert why in here.message()
@@ -58,7 +60,7 @@ async def test_a_snapshot_that_would_mislead_or_is_another_namespaces_moves_noth
 
 
 async def test_with_consent_it_goes_to_the_first_records_that_are_left(monkeypatch: pytest.MonkeyPatch) -> None:
-    here = staged(monkeypatch, offset=4)
+    here = stage_rewind(monkeypatch, offset=4)
     here.stage.apply(mode="Rewind", rewind={"group": GROUP, "to": {"snapshot": NAME}, "onExpired": "Skip"})
     await here.until("Completed")
     assert here.at() == [10] * 3
@@ -66,7 +68,7 @@ async def test_with_consent_it_goes_to_the_first_records_that_are_left(monkeypat
 
 
 async def test_a_time_after_a_rewind_leads_to_its_goal_and_not_to_where_the_group_was_before(monkeypatch):
-    here = staged(monkeypatch)
+    here = stage_rewind(monkeypatch)
     await here.completed(to={"offset": 20})
     time = here.stage.now + timedelta(minutes=20)
     here.stage.now += timedelta(hours=1)
