@@ -5,6 +5,7 @@ import datetime as datetimes
 import importlib
 import os
 import random
+import tempfile
 import time
 from contextlib import ExitStack, contextmanager
 from functools import cache
@@ -123,6 +124,7 @@ def use_virtual_clock(loop, seed):
         (random.Random, "seed", seed_generator),
         (ec, "generate_private_key", generate_key),
     )
+    os.rmdir(tempfile.mkdtemp())  # the first name seeds a generator, which mustn't take from a history's chance
     with ExitStack() as stack:
         for owner, name, value in replacements:
             stack.enter_context(patch.object(owner, name, value))

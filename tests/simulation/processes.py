@@ -18,9 +18,9 @@ CURRENT = contextvars.ContextVar("process", default=None)
 _OWNED = ("StatefulSet", "Job", "Pod", "PersistentVolumeClaim", "Service", "Secret")
 
 
-def create_task(loop, coroutine, context=None):
+def create_task(loop, coroutine, **options):
     """The loop's task factory: a task belongs to the process that creates it."""
-    task = asyncio.Task(coroutine, loop=loop, context=context)
+    task = asyncio.Task(coroutine, loop=loop, **options)
     if (process := CURRENT.get()) is not None:
         process.tasks[task] = None
         task.add_done_callback(process.tasks.pop)
@@ -81,6 +81,7 @@ class OperatorProcess(Process):
         self._stop_watching = None
         settings = Settings(namespace=NAMESPACE, identity="sluice-0", webhook_configuration=WEBHOOK_CONFIGURATION)
         self.parts = _Leader(settings, kubernetes.client(), Metrics())
+        self.parts.certificate.remove()  # webhooks are called without TLS here
         self.parts.elector.may_act = lambda: self.alive
         self.start(self._run())
 
