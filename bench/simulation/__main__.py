@@ -30,38 +30,53 @@ Part = tuple[dict[str, float], object]
 
 
 def _hash_sources() -> str:
-    """A digest of the package and the simulation: histories of other sources don't count."""
+    """A digest of the package and the simulation."""
     paths = sorted(path for folder in ("operator", "tests/simulation") for path in (ROOT / folder).rglob("*.py"))
     return hashlib.sha256(b"".join(path.read_bytes() for path in paths)).hexdigest()[:16]
 
 
-def _run_histories(seeds: range, end: float) -> Any:
+def _run_histories(seeds: Sequence[int], end: float = float("inf")) -> Any:
     """The counts and violations of these seeds; None if the time for beginning is over."""
     if time.monotonic() > end:
         return None
-    command = [sys.executable, "-m", "tests.simulation", "--json", f"--seed={seeds.start}", f"--histories={len(seeds)}"]
-    ended = subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, check=False)
+    command = [sys.executable, "-m", "tests.simulation", "--json", "--seed", *map(str, seeds)]
+    environment = os.environ | {"PYTHONHASHSEED": "0"}  # or else it starts a second time
+    ended = subprocess.run(command, cwd=ROOT, env=environment, stdout=subprocess.PIPE, check=False)
     if not ended.stdout:
-        raise SystemExit(f"the simulation failed with one of the seeds {seeds.start} to {seeds.stop - 1}")
+        raise SystemExit(f"the simulation failed with one of the seeds {seeds[0]} to {seeds[-1]}")
     return json.loads(ended.stdout.splitlines()[-1])
 
 
+def _note_violations(total: dict[str, Any], result: Any) -> None:
+    for check, failed in result["violations"].items():
+        total["violations"].setdefault(check, []).extend(failed)
+        total["ever_failed"] = sorted({*total["ever_failed"], *(int(one.partition(":")[2]) for one in failed)})
+        print(f"{check}: {' '.join(failed)}", flush=True)
+
+
 def _measure_histories(options: argparse.Namespace) -> Part:
-    """Go on behind the seeds that earlier runs of the same sources have drawn."""
-    stored = json.loads(options.output.read_text()) if options.output.exists() else {}
-    total = stored.get("histories", {}).get("measured", {})
-    if total.get("sources") != _hash_sources():
-        total = {"sources": _hash_sources(), "last_seed": 0, "cpu_seconds": 0, "violations": {}}
+    """Go on behind the seeds of earlier runs. If the sources have changed, repeat each seed that ever failed.
+
+    ``violations`` so counts what fails on these sources. Seeds before ``first_seed_of_sources`` that never failed were
+    drawn on earlier sources only.
+    """
+    stored = json.loads(options.output.read_text()) if options.output.exists() and not options.anew else {}
+    total = stored.get("histories", {}).get("measured", {"last_seed": 0, "cpu_seconds": 0, "ever_failed": []})
     seeds = range(total["last_seed"] + 1, total["last_seed"] + 1 + options.histories)
     pieces = [seeds[start : start + _SEEDS_PER_PROCESS] for start in range(0, len(seeds), _SEEDS_PER_PROCESS)]
     end = time.monotonic() + 60 * options.minutes
     with ThreadPoolExecutor(os.cpu_count()) as pool:
-        for result in filter(None, pool.map(_run_histories, pieces, [end] * len(pieces))):
+        repeated = None
+        if total.get("sources") != _hash_sources():
+            total |= {"sources": _hash_sources(), "first_seed_of_sources": seeds.start, "violations": {}}
+            repeated = pool.submit(_run_histories, total["ever_failed"]) if total["ever_failed"] else None
+        results = pool.map(_run_histories, pieces, [end] * len(pieces))
+        if repeated:
+            _note_violations(total, repeated.result())
+        for result in filter(None, results):
             total["last_seed"] += result["histories"]
             total["cpu_seconds"] += round(result["cpu_seconds"])
-            for check, failed in result["violations"].items():
-                total["violations"].setdefault(check, []).extend(failed)
-                print(f"{check}: {' '.join(failed)}", flush=True)
+            _note_violations(total, result)
     return {"histories": total["last_seed"], "violations": sum(map(len, total["violations"].values()))}, total
 
 
@@ -87,6 +102,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     parser.add_argument("--only", action="append", choices=PARTS, help="this part; can be given several times")
     parser.add_argument("--histories", type=int, default=AT_LEAST["histories"], help="how many to add in this run")
     parser.add_argument("--minutes", type=float, default=float("inf"), help="begin no more histories after this time")
+    parser.add_argument("--anew", action="store_true", help="forget the histories of earlier runs")
     parser.add_argument("--output", type=Path, default=RESULTS)
     options = parser.parse_args(arguments)
     missed = False

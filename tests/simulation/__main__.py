@@ -16,8 +16,8 @@ from tests.simulation.themes import THEMES
 def parse_arguments():
     parser = argparse.ArgumentParser(prog="python -m tests.simulation", description=__doc__)
     parser.add_argument("--theme", choices=THEMES, help="default: all in turn")
-    parser.add_argument("--seed", type=int, default=1, help="of the first history")
-    parser.add_argument("--histories", type=int, default=1)
+    parser.add_argument("--seed", type=int, nargs="+", default=[1], help="of the first history; or several")
+    parser.add_argument("--histories", type=int, default=1, help="how many to draw from each seed on")
     parser.add_argument("--seconds", type=float, default=float("inf"), help="begin no history after this time")
     parser.add_argument("--acts", type=int, default=ACTS, help="in each history")
     parser.add_argument("--check", default="", help="print only stories whose broken promise has this text")
@@ -38,8 +38,9 @@ def main():
     failures, count = defaultdict(list), 0
     gc.freeze()  # what was imported stays, and needn't be searched for garbage again and again
     gc.set_threshold(50_000)
-    while count < options.histories and time.monotonic() - begun < options.seconds:
-        seed = options.seed + count
+    for seed in (first + step for first in options.seed for step in range(options.histories)):
+        if time.monotonic() - begun >= options.seconds:
+            break
         history = draw(themes[seed % len(themes)], seed, options.acts)
         count += 1
         if history.violation is None:

@@ -1,6 +1,7 @@
 """Histories: drawn from a seed, repeated from their acts, shrunk, and written as a story."""
 
 import random
+import traceback
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import NamedTuple
@@ -91,6 +92,8 @@ def _run(theme, seed, list_acts):
                 act.perform(simulation)
     except ViolationError as violation:
         history.violation = violation.with_traceback(None)
+    except Exception:  # noqa: BLE001 - it counts as a violation, and the other histories go on
+        history.violation = ViolationError("the history runs to its end", traceback.format_exc())
     return history
 
 
