@@ -19,7 +19,7 @@ class Rewinds(Subject):
     name = "rewinds"
 
     def prepare(self):
-        self._attempts, self._snapshots, self._before = [], [], {}
+        self._attempts, self._snapshots, self._before, self._mark = [], {}, {}, 0
         self.simulation.kafka.create_topic(TOPIC, 2, {"retention.ms": "-1"})
         self._read(TOPIC, 4)
 
@@ -55,14 +55,14 @@ class Rewinds(Subject):
             return
         if self._attempts and not self.simulation.workers.remove(self._attempts[-1]):
             return
-        goal = GOALS.get(to) or {"snapshot": self._snapshots[-1 if "last" in to else 0]}
+        goal = GOALS.get(to) or {"snapshot": list(self._snapshots)[-1 if "last" in to else 0]}
         rewind = {
             "group": GROUP,
             "to": goal,
             "onlyBack": only_back,
             **({"topics": [{"topic": TOPIC}]} if named else {}),
         }
-        self._before = self._get_offsets()
+        self._before, self._mark = self._get_offsets(), len(self.simulation.kafka.journal)
         if attempt := self.simulation.workers.create(
             f"back-{len(self._attempts)}", {"mode": "Rewind", "rewind": rewind}
         ):
@@ -72,37 +72,38 @@ class Rewinds(Subject):
         if self.is_idle() or (attempt := self._attempts[-1]).phase not in ENDED:
             return
         attempt.is_judged = True
-        after = self._get_offsets()
-        journal = self.simulation.kafka.journal
-        for change in (one for one in journal if one.kind == "offset" and one.time >= attempt.applied):
-            if change.cause == "expiry" and change.subject[0] == GROUP:
-                self._before.pop(change.subject[1:], None)
-        moves = {place: after[place] - before for place, before in self._before.items() if place in after}
-        details = f"it moved {moves}, and says: {attempt.words}"
+        commits, expired = self._read_journal()
+        details = f"it moved {commits}, and says: {attempt.words}"
         if attempt.phase != "Completed":
-            if any(moves.values()):
+            if any(before != after for place, (before, after) in commits.items() if place in self._get_offsets()):
                 self.simulation.violate("a Rewind that isn't completed has moved nothing", details)
             return
         rewind, status = attempt.spec["rewind"], attempt.status["rewind"]
-        skipped = sum(way for way in moves.values() if way > 0)
-        if skipped != status.get("skipped", 0) or (skipped and rewind["onlyBack"]):
+        # A position that had expired at the commit may have been there for the plan.
+        least = sum(max(0, after - before) for before, after in commits.values() if before is not None)
+        most = sum(max(0, after - self._before.get(place, after)) for place, (_, after) in commits.items())
+        if not least <= status.get("skipped", 0) <= most or (least and rewind["onlyBack"]):
             self.simulation.violate("a Rewind counts each record that the group skips", details)
-        if moves.get((INTERNAL, 0)):
+        if (INTERNAL, 0) in commits:
             self.simulation.violate("a Rewind leaves internal topics of Kafka Streams as they are", details)
         if "snapshot" in rewind["to"]:
-            taken = next(
-                one
-                for one in self._attempts
-                if one.status.get("rewind", {}).get("snapshot") == rewind["to"]["snapshot"]
-            )
-            newer = [
-                f"{topic}-{number}" for topic, number in moves if topic == TOPIC and (topic, number) not in taken.before
-            ]
-            if newer and newer[0] not in attempt.words:
+            taken = self._snapshots[rewind["to"]["snapshot"]]
+            newer = [f"{topic}-{number}" for topic, number in self._before.keys() - expired - taken if topic == TOPIC]
+            if newer and not any(name in attempt.words for name in newer):
                 self.simulation.violate("a Rewind names the partitions that it passes over", details)
         if status.get("snapshot"):
-            attempt.before = self._before
-            self._snapshots.append(status["snapshot"])
+            self._snapshots[status["snapshot"]] = set(self._before)
+
+    def _read_journal(self):
+        """Since the last Rewind was applied: the offsets before and after each last commit, and what has expired."""
+        commits, expired = {}, set()
+        for change in self.simulation.kafka.journal[self._mark :]:
+            if change.kind == "offset" and change.subject[0] == GROUP and change.subject[1] in (TOPIC, INTERNAL):
+                if change.cause == "expiry":
+                    expired.add(change.subject[1:])
+                else:
+                    commits[change.subject[1:]] = change.before, change.after
+        return commits, expired
 
     def _get_offsets(self):
         group = self.simulation.kafka.groups.get(GROUP)

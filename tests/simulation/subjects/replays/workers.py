@@ -22,8 +22,6 @@ class Attempt:
     planned: float | None = None
     has_begun: bool = False
     is_judged: bool = False
-    before: dict = field(default_factory=dict)
-    """The group's offsets before a Rewind."""
     status: dict = field(default_factory=dict)
 
     @property
@@ -32,7 +30,12 @@ class Attempt:
 
     @property
     def message(self):
-        return next((one["message"] for one in self.status.get("conditions", ()) if one["type"] == "Ready"), "")
+        """Its outcome, or else what Ready says: after the end, that may be a fault in cleaning up."""
+        conditions = {one["type"]: one for one in self.status.get("conditions", ())}
+        outcomes = [conditions.get(name, {}) for name in ("Complete", "Failed")]
+        return next((one for one in outcomes if one.get("status") == "True"), conditions.get("Ready", {})).get(
+            "message", ""
+        )
 
     @property
     def words(self):
