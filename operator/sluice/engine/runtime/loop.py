@@ -71,6 +71,7 @@ class Workers:
         self._drained = asyncio.Event()
         self._ids = itertools.count(1)
         self._rewordings = Rewordings()
+        self._measured_depths: Mapping[str, int] | None = None
 
     def equip(self, context: Context, reconcilers: Iterable[Reconciler]) -> None:
         """Give what was made later: the context (which knows ``enqueue``) and the reconcilers."""
@@ -173,9 +174,10 @@ class Workers:
             _LOG.error("%s: the engine itself failed: %s", task.get_name(), error, exc_info=error)
 
     def _measure(self) -> None:
-        depths = self._schedule.depth_by_kind()
-        for kind in self._reconcilers:
-            self.context.metrics.queue_depth.labels(kind).set(depths.get(kind, 0))
+        if (depths := self._schedule.depth_by_kind()) != self._measured_depths:
+            self._measured_depths = depths
+            for kind in self._reconcilers:
+                self.context.metrics.queue_depth.labels(kind).set(depths.get(kind, 0))
         if self._schedule.depth() <= self._limit:
             self._drained.set()
 

@@ -1,5 +1,7 @@
 """Answers about brokers, controllers, features and disks."""
 
+from functools import cache
+
 from kafka.protocol import admin
 from kafka.protocol.metadata import ApiVersionsRequest, FindCoordinatorRequest
 
@@ -22,10 +24,13 @@ _CLUSTER_OPERATIONS = (
 def list_versions(kafka):
     """The lowest and highest version of each API that the Kafka has."""
     return {
-        key: (0, kafka.max_versions.get(handler.api, handler.request.max_version))
-        for key, handler in HANDLERS.items()
-        if handler.api not in kafka.unsupported
+        key: (0, kafka.max_versions.get(api, most)) for key, api, most in _list_apis() if api not in kafka.unsupported
     }
+
+
+@cache
+def _list_apis():
+    return [(key, handler.api, handler.request.max_version) for key, handler in HANDLERS.items()]
 
 
 @answers(ApiVersionsRequest)
