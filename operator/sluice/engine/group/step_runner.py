@@ -14,9 +14,9 @@ from sluice.engine.group.step import Departure, Report, Reports, Scan, Step
 from sluice.engine.runtime.bulk import each, readable
 from sluice.engine.runtime.conditions import condition
 from sluice.engine.runtime.errors import ChangedError, NotLeaderError, UserError, WaitingError
-from sluice.engine.runtime.loop import explain
+from sluice.engine.runtime.loop import explain, log_failure
 from sluice.engine.runtime.reconciler import Context
-from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
+from sluice.kafka.errors import KafkaRefusedError
 
 logger = logging.getLogger(__name__)
 
@@ -44,7 +44,7 @@ async def run_steps(context: Context, steps: Sequence[Step], scan: Scan) -> dict
             if isinstance(answer, Exception):
                 if not isinstance(answer, _TOLD) and repr(answer) not in logged:
                     logged.add(repr(answer))
-                    _log_failure(step, observed.key, answer)
+                    log_failure(logger, f"{observed.key}: {type(step).__name__} failed", answer)
                 present = readable(context, observed.key)
                 rewritten = present is not None and present.resource_version != observed.group.resource_version
                 answer = _failure(step, present if present and rewritten else observed.group, answer)
@@ -66,13 +66,6 @@ async def _run(step: Step, scan: Scan) -> Reports:
             return await step.run(scan)
     except Exception as error:  # noqa: BLE001 - it becomes the condition of each group
         return {observed.key: error for observed in scan.groups}
-
-
-def _log_failure(step: Step, key: Key, error: Exception) -> None:
-    if isinstance(error, KafkaUnreachableError):  # foreseen, so it needs no traceback
-        logger.warning("%s: %s failed: %s", key, type(step).__name__, error)
-    else:
-        logger.error("%s: %s failed: %r", key, type(step).__name__, error, exc_info=error)
 
 
 def _failure(step: Step, group: ConsumerGroup, error: Exception) -> Report:

@@ -349,21 +349,24 @@ class Workers:
 
     def _log(self, results: Mapping[Key, Outcome | Exception]) -> None:
         """Log the world's errors; one that many objects share, as when Kafka is down, is one line."""
-        shared: dict[tuple[type[Exception], str], list[Key]] = {}
+        shared: dict[tuple[type[Exception], str], list[tuple[Key, Exception]]] = {}
         for key, result in results.items():
             if isinstance(result, Exception) and not isinstance(result, _TOLD):
                 # An error of the API server begins with the request, which names the object.
                 cause = str(result).split(": ", 1)[-1] if isinstance(result, KubeError) else str(result)
-                shared.setdefault((type(result), cause), []).append(key)
-        for (kind, _), keys in shared.items():
-            first, text = keys[0], str(results[keys[0]])
-            extra = {"kind": first.kind, "namespace": first.namespace, "object": first.name, "count": len(keys)}
-            if issubclass(kind, (KafkaUnreachableError, KubeError, TimeoutError)):
-                _LOG.warning("%s: %s", first, text or kind.__name__, extra=extra)
-            else:
-                error = results[first]
-                trace = error if isinstance(error, Exception) else None
-                _LOG.error("%s: %s: %s", first, kind.__name__, text, extra=extra, exc_info=trace)
+                shared.setdefault((type(result), cause), []).append((key, result))
+        for alike in shared.values():
+            first, error = alike[0]
+            extra = {"kind": first.kind, "namespace": first.namespace, "object": first.name, "count": len(alike)}
+            log_failure(_LOG, str(first), error, extra)
+
+
+def log_failure(logger: logging.Logger, subject: str, error: Exception, extra: Mapping[str, Any] | None = None) -> None:
+    """Log a warning for a server that fails or is slow, and an error with its traceback for what nobody foresaw."""
+    if isinstance(error, (KafkaUnreachableError, KubeError, TimeoutError)):
+        logger.warning("%s: %s", subject, str(error) or type(error).__name__, extra=extra)
+    else:
+        logger.error("%s: %s: %s", subject, type(error).__name__, error, extra=extra, exc_info=error)
 
 
 def _terminating(error: Exception) -> bool:
@@ -392,5 +395,7 @@ def explain(error: Exception) -> tuple[Reason, str]:
             Reason.INTERNAL_ERROR,
             f"the Kubernetes API server refused a request or didn't answer ({str(error)[:900]}); Sluice retries",
         )
+    if isinstance(error, TimeoutError):
+        return Reason.INTERNAL_ERROR, "Kafka or the Kubernetes API server took too long to answer; Sluice retries"
     # The text of an error that nobody foresaw may hold anything; the log is for those who may read it.
     return Reason.INTERNAL_ERROR, f"{type(error).__name__}; Sluice retries, and the operator's log has details"

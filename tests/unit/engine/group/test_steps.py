@@ -14,7 +14,7 @@ from sluice.engine.group.reconciler import ConsumerGroupReconciler
 from sluice.engine.group.step import Departure, Report, Reports, Scan
 from sluice.engine.runtime.conditions import condition
 from sluice.engine.runtime.errors import ChangedError, NotLeaderError
-from sluice.kafka.errors import KafkaRefusedError
+from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from sluice.plan.kafka_types import TopicPartition
 from tests.unit.engine.group.group_world import GroupWorld
 
@@ -92,6 +92,18 @@ async def test_the_text_of_an_unforeseen_error_stays_in_the_log(world: GroupWorl
     await world.settle(key)
     assert world.condition(key, "Planned") == ("Unknown", "InternalError")
     assert "hunter2" not in str(world.writes)
+
+
+@pytest.mark.parametrize(
+    ("error", "level"),
+    [(TimeoutError(), "WARNING"), (KafkaUnreachableError("no broker answers"), "WARNING"), (ValueError(), "ERROR")],
+)
+async def test_only_an_unforeseen_failure_is_logged_as_an_error(
+    world: GroupWorld, step: Scripted, caplog: pytest.LogCaptureFixture, error: Exception, level: str
+) -> None:
+    step.raises = error
+    await world.settle(group(world))
+    assert {line.levelname for line in caplog.records if "Scripted failed" in line.message} == {level}
 
 
 async def test_an_object_that_changed_under_a_step_keeps_its_condition(world: GroupWorld, step: Scripted) -> None:
