@@ -48,7 +48,7 @@ class Situation:
         behind: the group misses its objective.
         disk_low: a broker's disk is nearly full.
         relief: whether slower producers would help it.
-        pace: its latest pace in the partitions that grow; None if that isn't known.
+        pace: its latest pace in the partitions that it can read; None if that isn't known.
         lasting: relief has been useful for the whole waiting time, and the lag hasn't fallen.
         near: the lag is above half of the objective.
     """

@@ -48,8 +48,10 @@ class LagTrend:
             relief = Relief.USELESS if judge(objective, at_commits | idle).above else Relief.NEEDLESS
         self._useful_since = (self._useful_since or now) if relief is Relief.USEFUL else None
         wait = waiting_time(wanted)
+        # Quiet partitions count for the pace: consumers may work those off first.
+        readable = [place for place, lag in lags.items() if not lag.blocked]
         # The shorter windows tell of consumers that have come back during the waiting time.
-        paces = [progress.pace(growing, max(window, STEP)) for window in (STEP, wait / 3, wait)]
+        paces = [progress.pace(readable, max(window, STEP)) for window in (STEP, wait / 3, wait)]
         waited = self._useful_since is not None and now - self._useful_since >= wait
         lasting = waited and not any(pace is None or pace.falling for pace in paces)
         return Situation(behind, relief=relief, pace=paces[0], lasting=lasting, near=_is_near(objective, at_commits))

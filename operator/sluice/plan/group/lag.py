@@ -64,7 +64,7 @@ class Lag(NamedTuple):
         in_range: whether the group stands somewhere in what the partition has.
         doubt: seconds by which the age may be too high, where it comes from the records around.
         missing: the reason that records or age aren't known, unless it will pass by itself.
-        blocked: whether that record is the first of a transaction that is still open.
+        blocked: whether the group waits for an open transaction, which begins at that record or before it.
     """
 
     records: int | None

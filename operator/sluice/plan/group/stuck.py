@@ -26,7 +26,7 @@ class Wait(NamedTuple):
     Attributes:
         end: the partition's end when they began to.
         attended: seconds since then in which the group had members.
-        blocked: whether an open transaction begins there, which consumers of committed records can't pass.
+        blocked: whether a transaction is open there, which consumers of committed records can't pass.
     """
 
     offset: int | None

@@ -26,6 +26,9 @@ MOST_RUNS: Final = 64
 MOST_ARRIVALS: Final = 1024
 RECHECK_MS: Final = 600_000
 """Interval at which positions that stand still are read again, because compaction may have removed their records."""
+WAITING_MS: Final = 120_000
+"""Time after which a group that stands still inside an open transaction counts as waiting for it. Consumers of
+uncommitted records move on there; others get there by a start at the end."""
 _STANDING_TURN: Final = 4
 """Positions that stand still go before the newest one in every fourth scan."""
 
@@ -71,6 +74,8 @@ class Timeline:
         self._compared_from = 0
         """Offset from which no record is known to differ from that."""
         self._stood: Collection[int] = ()
+        self._unstable_since: dict[int, int] = {}
+        """Positions beyond the last stable offset, and when they were first seen there."""
         self._recheck: set[int] = set()
         self._rechecked_ms = now_ms
         self._scans = 0
@@ -112,6 +117,7 @@ class Timeline:
         """End a scan of all groups: note where they stand, and forget what none of them needs."""
         self._scans += 1
         self._stood = array("q", [position for position in positions if position < self.ends.end])
+        self._unstable_since = {at: self._unstable_since.get(at, now_ms) for at in self._stood if at > self.stable}
         if abs(now_ms - self._rechecked_ms) >= RECHECK_MS:
             self._rechecked_ms, self._recheck = now_ms, set(self._stood)
         lowest = min(positions, default=self.ends.end)
@@ -132,7 +138,8 @@ class Timeline:
         at, index, known = self._next(start if position is None or position < start else position)
         if at >= end:
             return Lag(0, 0.0, in_range)
-        blocked = (position or 0) <= self.stable <= at
+        waited = now_ms - self._unstable_since.get(position or 0, now_ms)
+        blocked = self.stable <= at and ((position or 0) <= self.stable or waited >= WAITING_MS)
         ageless = Lag(end - at, None, in_range, blocked=blocked)
         stamps = self._bounds(at, index, now_ms) if known is None else (known.earliest_ms, known.latest_ms, 0.0)
         if stamps is None:

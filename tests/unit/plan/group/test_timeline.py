@@ -7,7 +7,7 @@ import random
 import pytest
 
 from sluice.plan.group.lag import Ends, Lag, Missing
-from sluice.plan.group.timeline import MOST_RUNS, RECHECK_MS, Run, Timeline
+from sluice.plan.group.timeline import MOST_RUNS, RECHECK_MS, WAITING_MS, Run, Timeline
 
 NOW = 1_000_000_000
 
@@ -78,6 +78,16 @@ def test_a_group_that_stands_before_unknown_offsets_is_read_although_its_age_is_
     assert known.need([9], NOW, all_stand=False) is None
     known.settle({9}, NOW)
     assert known.choice({9, 10}, NOW) == known.need([9], NOW, all_stand=False) == 9
+
+
+def test_inside_an_open_transaction_only_a_group_that_stands_still_waits_for_it() -> None:
+    known = timeline()
+    known.see(Ends(0, 10), 4, NOW)
+    known.settle({5, 6}, NOW)
+    known.settle({5, 7}, later := NOW + WAITING_MS)
+    assert [known.lag(position, later).blocked for position in (5, 7)] == [True, False]
+    known.see(Ends(0, 11), 11, later)
+    assert not known.lag(5, later).blocked
 
 
 def test_records_of_an_open_transaction_are_read_again_when_it_has_ended() -> None:

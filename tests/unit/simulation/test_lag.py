@@ -1,0 +1,25 @@
+"""Consumers that only seem to be too slow, or stuck."""
+
+from tests.simulation.history import story
+from tests.simulation.subjects.lag import ANALYTICS, GROUP, TRACKER
+
+
+def test_nobody_is_slowed_for_consumers_that_work_off_a_quiet_partition_first():
+    with story("lag", 1) as simulation:
+        simulation.lag.produce(partitions=(1,), timestamps="now")
+        simulation.lag.flood(records=900, watched="0s")
+        simulation.lag.set_objective(limit="records", start="Earliest")
+        simulation.consumers.start(name=ANALYTICS)
+        simulation.lag.watch(time="7m")
+        assert "while it is catching up" in simulation.get_condition(GROUP, "Backpressure")["message"]
+        assert not [one for one in simulation.find_notices(TRACKER) if one.reason == "Slowed"]
+
+
+def test_consumers_that_start_inside_an_open_transaction_are_not_blamed():
+    with story("lag", 1) as simulation:
+        simulation.lag.begin_transaction(watched="0s", then=20)
+        simulation.consumers.start(name=ANALYTICS)
+        simulation.lag.set_objective(limit="records", start="Client")
+        simulation.lag.watch(time="7m")
+        assert simulation.get_condition(GROUP, "Stuck")["reason"] == "OpenTransaction"
+        assert not [one for one in simulation.find_notices(TRACKER) if one.reason == "Slowed"]
