@@ -2,6 +2,7 @@
 
 import asyncio
 import datetime as datetimes
+import hashlib
 import importlib
 import os
 import random
@@ -102,6 +103,11 @@ def _find_clock_readers():
     return [module for module in modules if vars(module).get("datetime") is datetimes.datetime]
 
 
+def _salt_cheaply(digest, password, salt, iterations):
+    """In place of PBKDF2, which is slow on purpose. The result still depends on each argument."""
+    return hashlib.new(digest, repr((password, bytes(salt), iterations)).encode()).digest()
+
+
 @contextmanager
 def use_virtual_clock(loop, seed):
     """Have every clock read the loop's time, and every source of chance follow the seed."""
@@ -123,6 +129,7 @@ def use_virtual_clock(loop, seed):
         (random, "_urandom", entropy.randbytes),
         (random.Random, "seed", seed_generator),
         (ec, "generate_private_key", generate_key),
+        (hashlib, "pbkdf2_hmac", _salt_cheaply),
     )
     os.rmdir(tempfile.mkdtemp())  # the first name seeds a generator, which mustn't take from a history's chance
     with ExitStack() as stack:

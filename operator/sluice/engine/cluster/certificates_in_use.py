@@ -8,7 +8,6 @@ from sluice.engine.cluster.objects import ClusterObjects
 from sluice.kube import pki
 from sluice.kube.pki import KeyPair
 from sluice.manifests import names, revision
-from sluice.manifests.metadata import decode
 from sluice.plan.certificates import KeysInUse
 
 
@@ -33,7 +32,7 @@ def running_keys(objects: ClusterObjects, wanted_pem: str = "") -> dict[str, Run
     for body in objects.all("StatefulSet"):
         name = body["metadata"]["name"]
         pod = objects.get("Pod", names.pod(name)) or body["spec"]["template"]
-        files = decode(objects.get("Secret", revision.tls_secret_of(pod) or ""))
+        files = objects.read_secret(revision.tls_secret_of(pod) or "")
         pair = pki.pair_in(files.get("keystore.pem", ""))
         if pair is None or (peers := pki.in_use(pair, files.get("cluster-ca.pem", ""), wanted_pem)) is None:
             continue

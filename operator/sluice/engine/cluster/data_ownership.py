@@ -21,7 +21,7 @@ from sluice.engine.runtime.finalizers import fresh, hold, remove_finalizer
 from sluice.engine.runtime.holds import all_held
 from sluice.engine.runtime.reconciler import Context
 from sluice.manifests import labels, names
-from sluice.manifests.metadata import Body, decode
+from sluice.manifests.metadata import Body
 from sluice.plan.cluster.restart_gate import Health
 from sluice.plan.text import named
 
@@ -134,7 +134,7 @@ def _orphaned(cluster: Cluster, objects: ClusterObjects) -> bool:
 
 def _volumes(cluster: Cluster, objects: ClusterObjects) -> Iterator[Body]:
     """Volumes with this cluster's data, also of pools that have left the spec."""
-    identity = decode(objects.get("Secret", names.identity_secret(cluster.name)))
+    identity = objects.read_secret(names.identity_secret(cluster.name))
     ours = {identity.get("cluster-id"), cluster.status.cluster_id} - {None}
     for body in objects.all("PersistentVolumeClaim"):
         data_of = (body["metadata"].get("annotations") or {}).get(labels.CLUSTER_ID_ANNOTATION)

@@ -156,10 +156,10 @@ class Keys:
         self.notes += further_authorities(names.clients_ca_secret(name), self.clients_ca)
         clients_in_use = [one.among_clients for one in self._running.values()]
         self.trusted_clients_pem = await issuer.hand_over(self.clients_ca, clients_in_use)
-        before = decode(self._objects.get("Secret", names.ca_cert_secret(name))).get("ca.crt", "")
+        before = self._objects.read_secret(names.ca_cert_secret(name)).get("ca.crt", "")
         published = with_issuers("\n".join([self.cluster_ca.cert_pem, *self._trust.former]), before)
         await self._objects.ensure(self._objects.owned_secret(names.ca_cert_secret(name), {"ca.crt": published}))
-        held = decode(self._objects.get("Secret", names.operator_secret(name)))
+        held = self._objects.read_secret(names.operator_secret(name))
         # (Whoever deleted it together with the authority hasn't locked the operator out: nodes accept each other's.)
         known = [KeyPair(held.get("tls.crt", ""), held.get("tls.key", ""))]
         known += [one.pair for one in self._running.values()]
@@ -202,7 +202,7 @@ class Keys:
             kept: ids of other nodes, whose certificates stay as they are.
         """
         secret_name = names.node_tls_secret(self._cluster.name)
-        held = decode(self._objects.get("Secret", secret_name))
+        held = self._objects.read_secret(secret_name)
         pairs: dict[int, KeyPair] = {}
         for node in nodes:
             wanted = certificates.node_names(node, self._cluster.spec.listeners, hosts.get(node.id, frozenset()))

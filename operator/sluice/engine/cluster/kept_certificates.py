@@ -11,7 +11,7 @@ from datetime import datetime
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.kube import pki
 from sluice.manifests import node_files, revision
-from sluice.manifests.metadata import Body, decode
+from sluice.manifests.metadata import Body
 from sluice.plan.certificates import why_renew
 
 _KEYSTORE = "keystore.pem"
@@ -29,8 +29,8 @@ def lasting_keys(objects: ClusterObjects, wanted: Body, present: Body, now: date
     previous = revision.previous_of(present)
     templates = [present["spec"]["template"], *([previous.template] if previous else [])]
     held = {name for template in templates if (name := revision.tls_secret_of(template)) is not None}
-    target = decode(objects.get("Secret", revision.tls_secret_of(wanted["spec"]["template"]) or ""))
-    return frozenset(name for name in held if _lasts(decode(objects.get("Secret", name)), target, now))
+    target = objects.read_secret(revision.tls_secret_of(wanted["spec"]["template"]) or "")
+    return frozenset(name for name in held if _lasts(objects.read_secret(name), target, now))
 
 
 def _lasts(held: Mapping[str, str], target: Mapping[str, str], now: datetime) -> bool:

@@ -15,7 +15,7 @@ from sluice.kube.client import Kube
 from sluice.kube.compare import differs
 from sluice.kube.errors import ConflictError, ForbiddenError, InvalidError
 from sluice.manifests import labels, names
-from sluice.manifests.metadata import Body, encode, metadata, secret
+from sluice.manifests.metadata import Body, decode, encode, metadata, secret
 from sluice.manifests.needs import Need
 from sluice.plan.cluster.identity import Identity
 
@@ -78,6 +78,7 @@ class ClusterObjects:
         self.absent: frozenset[Need] = frozenset()
         """Missing objects and keys that the user's pod templates refer to."""
         self._found: dict[tuple[str, str], Body] = {}
+        self._decoded: dict[str, tuple[Body | None, dict[str, str]]] = {}
         ours = labels.of_cluster(cluster.name)
         self._marks = {key: ours[key] for key in (labels.NAME, labels.MANAGED_BY, labels.CLUSTER)}
 
@@ -112,9 +113,16 @@ class ClusterObjects:
         """An object, or None if there is none."""
         return self._found.get((kind, name))
 
+    def read_secret(self, name: str) -> dict[str, str]:
+        """Text values of a Secret; one that isn't there has none. A look reads the same keys dozens of times."""
+        body = self.get("Secret", name)
+        if (known := self._decoded.get(name)) is None or known[0] is not body:
+            known = self._decoded[name] = body, decode(body)
+        return dict(known[1])
+
     def all(self, kind: str) -> list[Body]:
         """All objects of a kind, by name."""
-        return [body for (body_kind, _), body in sorted(self._found.items()) if body_kind == kind]
+        return [self._found[key] for key in sorted(key for key in self._found if key[0] == kind)]
 
     async def ensure(self, desired: Mapping[str, Any]) -> Body:
         """Make an object be as desired, with a write only if it isn't.

@@ -8,7 +8,6 @@ from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.runtime.reconciler import Context
 from sluice.kube import pki
 from sluice.manifests import names
-from sluice.manifests.metadata import decode
 
 
 def measure_stored(context: Context, objects: ClusterObjects) -> None:
@@ -20,7 +19,7 @@ def measure_stored(context: Context, objects: ClusterObjects) -> None:
     secrets = [name_of(cluster.name) for name_of in (*of_cluster, names.node_tls_secret)]
     series: dict[tuple[str, ...], float] = {}
     for secret in (*secrets, *(names.listeners_secret(node.name) for node in cluster.status.nodes)):
-        data = decode(objects.get("Secret", secret))
+        data = objects.read_secret(secret)
         ends = [pki.end_of(pem) for key, pem in data.items() if re.fullmatch(r"(ca|tls|\d+)\.crt|keystore.*", key)]
         if first := min(filter(None, ends), default=None):
             series[*cluster.key, secret] = first.timestamp()

@@ -11,6 +11,7 @@ from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from dataclasses import dataclass, replace
 from datetime import datetime
+from functools import cached_property
 from typing import Any, Final
 
 from sluice.api.base import FIELD_MANAGER, GROUP
@@ -60,8 +61,8 @@ class Held:
     name: str
     body: Body | None
 
-    @property
-    def data(self) -> dict[str, str]:
+    @cached_property
+    def data(self) -> Mapping[str, str]:
         """Values; those that aren't text are left out."""
         return decode(self.body)
 

@@ -2,7 +2,6 @@
 
 import random
 import re
-from copy import copy
 from functools import cache, partial
 from unittest.mock import patch
 
@@ -21,13 +20,18 @@ from tests.simulation.subjects.own_cluster.nodes import PlayedNodes
 _NODES = (1, 1, 1, 1, 3)
 """Sizes of the cluster, of which the seed chooses one. A history costs by the node."""
 _KUBELET_SECONDS = 1
-_READERS = ("inspect", "certificates_in", "lowest_in", "pair_in", "in_use")
+_READERS = ("inspect", "certificates_in", "lowest_in", "pair_in", "in_use", "start_of", "end_of")
 """Pure functions that parse and verify the same certificates in each look."""
 
 
 def _cache_results(function):
     cached = cache(function)
-    return lambda *arguments: copy(cached(*arguments))
+
+    def answer(*arguments):
+        result = cached(*arguments)
+        return result.copy() if isinstance(result, list | dict) else result
+
+    return answer
 
 
 def _cache_by_expiry(why_unusable):

@@ -9,8 +9,13 @@ from cryptography import x509
 from sluice.api.objects import Key
 
 
+@lru_cache(maxsize=1024)
+def _decode_value(text):
+    return base64.b64decode(text).decode()
+
+
 def read_secret(body):
-    return {key: base64.b64decode(text).decode() for key, text in ((body or {}).get("data") or {}).items()}
+    return {key: _decode_value(text) for key, text in ((body or {}).get("data") or {}).items()}
 
 
 def encode_values(values):

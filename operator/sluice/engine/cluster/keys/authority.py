@@ -57,7 +57,7 @@ class KeySecret:
     @property
     def data(self) -> dict[str, str]:
         """Its values."""
-        return decode(self._objects.get("Secret", self.name))
+        return self._objects.read_secret(self.name)
 
     @property
     def pair(self) -> KeyPair:

@@ -8,7 +8,6 @@ from sluice.api.certificates import Subject
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.kube.provided_pem import stored_chain
 from sluice.manifests import names
-from sluice.manifests.metadata import decode
 from sluice.plan import certificate_checks as checks
 from sluice.plan.certificate_checks import Chain, Defect
 
@@ -29,6 +28,6 @@ def authority_defect(objects: ClusterObjects, subject: Subject, chain: Chain, no
 
 def chain_in(objects: ClusterObjects, secret: str, now: datetime, further: str = "") -> Chain | None:
     """The CA in one of the cluster's Secrets, with the CAs above it; None if it is missing or damaged."""
-    data = decode(objects.get("Secret", secret))
-    issuers = decode(objects.get("Secret", names.cluster_ca_secret(objects.cluster.name))).get(ISSUERS, "")
+    data = objects.read_secret(secret)
+    issuers = objects.read_secret(names.cluster_ca_secret(objects.cluster.name)).get(ISSUERS, "")
     return stored_chain(data.get("ca.key", ""), "\n".join([data.get("ca.crt", ""), issuers, further]), now)

@@ -21,7 +21,6 @@ from sluice.kube import pki
 from sluice.kube.pki import KeyPair
 from sluice.kube.provided_pem import issuers_of
 from sluice.manifests import cert_manager, names
-from sluice.manifests.metadata import decode
 from sluice.plan.certificate_checks import Chain, Defect
 from sluice.plan.cluster.company_pki import Choice, by_lifetime
 from sluice.plan.cluster.keys.schedule import Policy
@@ -135,7 +134,7 @@ class CompanyAuthorities:
         return {ISSUERS: "".join(dict.fromkeys(issuers))}
 
     def _data(self, name: str) -> Mapping[str, str]:
-        return decode(self._objects.get("Secret", name))
+        return self._objects.read_secret(name)
 
 
 def _put_by_hand(secret: KeySecret) -> bool:

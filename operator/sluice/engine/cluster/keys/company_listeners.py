@@ -20,7 +20,6 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.kube.pki import KeyPair
 from sluice.kube.provided_pem import stored_chain
 from sluice.manifests import cert_manager, labels, names
-from sluice.manifests.metadata import decode
 from sluice.manifests.node import Node
 from sluice.plan.certificate_checks import Chain, Defect, is_address
 from sluice.plan.cluster import company_pki
@@ -146,7 +145,7 @@ class ListenerCertificates:
 
     async def _judge(self, listener: str, asked: ListenerCertificate, where: Addresses) -> _Judged:
         hosts = self._hosts(listener, asked, where)
-        files = decode(self._objects.get("Secret", self._name))
+        files = self._objects.read_secret(self._name)
         held = stored_chain(files.get(f"{listener}.key", ""), files.get(f"{listener}.crt", ""), self._now)
         judged = _Judged(listener, asked, hosts, held)
         if not hosts.brokers or (where.incomplete and judged.held is None):

@@ -17,7 +17,6 @@ from sluice.kube import pki
 from sluice.kube.pki import KeyPair
 from sluice.kube.provided_pem import with_issuers
 from sluice.manifests import names
-from sluice.manifests.metadata import decode
 from sluice.plan.cluster.keys.handover import BrokerKeys, Handover, Signer, hand_over, recovered
 from sluice.plan.cluster.keys.schedule import Policy
 from sluice.plan.times import stamp
@@ -114,7 +113,7 @@ class ListenersAuthority:
     async def _publish(self, given: str) -> None:
         """Write the CAs that clients trust, and have the Secrets of Users and of replays' workers follow."""
         name = names.ca_cert_secret(self._cluster.name)
-        before = decode(self._objects.get("Secret", name)).get("ca.crt")
+        before = self._objects.read_secret(name).get("ca.crt")
         self.chains = bundle(with_issuers(given, before or ""))
         trusted = bundle(self.chains, self._further(self.trusted))
         await self._objects.ensure(self._objects.owned_secret(name, {"ca.crt": trusted}))
@@ -128,6 +127,6 @@ class ListenersAuthority:
         own, in_force = names.ca_cert_secret(self._cluster.name), {present.authority, *present.former}
         announced = wanted == present.announced
         lacking = await users_without(self._context, self._cluster, wanted, in_force, waiting=not announced)
-        if announced or wanted in pki.certificates_in(decode(self._objects.get("Secret", own)).get("ca.crt", "")):
+        if announced or wanted in pki.certificates_in(self._objects.read_secret(own).get("ca.crt", "")):
             return lacking
         return Lacking([own], lacking.left_out)

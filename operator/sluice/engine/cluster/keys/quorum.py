@@ -25,7 +25,7 @@ from sluice.engine.runtime.reconciler import Context
 from sluice.kube import pki
 from sluice.kube.pki import KeyPair
 from sluice.manifests import names, revision
-from sluice.manifests.metadata import Body, decode
+from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
 from sluice.plan import certificates
 from sluice.plan.certificates import Trust
@@ -112,7 +112,7 @@ class Quorum:
                 doesn't reload then. Another certificate for the quorum has the gate restart that broker.
         """
         name = names.node_tls_secret(self._cluster.name)
-        held = decode(self._objects.get("Secret", name))
+        held = self._objects.read_secret(name)
         data = {key: value for key, value in held.items() if key.partition(".")[0] in set(map(str, kept))}
         pairs = {}
         for node in nodes:

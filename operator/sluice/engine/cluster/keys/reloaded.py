@@ -25,7 +25,7 @@ from sluice.kube import pki
 from sluice.kube.pki import KeyPair
 from sluice.kube.provided_pem import with_issuers
 from sluice.manifests import names, node_files
-from sluice.manifests.metadata import Body, decode
+from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
 from sluice.plan import certificates
 from sluice.plan.certificates import KeysInUse
@@ -156,7 +156,7 @@ class ReloadedKeys:
     async def _ensure_operator(self) -> None:
         """Its certificate has the usual year, since every new one makes it connect again."""
         now, signing, name = self._context.clock(), self._ca.signing, names.operator_secret(self._cluster.name)
-        held = decode(self._objects.get("Secret", name))
+        held = self._objects.read_secret(name)
         pair = before = KeyPair(held.get("tls.crt", ""), held.get("tls.key", ""))
         if signing is not None:
             since, asked = pki.start_of(pair.cert_pem), self._ca.issuer.history.latest

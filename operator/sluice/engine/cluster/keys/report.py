@@ -15,7 +15,6 @@ from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.runtime.reconciler import Context
 from sluice.kube import pki
 from sluice.manifests import labels, names
-from sluice.manifests.metadata import decode
 from sluice.plan.cluster.keys.schedule import Life
 from sluice.plan.problem import Problem
 from sluice.plan.text import named
@@ -65,7 +64,7 @@ def measure(
     """Export when certificates expire, and when they are renewed. ``provided``: listeners' own, by their Secret."""
     cluster, metrics = objects.cluster, context.metrics
     own = names.operator_secret(cluster.name)
-    ends = {own: pki.end_of(decode(objects.get("Secret", own)).get("tls.crt", ""))}
+    ends = {own: pki.end_of(objects.read_secret(own).get("tls.crt", ""))}
     renewals = {own: status.ca.renew_at}
     for secret, subject in (
         (names.cluster_ca_secret(cluster.name), status.ca),

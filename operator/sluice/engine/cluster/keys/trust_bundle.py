@@ -11,7 +11,7 @@ from sluice.api.base import GROUP
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.kube import pki
 from sluice.manifests import labels, names
-from sluice.manifests.metadata import Body, decode, metadata
+from sluice.manifests.metadata import Body, metadata
 from sluice.plan.cluster.company_pki import Root
 
 _ROOTS: Final = f"{GROUP}/roots"
@@ -32,7 +32,7 @@ def recorded_roots(objects: ClusterObjects) -> dict[str, Root]:
 
 def listeners_roots(objects: ClusterObjects) -> list[str]:
     """Roots that clients need: the recorded ones, and those in use, which count even if the record is lost."""
-    held = decode(objects.get("Secret", names.listener_certificates_secret(objects.cluster.name)))
+    held = objects.read_secret(names.listener_certificates_secret(objects.cluster.name))
     in_use = [root for name, text in held.items() if name.endswith(".crt") for root in pki.certificates_in(text)[-1:]]
     return [*recorded_roots(objects), *in_use]
 
@@ -69,4 +69,4 @@ def _config_map(objects: ClusterObjects) -> Body | None:
 
 
 def _bundle(objects: ClusterObjects) -> str:
-    return decode(objects.get("Secret", names.ca_cert_secret(objects.cluster.name))).get("ca.crt", "")
+    return objects.read_secret(names.ca_cert_secret(objects.cluster.name)).get("ca.crt", "")
