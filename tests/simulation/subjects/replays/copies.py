@@ -126,6 +126,11 @@ class Copies(Subject):
             kafka.abort(transaction)
         self._transaction = transaction
 
+    @action(3)
+    def produce_without_key(self):
+        self._end_transaction()
+        self._write(1, "0s", has_key=False)
+
     @action(1.5)
     def create_source_again(self):
         kafka = self.simulation.kafka
@@ -240,13 +245,14 @@ class Copies(Subject):
             return {"from": start, "to": end}
         return {"from": before["from"] if "time" in before.get("from", ()) else start, "to": later}
 
-    def _write(self, count, age, *, is_bad=False, transaction=None):
+    def _write(self, count, age, *, is_bad=False, has_key=True, transaction=None):
         simulation = self.simulation
         for _ in range(count):
             number = next(self._numbers)
             value = {"id": number} if is_bad else {"id": number, "amount": number % 5}
             timestamp = int((simulation.now - to_seconds(age)) * 1000)
-            new = NewRecord("abc"[number % 3].encode(), json.dumps(value).encode(), (("trace", b"t"),), timestamp)
+            key = "abc"[number % 3].encode() if has_key else None
+            new = NewRecord(key, json.dumps(value).encode(), (("trace", b"t"),), timestamp)
             partition = number % PARTITIONS
             (record,) = simulation.kafka.produce(SOURCE, partition, new, transaction=transaction)
             stable = None if transaction else simulation.now

@@ -36,7 +36,7 @@ class TargetRecord(NamedTuple):
 
 def is_selected(spec, source):
     select = spec.get("select", {})
-    has_key = "key" not in select or source.record.key.decode() in select["key"]["exact"]
+    has_key = "key" not in select or (source.record.key or b"").decode() in select["key"]["exact"]
     return has_key and ("value" not in select or (source.amount or 0) > 1)
 
 
@@ -50,6 +50,10 @@ def is_in_range(spec, source, frozen):
         and start.get("offset", 0) <= record.offset < end.get("offset", math.inf)
         and since <= record.timestamp / 1000 < _read_time(end, math.inf)
     )
+
+
+def _share_key(one, other):
+    return one.key is not None and one.key == other.key
 
 
 def _read_time(bound, default):
@@ -71,6 +75,7 @@ class CopyLog:
         self.kafka = kafka
         self.attempts = []
         self._simulation, self._sources, self._topic = simulation, sources, topic
+        self._is_compacted = topic.endswith("latest")
         self._goals = {}
         self._records = []
         self._ends = {}
@@ -122,6 +127,8 @@ class CopyLog:
         kept = original.key, original.timestamp, tuple(original.headers), source.partition
         if (record.key, record.timestamp, headers, copy.partition) != kept:
             self._violate("a copy keeps key, timestamp, headers and partition", attempt, f"{original} became {record}")
+        if self._is_compacted and record.key is None:
+            self._violate("a replay writes only what the target's own policy keeps", attempt, source)
         is_asked = any(
             original.appended <= planned and is_in_range(attempt.spec, source, applied - 1)
             for applied, planned in self._list_freezes(attempt)
@@ -166,9 +173,9 @@ class CopyLog:
         fills_gaps = "skipPresent" in attempt.spec
         if ordering == "Refuse" and is_behind and ((is_older and not fills_gaps) or earlier.attempt is attempt):
             self._violate("a replay keeps the order of a partition", attempt, f"{source} follows {earlier.source}")
-        is_guarded = ordering == "SkipSuperseded" or (ordering == "Refuse" and self._topic.endswith("latest"))
+        is_guarded = ordering == "SkipSuperseded" or (ordering == "Refuse" and self._is_compacted)
         began = min(applied for applied, _ in self._list_freezes(attempt))
-        is_newer_value = earlier.record.key == copy.record.key and is_older and earlier.record.appended < began
+        is_newer_value = _share_key(earlier.record, copy.record) and is_older and earlier.record.appended < began
         if is_guarded and is_newer_value and (is_behind or not is_same_run):
             self._violate(
                 "no old value replaces a newer one without consent", attempt, f"{source} follows {earlier.record}"
@@ -200,7 +207,7 @@ class CopyLog:
                 one.attempt.run == attempt.run or any("skipPresent" in spec for spec in specs)
             ):
                 return True
-            is_newer = one.record.key == source.record.key and one.record.timestamp >= source.record.timestamp
+            is_newer = _share_key(one.record, source.record) and one.record.timestamp >= source.record.timestamp
             if is_newer and one.partition == source.partition and attempt.spec.get("ordering") == "SkipSuperseded":
                 return True
         return False
