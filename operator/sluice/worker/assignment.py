@@ -16,6 +16,16 @@ from sluice.worker.selection.record_rules import NO_RULES, RecordRules
 from sluice.worker.selection.redrive_rules import RedriveRules
 
 FORMAT: Final = 1
+_OPTIONAL: Final = (
+    "partitioning",
+    "redrive",
+    "sharing",
+    "left",
+    "skip_expired",
+    "leader_epochs",
+    "codecs",
+    "compacted",
+)
 
 
 def transactional_id(prefix: str, shard: int) -> str:
@@ -139,6 +149,8 @@ class Assignment:
     """Of each slice: its leader's when the range was frozen, than which no record of it has a later one."""
     codecs: dict[str, int] = field(default_factory=dict, hash=False)
     """By name, the codecs of written topics that have a ``compression.type`` of their own."""
+    compacted: tuple[str, ...] = ()
+    """Written topics for which workers refuse records without a key: while a topic is held, Kafka takes them."""
 
     def owner(self, shard: int) -> Owner | None:
         """Owner of the positions that ``shard`` may resume from; None before the first reassignment."""
@@ -181,7 +193,7 @@ class Assignment:
         del value["rules"]
         if (rules := self.rules.as_json()) is not None:
             value["rules"] = rules
-        for optional in ("partitioning", "redrive", "sharing", "left", "skip_expired", "leader_epochs", "codecs"):
+        for optional in _OPTIONAL:
             if not value[optional]:
                 del value[optional]
         return json.dumps(value, sort_keys=True, separators=(",", ":"))
@@ -207,6 +219,7 @@ class Assignment:
                         "slices": tuple(Slice(*row) for row in value["slices"]),
                         "left": tuple(value.get("left", ())),
                         "leader_epochs": tuple(value.get("leader_epochs", ())),
+                        "compacted": tuple(value.get("compacted", ())),
                         "limits": Limits(**value["limits"]),
                         "rules": RecordRules.read(value.get("rules")),
                         "partitioning": _partitioning(value.get("partitioning")),
@@ -234,6 +247,11 @@ class Assignment:
                 f"{digest}. Its ConfigMap was changed; Sluice restores it, and starts another worker"
             )
         return cls.from_json(data.decode(errors="replace"))
+
+
+def requires_keys(text: str) -> bool:
+    """Whether the JSON of a plan, of any release, has `Assignment.compacted`."""
+    return '"compacted":[' in text
 
 
 def _access(value: Mapping[str, Any]) -> Access:

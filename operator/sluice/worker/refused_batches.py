@@ -1,4 +1,4 @@
-"""Messages for batches that the target refuses: which records, why, and how the replay can go on."""
+"""Batches that the target refuses: which records, why, and how the replay can go on."""
 
 from __future__ import annotations
 
@@ -6,11 +6,14 @@ from typing import TYPE_CHECKING, Final
 
 from sluice.kafka.errors import code_name
 from sluice.plan.kafka_types import TopicPartition
+from sluice.worker.errors import RefusedError
+from sluice.worker.records.batch import split
 
 if TYPE_CHECKING:
     from sluice.worker.partition import PartitionCopy
     from sluice.worker.selection.selected_batches import Piece
 
+_INVALID_RECORD: Final = 87
 _AGAIN: Final = "Then delete this ReplayJob and apply it again: it continues after the last committed record"
 _REASONS: Final[dict[int, tuple[str, str]]] = {
     10: (
@@ -23,7 +26,7 @@ _REASONS: Final[dict[int, tuple[str, str]]] = {
         "Raise message.timestamp.before.max.ms or message.timestamp.after.max.ms of the target (before Kafka 3.6: "
         f"message.timestamp.difference.max.ms). {_AGAIN}",
     ),
-    87: (
+    _INVALID_RECORD: (
         "a record is invalid there; if the target is compacted, each record needs a key",
         "To copy records without a key, too: remove compact from the target's cleanup.policy. "
         f"{_AGAIN}. To leave them out instead: create another ReplayJob with "
@@ -56,3 +59,19 @@ def refusal(code: int, message: str | None, place: TopicPartition, records: str)
     reason, remedy = _REASONS[code]
     kafka_message = f" Kafka says: {message.rstrip('.')}." if message else ""
     return f"{place} refuses records of {records}: {reason} ({code_name(code)}).{kafka_message} {remedy}"
+
+
+def require_keys(copy: PartitionCopy, piece: Piece, place: TopicPartition) -> None:
+    """Refuse a batch for a compacted topic as Kafka does without a hold, which may begin at any moment.
+
+    Raises:
+        RefusedError: a record has no key.
+        CorruptBatchError: the batch can't be read.
+    """
+    from sluice.worker.records.batch_columns import BatchColumns  # with numpy, which other targets may do without
+    from sluice.worker.records.columns import scan
+
+    piece.load()
+    where = str(copy.source)
+    if (scan(BatchColumns.of(list(split(piece.view, where))), where).key_sizes < 0).any():
+        raise RefusedError(refusal(_INVALID_RECORD, None, place, records_of(copy, piece)))

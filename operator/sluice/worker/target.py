@@ -33,7 +33,7 @@ from sluice.worker.protocol.fetch_produce import (
 from sluice.worker.protocol.transaction import CONCURRENT_TRANSACTIONS, Transactions
 from sluice.worker.records.batch import next_sequence
 from sluice.worker.records.sealing import seal
-from sluice.worker.refused_batches import records_of, refusal
+from sluice.worker.refused_batches import records_of, refusal, require_keys
 from sluice.worker.selection.selected_batches import Piece
 from sluice.worker.target_partitions import Link, TargetPartition
 
@@ -222,6 +222,8 @@ class Target:
     def _seal(self, chosen: list[_Chosen]) -> None:
         identity = self._transactions.identity
         for p, destination, piece in chosen:
+            if destination.needs_keys:
+                require_keys(p, piece, destination.place)
             if not destination.joined:
                 piece.load()  # it may have to be sent again
             p.counts += Counts(checksum=seal(piece.view, identity.producer_id, identity.epoch, destination.sequence))

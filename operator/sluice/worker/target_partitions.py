@@ -34,6 +34,7 @@ class TargetPartition:
     """Whether a batch of the open transaction was acknowledged: until then only one is sent, so that it can be sent
     again when the coordinator still ends the transaction before."""
     added: bool = False
+    needs_keys: bool = False
 
 
 class TargetPartitions:
@@ -66,4 +67,5 @@ class TargetPartitions:
 
     def at(self, place: TopicPartition, topic_id: str) -> TargetPartition:
         """The session's state of one target partition."""
-        return self._destinations.setdefault(place, TargetPartition(place, kafka_uuid(topic_id)))
+        new = TargetPartition(place, kafka_uuid(topic_id), needs_keys=place.topic in self._assignment.compacted)
+        return self._destinations.setdefault(place, new)

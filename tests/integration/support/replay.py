@@ -255,6 +255,7 @@ def make_replay(
     access: Access | None = None,
     run: str | None = None,
     rules: RecordRules = NO_RULES,
+    compacted: tuple[str, ...] = (),
 ) -> Replay:
     """A replay of whole partitions, or of the given ranges, ready to be run; ``run`` has its positions already."""
 
@@ -279,6 +280,7 @@ def make_replay(
             to_ms=to_ms,
             limits=limits or Limits(stall_seconds=30),
             rules=rules,
+            compacted=compacted,
         )
         if run:
             return plan

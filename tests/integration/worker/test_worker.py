@@ -169,17 +169,18 @@ def test_a_limit_that_is_lowered_while_it_copies_ends_it_with_whole_transactions
     arrived(broker, source, target, "the target took smaller batches than before")
 
 
+@pytest.mark.parametrize("is_held", [False, True])
 def test_a_record_without_a_key_for_a_compacted_target_is_named_with_a_way_on(
-    broker: KafkaCluster, tmp_path: Path
+    broker: KafkaCluster, tmp_path: Path, is_held: bool
 ) -> None:
-    source, target = make_topic(broker), make_topic(broker, 1, [("cleanup.policy", "compact")])
+    source, target = make_topic(broker), make_topic(broker, 1, [("cleanup.policy", "" if is_held else "compact")])
     client = producer(broker)
     for number in range(10):
         client.produce(source, key=str(number), value=b"x", partition=0)
     client.flush(30)
     client.produce(source, value=b"no key", partition=0)
     client.flush(30)
-    code, summary = make_replay(broker, tmp_path, source, target).run()
+    code, summary = make_replay(broker, tmp_path, source, target, compacted=(target,) if is_held else ()).run()
     assert code == ExitCode.REFUSED
     assert f"{target}-0 refuses records of {source}-0, offset" in summary["error"]
     assert "(INVALID_RECORD)" in summary["error"]

@@ -1,4 +1,4 @@
-"""Messages for batches that the target refuses."""
+"""Batches that the target refuses."""
 
 from __future__ import annotations
 
@@ -6,11 +6,15 @@ import pytest
 
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.counts import Counts
+from sluice.worker.assignment import Partitioning
+from sluice.worker.errors import RefusedError
 from sluice.worker.partition import PartitionCopy
 from sluice.worker.refused_batches import records_of, refusal
 from sluice.worker.selection.fetched_batches import Selection
+from sluice.worker.selection.record_rules import RecordRules
 from sluice.worker.selection.selected_batches import NOTHING, Piece
-from tests.unit.worker.copying import ROUTE, SOURCE, TARGET
+from tests.simulation.kafka import NewRecord
+from tests.unit.worker.copying import END, ROUTE, SOURCE, TARGET, Brokers, assignment, run
 
 VIEW = memoryview(bytes(10))
 PLACE = TopicPartition(TARGET, 0)
@@ -59,3 +63,22 @@ def test_every_refusal_names_the_records_and_how_the_replay_goes_on(code: int) -
 
 def test_an_error_that_may_pass_is_no_refusal() -> None:
     assert refusal(6, None, PLACE, "") is None
+
+
+@pytest.mark.parametrize(
+    "changes",
+    [{}, {"rules": RecordRules(mark="shop/job")}, {"partitioning": Partitioning(by_key=1)}],
+    ids=["whole", "opened", "routed"],
+)
+@pytest.mark.parametrize("size", [1, 200_000])
+async def test_a_held_compacted_target_gets_empty_keys_and_no_record_without_one(changes, size):
+    async with Brokers() as brokers:
+        brokers.kafka.set_config(TARGET, {"cleanup.policy": ""})
+        for keys in ((b"a", b""), (b"b", None)):
+            brokers.kafka.produce(SOURCE, 0, *(NewRecord(key, bytes(size)) for key in keys))
+        brokers.commit(END, Counts().metadata())
+        await run(brokers, assignment(brokers, start=END, end=END + 2, compacted=(TARGET,), **changes))
+        with pytest.raises(RefusedError, match=rf"offsets {END + 2} to {END + 3}: .* each record needs a key.*regex"):
+            await run(brokers, assignment(brokers, start=END, end=END + 4, compacted=(TARGET,), **changes))
+        assert [record.key for record in brokers.target.records()] == [b"a", b""]
+        assert brokers.position.offset == END + 2

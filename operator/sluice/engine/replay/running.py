@@ -9,7 +9,7 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from typing import Final
 
-from sluice.api.objects import Key, ReplayJob
+from sluice.api.objects import Key, ReplayJob, cluster_key
 from sluice.api.reasons import Reason
 from sluice.api.replay import ReplayPhase, Wanted
 from sluice.api.replay_pace import Pace, in_words
@@ -22,18 +22,21 @@ from sluice.engine.replay.credentials.grant import WorkerCredentials
 from sluice.engine.replay.identity import positions_of, run_of
 from sluice.engine.replay.outcomes import Endings
 from sluice.engine.replay.planning.continuation import retire
-from sluice.engine.replay.planning.observation import batch_limit, read_codecs
+from sluice.engine.replay.planning.observation import batch_limit, find_compacted, read_codecs
 from sluice.engine.replay.repartition import ReplaySharing
 from sluice.engine.replay.status import ReplayReport
 from sluice.engine.replay.workers import ReplayWorkers
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.finalizers import hold, require_unchanged
+from sluice.engine.runtime.holds import own_settings_in
 from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.journal.ledger import Ledger, LedgerEntry, LedgerState
 from sluice.journal.positions import commit_starts
 from sluice.kafka.errors import KafkaError
 from sluice.plan.replay.consents import consents
 from sluice.plan.replay.control import wanted
+from sluice.plan.replay.planning.selection import selects_only_keyed
+from sluice.plan.replay.planning.target import destination
 from sluice.plan.replay.planning.topics import written_topics
 from sluice.plan.replay.position.hold import holding
 from sluice.plan.replay.progress import Sample, Step, decide, floor_of, progress
@@ -127,6 +130,9 @@ class RunningReplays:
             assignment, job, entry.plan, routes, limits, entry.schemas, entry.leader_epochs
         )
         assigned = replace(assigned, codecs=await read_codecs(kafkas.target, job.spec.targets))
+        if not selects_only_keyed(job.spec):
+            own = own_settings_in(self._context.index, cluster_key(destination(job.spec), job.namespace))
+            assigned = replace(assigned, compacted=await find_compacted(kafkas.target, written_topics(job.spec), own))
         work = await asyncio.to_thread(assigned.to_json)
         await self._workers.pace(job)
         job = await self._report.started(job, entry.plan)

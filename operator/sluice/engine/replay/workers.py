@@ -34,6 +34,7 @@ from sluice.manifests.replay_job import (
 )
 from sluice.plan.replay.progress import Workers, worker_state
 from sluice.plan.replay.repartition import shard_count
+from sluice.worker.assignment import requires_keys
 
 _CHECK_EVERY: Final = timedelta(seconds=10)
 """Kubelets take up to a minute or more to bring a changed ConfigMap to a running worker."""
@@ -147,6 +148,13 @@ class ReplayWorkers:
                 )
                 return False
             await self._place(job, plan.epoch, assignment)
+        elif known is not None and requires_keys(text) != requires_keys(assignment):
+            # The workers are of an earlier release, or the target's own policy was changed.
+            for version, kind, body in (("batch/v1", "Job", found), ("v1", "ConfigMap", known)):
+                await kube.delete(version, kind, job.namespace, body["metadata"]["name"], uid=body["metadata"]["uid"])
+            message = "new workers continue from the committed positions, and go by the target's cleanup.policy"
+            self._report.tell(job, Reason.RUNNING, message)
+            return False
         return True
 
     async def _place(self, job: ReplayJob, epoch: int, assignment: str) -> None:

@@ -277,3 +277,21 @@ async def test_a_target_that_goes_with_its_cluster_holds_nobody_and_the_source_i
     await here.reconcile()
     assert (here.traces.acls, here.traces.scram, here.finalizers) == (set(), {}, [])
     assert there.acls
+
+
+@pytest.mark.parametrize(("target", "warnings"), [(TARGET, 1), ({}, 0)])
+async def test_the_plan_of_a_copy_to_another_cluster_warns_that_schema_ids_stay(here, there, target, warnings):
+    here.apply(**target, dryRun=True)
+    await here.reconcile()
+    assert sum("the same schemas under the same ids" in one for one in here.status["plan"]["warnings"]) == warnings
+
+
+async def test_a_held_topic_of_the_targets_name_in_the_sources_cluster_hides_no_compaction(here, there):
+    there.kafka.set_config("target", {"cleanup.policy": "compact"})
+    hold = {"clusterRef": {"name": "demo"}, "topics": ["target"], "reason": "a lawsuit"}
+    held = {"name": "target", "topicId": here.id_of("target"), "cleanupPolicy": "delete", "overridden": True}
+    here.put(Key("RetentionHold", "kafka", "lawsuit"), hold, {"status": {"topics": [held]}})
+    here.apply(**TARGET)
+    await here.reconcile()
+    assert here.status["phase"] == "Refused"
+    assert "is compacted" in str(here.status["conditions"])

@@ -142,6 +142,31 @@ async def test_workers_of_a_release_that_told_them_no_digest_go_on(here: Stage) 
     assert plan_that_workers_take(here) is None
 
 
+async def test_workers_that_check_no_keys_for_a_compacted_target_are_replaced_once(here, monkeypatch):
+    here.kafka.set_config("target", {"cleanup.policy": "compact"})
+    with monkeypatch.context() as earlier_release:
+        earlier_release.setattr("sluice.engine.replay.running.selects_only_keyed", lambda _: True)
+        here.apply(ordering="AcceptReordering")
+        await here.reconcile(2)
+    assert here.plan_of_workers().compacted == ()
+    uids = []
+    for _ in range(2):
+        here.restart()
+        await here.reconcile(2)
+        uids += [here.get(key)["metadata"]["uid"] for key in here.workers()]
+        assert here.plan_of_workers().compacted == ("target",)
+    assert uids == [uids[0]] * 2
+    assert "new workers continue from the committed positions" in (events := await told(here))
+    assert "had another plan" not in events
+
+
+async def test_workers_check_no_keys_where_the_selection_takes_only_records_with_one(here):
+    here.kafka.set_config("target", {"cleanup.policy": "compact"})
+    here.apply(ordering="AcceptReordering", select={"key": {"regex": ".*"}})
+    await here.reconcile(2)
+    assert here.plan_of_workers().compacted == ()
+
+
 async def test_a_pace_that_somebody_edits_past_the_spec_is_put_back_and_audited(here: Stage) -> None:
     here.apply(pace={"recordsPerSecond": 10})
     await here.reconcile(2)

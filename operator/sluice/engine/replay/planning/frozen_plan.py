@@ -27,6 +27,7 @@ from sluice.plan.replay.planning.frozen_plan import Planned, make, with_schemas_
 from sluice.plan.replay.planning.observed import LIVE_WITHIN, Observed
 from sluice.plan.replay.planning.redrive import sends_waiting
 from sluice.plan.replay.planning.size import too_large
+from sluice.plan.replay.planning.target import destination
 from sluice.plan.replay.planning.topics import parts_of
 from sluice.plan.replay.position.counts import Counts
 from sluice.plan.schema.schema import Schemas
@@ -85,7 +86,7 @@ async def _look(
     known, parts = await known_snapshots(kafkas, job, context.fence, now), parts_of(job)
 
     async def look(part: ReplayJob) -> Observed:
-        own = own_settings_in(context.index, cluster_key(job.spec.cluster_ref, job.namespace))
+        own = own_settings_in(context.index, cluster_key(destination(job.spec), job.namespace))
         observation = await observe(kafkas, part, notes, now, known, len(parts), own)
         observation = replace(
             observation, target_keep_ms=trimmed_after(observation.target.id, context.index.list("Topic"))

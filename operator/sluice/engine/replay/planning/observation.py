@@ -10,6 +10,7 @@ from typing import Final
 from sluice.api.objects import ReplayJob
 from sluice.api.reasons import Reason
 from sluice.api.replay import Ordering, ReplayJobSpec
+from sluice.api.topic import CLEANUP_POLICY
 from sluice.engine.replay.clusters import Kafkas
 from sluice.engine.replay.planning.live_writers import live_writers
 from sluice.engine.replay.planning.range_end import Candidate, tails
@@ -163,6 +164,14 @@ async def read_codecs(admin: KafkaAdmin, topics: Sequence[str]) -> dict[str, int
     configs = await admin.describe_topic_configs({topic: [_COMPRESSION] for topic in topics})
     names = {topic: config[_COMPRESSION].value for topic, config in configs.items() if _COMPRESSION in config}
     return {topic: _CODECS[name] for topic, name in names.items() if name in _CODECS}
+
+
+async def find_compacted(admin: KafkaAdmin, names: Sequence[str], own: OwnSettings) -> tuple[str, ...]:
+    """The topics whose own policy has compaction."""
+    topics = await admin.describe_topics(list(names))
+    configs = await admin.describe_topic_configs({name: [CLEANUP_POLICY] for name in topics})
+    policies = {name: own(topics[name], config).get(CLEANUP_POLICY) for name, config in configs.items()}
+    return tuple(sorted(name for name, policy in policies.items() if policy and "compact" in (policy.value or "")))
 
 
 def _latest_taken(config: Mapping[str, str], now: datetime) -> int | None:

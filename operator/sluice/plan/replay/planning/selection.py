@@ -197,6 +197,11 @@ def _expressions(spec: ReplayJobSpec) -> Iterator[tuple[str, str]]:
             yield f"the regex of header {header.name} in spec.select.headers", header.regex
 
 
+def selects_only_keyed(spec: ReplayJobSpec) -> bool:
+    """Whether the selection leaves out all records without a key."""
+    return spec.select is not None and (spec.select.key is not None or spec.select.latest_per_key)
+
+
 def warnings(spec: ReplayJobSpec) -> list[str]:
     """Warnings about the selection."""
     messages = []

@@ -16,6 +16,7 @@ from sluice.plan.replay.planning.observed import (
     timestamp_limit,
 )
 from sluice.plan.replay.planning.range import Asked
+from sluice.plan.replay.planning.selection import selects_only_keyed
 from sluice.plan.text import named
 from sluice.plan.times import day, in_words, utc
 
@@ -167,13 +168,10 @@ def future_warnings(observed: Observed, ranges: Ranges) -> list[str]:
 
 def key_warnings(spec: ReplayJobSpec, observed: Observed) -> list[str]:
     """Whether the target refuses records without a key, which may be among those that are copied."""
-    if "compact" not in observed.target_config.get("cleanup.policy", ""):
-        return []
-    if spec.select is not None and (spec.select.key is not None or spec.select.latest_per_key):
+    if "compact" not in observed.target_config.get("cleanup.policy", "") or selects_only_keyed(spec):
         return []
     return [
         f"topic {observed.target.name} is compacted and refuses records without a key: the first one ends the replay."
-        " While a hold suspends its compaction, it takes them, and drops them afterwards."
         ' To leave such records out, set spec.select.key.regex to ".*"'
     ]
 
