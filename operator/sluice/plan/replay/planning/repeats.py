@@ -12,6 +12,8 @@ from sluice.plan.replay.planning.redrive import goal, sends_waiting
 
 _MOST_NAMED: Final = 5
 _AGAIN: Final = ": this replay copies them again"
+_PERHAPS: Final = "some of these records may already be in "
+"""The ledger has plans with these two phrases, and commands of other releases look for them: they can't change."""
 _BUT_PRESENT: Final = ", except those that spec.skipPresent finds there"
 
 
@@ -48,7 +50,7 @@ class Repeats:
             messages.append("to leave out what earlier Redrives have sent, set spec.source.range.from.at to Waiting")
         if self._unreadable:
             messages.append(
-                f"some of these records may already be in {to}: ReplayJob {', '.join(self._unreadable)} copied to it,"
+                f"{_PERHAPS}{to}: ReplayJob {', '.join(self._unreadable)} copied to it,"
                 " and this release of Sluice can't read in the ledger which records. A later release wrote that entry"
             )
         return messages
@@ -76,8 +78,8 @@ class Repeats:
 
 
 def find_repeats(plan: ReplayPlan) -> list[str]:
-    """The warnings of a plan that name a replay which has copied some of its records."""
-    return [text for text in plan.warnings if text.endswith(_AGAIN)]
+    """The warnings of a plan that name a replay which has copied some of its records, or may have."""
+    return [text for text in plan.warnings if text.endswith(_AGAIN) or text.startswith(_PERHAPS)]
 
 
 def repeated(plan: ReplayPlan, present: int) -> str | None:

@@ -19,7 +19,7 @@ from sluice.plan.replay.planning.continuation import Done, in_the_way, rest
 from sluice.plan.replay.planning.earlier_replays import Earlier, Likeness, judged_otherwise, same_run
 from sluice.plan.replay.planning.frozen_plan import Planned
 from sluice.plan.replay.planning.overlap import Stretch, by_partition, common, stretches
-from sluice.plan.replay.planning.repeats import Repeats
+from sluice.plan.replay.planning.repeats import Repeats, find_repeats
 from sluice.plan.replay.position.counts import Counts
 
 NOW = datetime(2026, 11, 24, 12, tzinfo=UTC)
@@ -345,6 +345,18 @@ def other(name: str, *copied: int, **values: Any) -> Earlier:
 )
 def test_the_plan_says_what_another_replay_has_copied(before: Earlier, told: str) -> None:
     assert warnings(spec(), plan((50, 200), (0, 100)), [before]) == [f"{told}: this replay copies them again"]
+
+
+def test_repeats_are_found_among_warnings_by_the_phrases_that_stored_plans_have() -> None:
+    planned = plan((50, 200), (0, 100))
+    repeats = Repeats(spec(), planned)
+    repeats.add(other("rf", copied={}, ended=False))
+    repeats.add_unreadable("shop/later/key")
+    certain, unreadable = repeats.warnings()
+    assert certain.endswith(": this replay copies them again")
+    assert unreadable.startswith("some of these records may already be in ")
+    warned = planned.model_copy(update={"warnings": ["the range is read twice", certain, unreadable]})
+    assert find_repeats(warned) == [certain, unreadable]
 
 
 @pytest.mark.parametrize(
