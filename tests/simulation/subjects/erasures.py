@@ -59,7 +59,7 @@ class Erasures(Subject):
         self.simulation.edit(to_topic_key(CUSTOMERS), {"config": {"max.compaction.lag.ms": _WEEK_MS}})
 
     @action(5, always=True, name=NAMES, key=_KEYS, given=("file", "hex", "hex"))
-    def erase(self, name, key, given):
+    def erase(self, name, key, given, flags=()):
         """A file has a number's bytes, or a line of text."""
         simulation, value = self.simulation, _KEYS[key]
         if (topic := simulation.kafka.topics.get(name)) is None:
@@ -68,7 +68,7 @@ class Erasures(Subject):
         values = {place: record for place, record in self._list_values(name).items() if record.key == value}
         dead_letters = {group["metadata"]["uid"]: f"topic {name}-dlq"} if group else {}
         self._requests[erasure] = Request(name, topic.id, values, dead_letters)
-        flags = ["--name", erasure, "-n", "shop", "--timeout", "0", "--key-file", "-"]
+        flags = [*flags, "--name", erasure, "-n", "shop", "--timeout", "0", "--key-file", "-"]
         flags += ["--encoding", "hex"] if given == "hex" else []
         file = value.hex().encode() if given == "hex" else value + (b"\n" if key == "text" else b"")
         simulation.command("topic", "erase", name, *flags, answers=file)

@@ -5,7 +5,7 @@ Each erasure has the former values in its status before anything is lowered, and
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from sluice.api.erasure import ErasureStatus
 from sluice.api.former_setting import FormerSetting
@@ -19,7 +19,7 @@ from sluice.engine.topic.configs import alter
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.erasure.refusal import Seen
-from sluice.plan.erasure.settings import DIRTY_RATIO, is_lowered, to_remember, wanted
+from sluice.plan.erasure.settings import DIRTY_RATIO, LOWERED, is_lowered, to_put_back, to_remember, wanted
 from sluice.plan.settings.overrides import keys_of
 from sluice.plan.topic.config import holds
 
@@ -60,30 +60,45 @@ async def refused(admin: KafkaAdmin, name: str, former: Sequence[FormerSetting])
     return None
 
 
-async def bring(context: Context, erasure: Erasure, admin: KafkaAdmin, seen: Seen | None) -> None:
-    """Give the topic the settings that its erasures need now. Without ``seen`` all are set, whatever brokers show.
+async def bring(context: Context, erasure: Erasure, admin: KafkaAdmin, seen: Seen) -> None:
+    """Give the topic the settings that its erasures need now.
 
     Raises:
         KafkaError: Kafka doesn't answer, or refuses or ignores a setting.
     """
-    running = [one.compaction for one in _sharing(context, erasure) if one.compaction and one.result is None]
-    rolling = any(one.rolling_since is not None for one in running)
-    values = wanted(erasure.status.former_settings, compacting=bool(running), rolling=rolling)
+    values = wanted(erasure.status.former_settings, **_find_needs(context, erasure))
+    await _alter(
+        context, erasure, admin, {key: to for key, to in values.items() if not holds(to, seen.config.get(key))}
+    )
+
+
+async def put_back(context: Context, erasure: Erasure, admin: KafkaAdmin) -> None:
+    """Undo what an erasure that has its result has lowered, as far as no other one needs it. Raises as `bring`.
+
+    A value is also set if a broker shows it already, since that broker may not have heard of the lowering.
+    """
+    name, plan = erasure.spec.topic, erasure.status.plan
+    topic = (await admin.each_topic([name])).all().get(name)
+    if topic is None or plan is None or topic.id != plan.topic_id:
+        return
+    if (config := (await admin.describe_topic_configs({name: list(LOWERED)})).get(name)) is not None:
+        values = to_put_back(erasure.status.former_settings, config, **_find_needs(context, erasure))
+        await _alter(context, erasure, admin, values)
+
+
+async def _alter(context: Context, erasure: Erasure, admin: KafkaAdmin, values: Mapping[str, str | None]) -> None:
     if (plan := erasure.status.plan) is not None:  # a window that has opened since puts its keys back by itself
         cluster = cluster_key(erasure.spec.cluster_ref, erasure.namespace)
         overrides = all_overrides(context.index).of(cluster, erasure.spec.topic, plan.topic_id, {})
         values = {key: to for key, to in values.items() if key not in keys_of("DeletedTopic", overrides)}
-    if changes := {key: to for key, to in values.items() if seen is None or not holds(to, seen.config.get(key))}:
-        for error in (await alter(admin, {erasure.spec.topic: changes})).values():
+    if values:
+        for error in (await alter(admin, {erasure.spec.topic: values})).values():
             raise error
 
 
-async def put_back(context: Context, erasure: Erasure, admin: KafkaAdmin) -> None:
-    """Undo what an erasure that has its result has lowered, as far as no other one needs it. Raises as `bring`."""
-    name, plan = erasure.spec.topic, erasure.status.plan
-    topic = (await admin.each_topic([name])).all().get(name)
-    if topic is not None and plan is not None and topic.id == plan.topic_id:
-        await bring(context, erasure, admin, None)
+def _find_needs(context: Context, erasure: Erasure) -> dict[str, bool]:
+    running = [one.compaction for one in _sharing(context, erasure) if one.compaction and one.result is None]
+    return {"compacting": bool(running), "rolling": any(one.rolling_since is not None for one in running)}
 
 
 def _sharing(context: Context, erasure: Erasure) -> list[ErasureStatus]:

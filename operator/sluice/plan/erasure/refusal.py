@@ -10,6 +10,7 @@ from sluice.api.erasure import ErasureMethod, ErasurePlan
 from sluice.api.floor import Floor
 from sluice.api.objects import Cluster, Erasure, Key
 from sluice.api.topic import CLEANUP_POLICY
+from sluice.plan.erasure.settings import to_remember
 from sluice.plan.kafka_types import ConfigValue, TopicDescription
 from sluice.plan.ownership import allows_namespace
 from sluice.plan.read_only import is_read_only
@@ -129,6 +130,9 @@ def _changed(erasure: Erasure, seen: Seen) -> str | None:
         return f"topic {name} was deleted after the search. If it has the key again, create another Erasure"
     if seen.method is not plan.method:
         return f"{CLEANUP_POLICY} of topic {name} was changed after the search. Create another Erasure"
+    known = {one.name for one in erasure.status.former_settings}
+    if known and (raised := [one.name for one in to_remember(seen.config) if one.name not in known]):
+        return f"{raised[0]} of topic {name} was raised after the erasure had begun. Create another Erasure"
     return None
 
 

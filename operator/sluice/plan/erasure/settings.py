@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
@@ -46,6 +46,21 @@ def wanted(former: Iterable[FormerSetting], *, compacting: bool, rolling: bool) 
         if (rolling if one.name == MAX_LAG else compacting)
         else (one.value if one.overridden else None)
         for one in former
+    }
+
+
+def to_put_back(
+    former: Sequence[FormerSetting], config: Mapping[str, ConfigValue], *, compacting: bool, rolling: bool
+) -> dict[str, str | None]:
+    """The former values that an erasure puts back at its end, while other erasures are compacting or rolling, or not.
+
+    A key with a third value keeps it: it was set later, and an Erasure from a backup doesn't know that.
+    """
+    needed = wanted(former, compacting=compacting, rolling=rolling)
+    return {
+        key: own
+        for key, own in wanted(former, compacting=False, rolling=False).items()
+        if needed[key] == own and any(holds(one, config.get(key)) for one in (LOWERED[key], own))
     }
 
 

@@ -1,0 +1,34 @@
+"""Erasures that come back from a backup, to a topic whose compaction lags were changed after their end."""
+
+import pytest
+
+from sluice.api.objects import Key
+from tests.simulation.history import story
+from tests.simulation.subjects.topics import CUSTOMERS
+
+DIRTY_RATIO, MIN_LAG, MAX_LAG = "min.cleanable.dirty.ratio", "min.compaction.lag.ms", "max.compaction.lag.ms"
+
+
+@pytest.mark.parametrize("flags", [[], ["--allow-early-compaction"]])
+@pytest.mark.parametrize("had_max_lag", [False, True])
+def test_they_stop_and_leave_the_later_lags_to_the_topic(had_max_lag, flags):
+    with story("erasures", 2) as simulation:
+        topic, names = simulation.kafka.topics[CUSTOMERS], ["request-0", "request-1"]
+        if had_max_lag:
+            simulation.erasures.limit_compaction_lag()
+        for key in ("text", "number 9"):
+            simulation.erasures.erase(name=CUSTOMERS, key=key, given="hex", flags=flags, then=1)
+        simulation.gitops.back_up()
+        simulation.faults.skip(time="2h")
+        simulation.retention.change_class(class_="standard", keep="21d", consents=False)
+        simulation.retention.choose_class(name=CUSTOMERS, class_="standard", policy="compact", then=35)
+        assert topic.number(MIN_LAG) == 21 * 86_400_000
+
+        simulation.gitops.restore(statuses=True, then=35)
+        for name in names:
+            ready = simulation.get_condition(Key("Erasure", "shop", name))
+            assert ready["reason"] == "NotErased"
+            assert f"{MIN_LAG} of topic customers was raised after the erasure had begun" in ready["message"]
+        assert not [one for one in simulation.notices if one.reason == "KafkaRefused" and one.key.kind == "Erasure"]
+        assert DIRTY_RATIO not in topic.config
+        assert topic.number(MAX_LAG) > 5000
