@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import base64
+import codecs
 import os
 import re
 import secrets
@@ -35,6 +36,8 @@ NOT_YET: Final = 3
 _USAGE: Final = 2
 _LINE: Final = re.compile(r"([^\x00-\x08\x0b\x0c\x0e-\x1f\x7f\ufffd]*?)\r?\n")
 """UTF-8 without control characters, and a line break."""
+_UTF_16: Final = re.compile(rb"(?:[ -~\r\n]\0){2,}|(?:\0[ -~\r\n]){2,}")
+"""ASCII in UTF-16, without a byte-order mark."""
 _EVERY: Final = 1.0
 _SETTLED: Final = 4.0
 """Seconds in which the operator hears of a Secret or an approval that has just come."""
@@ -60,6 +63,8 @@ def given_key(key: str | None, file: Path | None, encoding: Encoding) -> bytes:
         _fail("set either --key or --key-file", _USAGE)
     if file is not None:
         written = _without_line_break(_read(file)) if encoding is Encoding.TEXT else _read(file)
+        if encoding is not Encoding.RAW and (doubt := _describe_doubt(written, encoding)):
+            typer.echo(doubt, err=True)
     elif key is not None:
         written = os.fsencode(key)
     elif interactive():
@@ -92,6 +97,18 @@ def _without_line_break(data: bytes) -> bytes:
         return data
     typer.echo("The line break at the end of the file is ignored. If the key has it, add --encoding raw", err=True)
     return line[1].encode()
+
+
+def _describe_doubt(data: bytes, encoding: Encoding) -> str | None:
+    """A notice about a file that seems to have more than its key. Any bytes can be a key, so they stay as they are."""
+    remedy = "If that isn't meant, save the key as UTF-8 without a byte-order mark"
+    if data.startswith(codecs.BOM_UTF8):
+        return f"The file begins with a byte-order mark, which counts as part of the key. {remedy}"
+    if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) or _UTF_16.fullmatch(data):
+        return f"The file looks like UTF-16, and its bytes are taken as they are. {remedy}"
+    if encoding is Encoding.TEXT and b"\n" in data and _LINE.fullmatch(data.decode(errors="replace") + "\n"):
+        return "The file has several lines, which count as one key. To erase several keys, run the command for each"
+    return None
 
 
 def _fail(message: str, code: int = 1) -> NoReturn:

@@ -44,6 +44,26 @@ def test_a_key_is_taken_as_people_give_it(keys: list[bytes], flags: list[str], s
     assert keys == [key]
 
 
+@pytest.mark.parametrize(
+    ("file", "said"),
+    [
+        ("ann@".encode("utf-8-sig"), "begins with a byte-order mark"),
+        ("ann@\r\n".encode("utf-16"), "looks like UTF-16"),
+        ("ann@".encode("utf-16-le"), "looks like UTF-16"),
+        ("ann@".encode("utf-16-be"), "looks like UTF-16"),
+        (b"ann@\r\nbob@", "has several lines"),
+        ((266).to_bytes(8), ""),
+        ("zoë@".encode(), ""),
+    ],
+)
+def test_a_file_that_seems_to_have_more_than_its_key_is_described_and_taken_as_it_is(keys, file, said):
+    command = ["topic", "erase", "customers", "--key-file", "-"]
+    output = CliRunner().invoke(app, command, input=file).output
+    assert (said in output, bool(output), "ann@" in output) == (True, bool(said), False)
+    assert CliRunner().invoke(app, [*command, "--encoding", "raw"], input=file).output == ""
+    assert keys == [file, file]
+
+
 def test_a_terminal_is_asked_twice_and_shows_nothing(keys: list[bytes], monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(erasure_run, "interactive", lambda: True)
     result = CliRunner().invoke(app, ["topic", "erase", "customers"], input="ann@example.com\n" * 2)
