@@ -35,7 +35,7 @@ spec:
       messageExpression: >-
         'RetentionHold ' + oldObject.metadata.namespace + '/' + oldObject.metadata.name +
         ' keeps the records of topics. Release it first: kubectl sluice hold release ' + oldObject.metadata.name +
-        ' -n ' + oldObject.metadata.namespace
+        ' -n ' + oldObject.metadata.namespace + ' --reason WHY'
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -48,7 +48,7 @@ def refusals(things: Mapping[Key, Key]) -> dict[Key, str]:
     """The message for whoever deletes one of the things."""
     return {
         thing: f"{_name(thing)} can't be deleted, because {hold} keeps the records of topics. Release it first: "
-        f"kubectl sluice hold release {hold.name} -n {hold.namespace}"
+        f"kubectl sluice hold release {hold.name} -n {hold.namespace} --reason WHY"
         for thing, hold in things.items()
     }
 

@@ -1029,7 +1029,8 @@ spec:
       && ''sluice.dev/released-by'' in oldObject.metadata.annotations)'
     reason: Forbidden
     messageExpression: '''RetentionHold '' + oldObject.metadata.namespace + ''/'' + oldObject.metadata.name + '' keeps the
-      records of topics. Release it first: kubectl sluice hold release '' + oldObject.metadata.name + '' -n '' + oldObject.metadata.namespace'
+      records of topics. Release it first: kubectl sluice hold release '' + oldObject.metadata.name + '' -n '' + oldObject.metadata.namespace
+      + '' --reason WHY'''
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
