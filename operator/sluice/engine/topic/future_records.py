@@ -10,8 +10,9 @@ from sluice.api.objects import Key, Topic
 from sluice.engine.topic.apply import Observation
 from sluice.engine.topic.retention_watch import reason_of
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.partition_ends import read_ends, read_older
-from sluice.plan.kafka_types import TopicDescription
+from sluice.kafka.admin.offsets import NEWEST
+from sluice.kafka.partition_ends import by_topic
+from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.topic.changes import TopicPlan
 from sluice.plan.topic.future_records import harmless_until, judge, tiered_ceiling, to_search
 from sluice.plan.topic.retention_watch import Verdict
@@ -39,14 +40,16 @@ async def broken_ceilings(
     if not due:
         return verdicts
     topics = {name: described for name, (_, described, _) in due.items()}
-    ends = await read_ends(admin, topics)
-    times = {name: harmless_until(retention, now) + 1 for name, (_, _, retention) in due.items() if name in ends.found}
-    harmless = await read_older(admin, times, ends.found, topics)
-    errors = ends.errors | harmless.errors
+    places = [TopicPartition(name, part.id) for name, topic in topics.items() for part in topic.partitions]
+    newest = by_topic(await admin.each_offset(dict.fromkeys(places, NEWEST), topics=topics))
     for name, (topic, _, retention) in due.items():
-        if (error := errors.get(name)) is not None:
+        if (error := newest.errors.get(name)) is not None:
             message = f"Sluice can't search the topic for records that are dated far ahead: {error.message}"
             verdicts[topic.key] = Verdict(ConditionType.CEILING_KEPT, None, reason_of(error), message)
-        elif (verdict := judge(retention, ends.found.get(name, {}), harmless.found.get(name, {}))) is not None:
-            verdicts[topic.key] = verdict
+            continue
+        harmless = harmless_until(retention, now)
+        records = newest.found.get(name, {}).items()
+        ahead = {place: one.offset for place, one in records if (one.timestamp_ms or 0) > harmless}
+        if ahead:
+            verdicts[topic.key] = judge(retention, ahead)
     return verdicts

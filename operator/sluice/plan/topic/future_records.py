@@ -14,14 +14,12 @@ from sluice.api.duration import milliseconds
 from sluice.api.objects import Topic
 from sluice.api.reasons import Reason
 from sluice.api.retention import AppliedRetention
-from sluice.plan.group.lag import Ends
 from sluice.plan.kafka_types import ConfigValue, TopicDescription, TopicPartition
 from sluice.plan.text import some
 from sluice.plan.topic.changes import TopicPlan
 from sluice.plan.topic.config import same_value
 from sluice.plan.topic.lifetime import REMOTE_STORAGE
 from sluice.plan.topic.retention_change import applied
-from sluice.plan.topic.retention_readers import Positions
 from sluice.plan.topic.retention_watch import Verdict
 
 
@@ -54,14 +52,16 @@ def harmless_until(retention: AppliedRetention, now: datetime) -> int:
     return int(now.timestamp() * 1000) + milliseconds(retention.at_most or "0s") - retention.longest_ms
 
 
-def judge(retention: AppliedRetention, ends: Mapping[TopicPartition, Ends], harmless: Positions) -> Verdict | None:
-    """The condition if there are such records; ``harmless`` are the offsets before which there is none."""
-    places = [f"offset {at} of {place}" for place, at in sorted(harmless.items()) if at < ends[place].end]
-    if not places:
-        return None
+def judge(retention: AppliedRetention, ahead: Mapping[TopicPartition, int | None]) -> Verdict:
+    """The condition of a topic with such records; ``ahead`` has the offset of the latest in each partition.
+
+    Kafka goes by the latest timestamp in a segment, also if that record is before the partition's start.
+    """
+    places = [f"offset {at} of {place}" for place, at in sorted(ahead.items())]
     message = (
         f"Kafka keeps records beyond atMost: {retention.at_most} of retention class {retention.class_}, because it"
-        f" deletes nothing behind a record that is dated far ahead ({some(places)}). Copy the records that you still"
-        " need, then delete each partition up to and including that offset with kafka-delete-records.sh"
+        f" deletes nothing behind a record that is dated far ahead ({some(places)}). A deleted record counts until its"
+        " segment is gone. Copy the records that you still need, then delete each partition's records up to the next"
+        " segment with kafka-delete-records.sh"
     )
     return Verdict(ConditionType.CEILING_KEPT, False, Reason.FUTURE_RECORDS, message)

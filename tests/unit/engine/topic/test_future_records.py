@@ -43,6 +43,23 @@ async def test_a_record_of_next_year_is_named_until_it_is_deleted() -> None:
     assert TYPE not in types(stage)
 
 
+@pytest.mark.parametrize("start", [2, 3])
+async def test_a_deleted_record_is_named_as_long_as_its_segment_keeps_later_ones(start: int) -> None:
+    stage = await joined()
+    stage.kafka.rolls_every_batch = False
+    stage.write(1, -365, 0)
+    await stage.look()
+    partition = stage.kafka.find_partition(*PLACE)
+    stage.expire(start)
+    await stage.look()
+    [message] = [one["message"] for one in stage.status(KEY)["conditions"] if one["type"] == TYPE]
+    assert f"(offset 1 of {PLACE}). A deleted record counts until its segment is gone" in message
+    partition.roll()
+    stage.expire(3)
+    await stage.look()
+    assert TYPE not in types(stage)
+
+
 @pytest.mark.parametrize("age", [1, -1])
 async def test_records_that_break_nothing_are_searched_once(age: float) -> None:
     stage = await joined(age)
