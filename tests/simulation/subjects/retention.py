@@ -23,6 +23,7 @@ CONFIGS = {
 WINDOWS = ("3d", "3d", "30d", None)
 NEVER = float("inf")
 _RELEASE = "sluice.dev/release"
+_CONSENT = "allowShorterKeep"
 _CLASSES = {"standard": {"keep": "7d"}, "payments": {"keep": "60d", "atLeast": "20d"}}
 
 
@@ -138,12 +139,22 @@ class Retention(Subject):
     def change_class(self, class_, keep, consents):
         classes = copy_value(self.simulation.manifests[CLUSTER]["spec"]["retention"]["classes"])
         [changed] = [one for one in classes if one["name"] == class_]
-        changed |= {"keep": keep} | ({"allowShorterKeep": keep} if consents else {})
-        before = self.list_classes()
+        changed |= {"keep": keep} | ({_CONSENT: keep} if consents else {})
+        before = {one["name"]: one for one in self.list_classes()}
+        consenting = [one for one in classes if one != before[one["name"]] and one.get(_CONSENT) == one["keep"]]
+        leftover = [one for one in consenting if before[one["name"]].get(_CONSENT) == one["keep"]]
+        spent = leftover if leftover and self._has_sluice_caught_up() else []
         if self.simulation.edit(CLUSTER, {"retention": {"classes": classes}}):
-            for one in classes:
-                if one not in before and one.get("allowShorterKeep") == one["keep"]:
+            for one in consenting:
+                if one not in spent:
                     self.class_consents[one["name"]][int(to_seconds(one["keep"]) * 1000)] = self.simulation.now
+
+    def _has_sluice_caught_up(self):
+        """Only then can Sluice tell a consent that was left in the manifest from a new one."""
+        simulation, keys = self.simulation, [to_topic_key(name) for name in NAMES]
+        simulation.wait(2)
+        is_calm = simulation.operator.alive and simulation.faults.is_calm() and not simulation.gitops.list_paused()
+        return is_calm and all(simulation.is_ready(key) for key in keys)
 
     def list_classes(self):
         return self.simulation.get(CLUSTER)["spec"]["retention"]["classes"]

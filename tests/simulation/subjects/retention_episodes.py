@@ -35,14 +35,22 @@ class RetentionEpisodes(Subject):
         self._release_all(name)
         simulation.faults.mend()
 
-    @action(1, name=NAMES, keep=("21d", "25d"), age=("late", "very late"))
-    def backfill_and_lower_class(self, name, keep, age):
-        """The cluster's owner wants to see the effect first, and the Topic's owner follows the advice."""
+    @action(1, name=NAMES, keep=("21d", "25d"), age=("late", "very late"), again=(False, True), leaves=(False, True))
+    def backfill_and_lower_class(self, name, keep, age, again=False, leaves=False):
+        """The cluster's owner wants to see the effect first, and the Topic's owner follows the advice.
+
+        The class may have had that ``keep`` before, and the Topic may have left the class by then.
+        """
         simulation, retention = self.simulation, self.simulation.retention
         retention.choose_class(name=name, class_="payments")
         retention.consent_as_advised(name=name)
+        if again:
+            retention.change_class(class_="payments", keep=keep, consents=True)
+            retention.change_class(class_="payments", keep="90d", consents=False)
         simulation.skip(10 * 86_400, looks=1)
         simulation.topics.produce(name=name, age=age, keys=True)
+        if leaves:
+            retention.configure(name=name, config="a month")
         retention.change_class(class_="payments", keep=keep, consents=False)
         retention.consent_as_advised(name=name)
 

@@ -111,6 +111,9 @@ spec:
                       x-kubernetes-validations:
                       - rule: self.matches('^([0-9]{1,7}d([0-9]+(\\.[0-9]+)?(h|m|s|ms))*|([0-9]+(\\.[0-9]+)?(h|m|s|ms))+)$')
                         message: a duration has to be numbers with units, such as 7d, 12h, 90m or 1d12h
+                    earlierConsent:
+                      type: string
+                      description: '`allowShorterKeep` of the class when Sluice last looked. It lowers `keep` only once.'
                     leftAt:
                       format: date-time
                       type: string

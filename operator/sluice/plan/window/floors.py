@@ -1,7 +1,7 @@
 """Floors of a topic: records that were written under ``atLeast`` stay, whatever becomes of the Topic or its class.
 
 A floor uses the present ``atLeast`` of its class, so the cluster's owner can lower it, and nobody else. A lower
-``keep`` counts only with the class's own consent.
+``keep`` counts only with a new consent in the class.
 """
 
 from __future__ import annotations
@@ -12,16 +12,17 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from sluice.api.cluster import MessagingClusterSpec
-from sluice.api.duration import milliseconds
+from sluice.api.duration import milliseconds, normal
 from sluice.api.floor import Floor
 from sluice.api.objects import Topic
 from sluice.api.reasons import Reason
-from sluice.api.retention import DISK, GROUPS, KEEP
+from sluice.api.retention import DISK, GROUPS, KEEP, RetentionClass
 from sluice.api.topic import CLEANUP_POLICY, RETENTION_MS, TopicSpec
 from sluice.plan.problem import Problem
 from sluice.plan.times import stamp
 from sluice.plan.topic.changes import TopicPlan, kafka_name
 from sluice.plan.topic.classes import class_of
+from sluice.plan.topic.retention_change import spent
 
 _LONGEST: Final = timedelta(days=365_000)
 """Durations may be longer than Python's dates reach."""
@@ -50,12 +51,23 @@ def floors_of(topic: Topic, cluster: MessagingClusterSpec, known: Iterable[Floor
         if (of := classes.get(floor.class_)) is None:
             by_class[floor.class_] = floor
         elif of.at_least is not None:
-            keep = of.keep if of.has_consent else max(of.keep, floor.keep, key=milliseconds)
-            by_class[floor.class_] = floor.model_copy(update={"at_least": of.at_least, "keep": keep})
+            by_class[floor.class_] = _follow_class(floor, of)
     if (of := class_of(topic.spec, cluster)) is not None and of.at_least is not None:
         keep = by_class[of.name].keep if of.name in by_class else of.keep
-        by_class[of.name] = Floor(class_=of.name, at_least=of.at_least, keep=keep)
+        by_class[of.name] = Floor(class_=of.name, at_least=of.at_least, keep=keep, earlier_consent=_read_consent(of))
     return [floor for _, floor in sorted(by_class.items()) if end_of(floor, now) > now]
+
+
+def _follow_class(floor: Floor, of: RetentionClass) -> Floor:
+    consent = _read_consent(of)
+    keep = (
+        of.keep if of.has_consent and consent != floor.earlier_consent else max(of.keep, floor.keep, key=milliseconds)
+    )
+    return floor.model_copy(update={"at_least": of.at_least, "keep": keep, "earlier_consent": consent})
+
+
+def _read_consent(of: RetentionClass) -> str | None:
+    return normal(of.allow_shorter_keep) if of.allow_shorter_keep else None
 
 
 def within_floors(spec: TopicSpec, floors: Sequence[Floor]) -> TopicSpec:
@@ -81,6 +93,8 @@ def explain_floors(topic: Topic, plan: TopicPlan) -> TopicPlan:
     refusal = f"the retention of topic {kafka_name(topic)} isn't shortened ({', '.join(map(str, cuts))}), because"
     if not (former := [(after(floor.left_at, floor.at_least), floor) for floor in broken if floor.left_at]):
         message = f"{refusal} in a class with atLeast only the cluster's owner can consent, with allowShorterKeep"
+        if plan.retention is not None and broken[0].earlier_consent == plan.retention.keep:
+            message += f". In retention class {broken[0].class_}, {spent(plan.retention.keep)}"
         return dataclasses.replace(plan, problem=dataclasses.replace(plan.problem, message=message))
     until, floor = max(former, key=lambda pair: pair[0])
     message = (

@@ -1,0 +1,29 @@
+"""A class's ``keep`` is lowered with a consent, raised, and lowered again while that consent is still there."""
+
+import pytest
+
+from tests.simulation.history import story
+from tests.simulation.subjects.cluster import CLUSTER
+from tests.simulation.subjects.topics import ORDERS, to_topic_key
+
+DAY_MS = 86_400_000
+
+
+@pytest.mark.parametrize("leaves", [False, True])
+def test_a_topics_consent_cuts_the_floor_only_after_a_new_consent_of_the_class(leaves):
+    with story("retention", 1) as simulation:
+        topic = simulation.kafka.topics[ORDERS]
+        simulation.episodes.backfill_and_lower_class(
+            name=ORDERS, keep="21d", age="very late", again=True, leaves=leaves
+        )
+        assert topic.number("retention.ms") == 90 * DAY_MS
+        if not leaves:
+            assert "set before this change" in simulation.get_condition(to_topic_key(ORDERS))["message"]
+
+        for consent in ({}, {"allowShorterKeep": "21d"}):
+            classes = [{"name": "payments", "keep": "21d", "atLeast": "20d", **consent}]
+            simulation.retention.class_consents["payments"][21 * DAY_MS] = simulation.now
+            simulation.edit(CLUSTER, {"retention": {"classes": classes}})
+            simulation.wait(2)
+        simulation.retention.consent_as_advised(name=ORDERS)
+        assert topic.number("retention.ms") == (30 if leaves else 21) * DAY_MS
