@@ -10,7 +10,7 @@ from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequenc
 from dataclasses import dataclass
 from typing import Any, Final
 
-from sluice.journal.single_requests import fetch, opened, produce
+from sluice.journal.single_requests import fetch, opened, produce, to_kafka_error
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaUnreachableError, check
 from sluice.plan.kafka_types import AclBinding, NewTopic, TopicDescription, TopicPartition
@@ -180,7 +180,7 @@ class InternalTopic:
             async with opened(self._admin, self.name, topic_id) as cluster:
                 offsets = [await produce(cluster, self._place, topic_id, batch, self._fence) for batch in batches]
         except (DoubtError, DeniedError) as error:
-            raise KafkaUnreachableError(f"writing to {self.name}: {error}") from error
+            raise to_kafka_error(error, f"writing to {self.name}") from error
         return offsets[0]
 
     async def read(self, wanted: Wanted = lambda _key, _value: True) -> list[KeyAndValue]:
@@ -230,7 +230,7 @@ class InternalTopic:
                             f"for {_STALLED_SECONDS:.0f} s. Check whether a quota throttles the operator's user"
                         )
         except (DoubtError, ReplayError) as error:
-            raise KafkaUnreachableError(f"reading {self.name}: {error}") from error
+            raise to_kafka_error(error, f"reading {self.name}") from error
 
 
 def _needed(copies: int) -> str:

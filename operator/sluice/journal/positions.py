@@ -10,6 +10,7 @@ from dataclasses import replace
 from typing import Final, TypeVar
 
 from sluice.concurrent_tasks import paced
+from sluice.journal.single_requests import to_kafka_error
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.group_offsets import OffsetAndMetadata, in_parts, offset_commit
 from sluice.kafka.admin.requests import MOVING
@@ -199,7 +200,11 @@ async def _end_everywhere(
 async def _as_worker(
     admin: KafkaAdmin, fence: Callable[[], None], run: str
 ) -> AsyncIterator[Callable[[int], Awaitable[Transactions]]]:
-    """Yield a function that takes over as the producer of a shard, with the operator's own rights."""
+    """Yield a function that takes over as the producer of a shard, with the operator's own rights.
+
+    Raises:
+        KafkaRefusedError: one of these rights is missing.
+    """
     cluster = ReplayCluster(lambda: admin.settings, "target")
 
     async def become(shard: int) -> Transactions:
@@ -215,7 +220,7 @@ async def _as_worker(
         await cluster.start()
         yield become
     except (DoubtError, ReplayError) as error:
-        raise KafkaUnreachableError(f"transactions of {run}: {error}") from error
+        raise to_kafka_error(error, f"transactions of {run}") from error
     finally:
         cluster.close()
 

@@ -8,8 +8,9 @@ from contextlib import asynccontextmanager
 from typing import Final
 
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.errors import check
+from sluice.kafka.errors import KafkaError, KafkaUnreachableError, check, from_code
 from sluice.plan.kafka_types import TopicPartition, kafka_uuid
+from sluice.worker.errors import DoubtError, MissingRightError, ReplayError
 from sluice.worker.protocol.cluster import ReplayCluster
 from sluice.worker.protocol.connection import REQUEST_SECONDS
 from sluice.worker.protocol.fetch_produce import (
@@ -29,6 +30,13 @@ from sluice.worker.protocol.fetch_produce import (
 
 _MAX_WAIT_MS: Final = 500
 _PURPOSE: Final = "records"
+
+
+def to_kafka_error(error: DoubtError | ReplayError, what: str) -> KafkaError:
+    """The operator's error for a worker's: a missing right needs a person, and all else is retried."""
+    if isinstance(error, MissingRightError):
+        return from_code(error.error_code, error.what)
+    return KafkaUnreachableError(f"{what}: {error}")
 
 
 @asynccontextmanager

@@ -79,7 +79,8 @@ ADVICE: Final[dict[str, str]] = {
     "TOPIC_AUTHORIZATION_FAILED": "Sluice's own user lacks rights on this topic; grant them with an ACL",
     "GROUP_AUTHORIZATION_FAILED": "Sluice's own user lacks rights on this group; grant them with an ACL",
     "CLUSTER_AUTHORIZATION_FAILED": "Sluice's own user lacks rights on the cluster; grant them with an ACL",
-    "TRANSACTIONAL_ID_AUTHORIZATION_FAILED": "Sluice's own user lacks rights on this transactional id; grant them",
+    "TRANSACTIONAL_ID_AUTHORIZATION_FAILED": "Sluice's own user lacks rights on this transactional id; grant Describe"
+    " and Write with an ACL",
     "INVALID_PARTITIONS": "this number of partitions isn't possible",
     "INVALID_REPLICATION_FACTOR": "this number of replicas isn't possible; lower it or add brokers",
     "INVALID_REPLICATION_ASSIGNMENT": "replicas can't be placed this way",

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from enum import IntEnum
 
+from sluice.kafka.errors import code_name
+
 
 class ExitCode(IntEnum):
     """Exit code of a worker. The Kubernetes Job uses it to decide whether to start another worker."""
@@ -74,6 +76,15 @@ class RefusedError(ReplayError):
 
 class DeniedError(RefusedError):
     """Kafka says no, but perhaps only for a moment: rights and topics made just now reach each broker by themselves."""
+
+
+class MissingRightError(DeniedError):
+    """A right is missing. ``what`` names the request, and ``error_code`` is Kafka's."""
+
+    def __init__(self, what: str, error_code: int) -> None:
+        super().__init__(f"{what}: a right is missing ({code_name(error_code)})")
+        self.what = what
+        self.error_code = error_code
 
 
 class GaveUpError(ReplayError):

@@ -14,9 +14,9 @@ from typing import Final
 from sluice.api.erasure import RecordPlace
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import WaitingError
-from sluice.journal.single_requests import fetch, opened, produce
+from sluice.journal.single_requests import fetch, opened, produce, to_kafka_error
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError, check
+from sluice.kafka.errors import KafkaRefusedError, check
 from sluice.plan.erasure.readings import Reading
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.worker.errors import CorruptBatchError, DoubtError, ReplayError
@@ -91,7 +91,7 @@ class Records:
         except CorruptBatchError as error:
             raise KafkaRefusedError(Reason.KAFKA_REFUSED, f"{what}: {error}") from error
         except (DoubtError, ReplayError) as error:
-            raise KafkaUnreachableError(f"{what}: {error}") from error
+            raise to_kafka_error(error, what) from error
 
     async def _advance(self, cluster: ReplayCluster, reading: Reading, key: bytes | None) -> None:
         place, before = TopicPartition(self._topic.name, reading.span.partition), reading.position

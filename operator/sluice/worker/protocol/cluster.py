@@ -12,7 +12,7 @@ from kafka.protocol.metadata import CoordinatorType, FindCoordinatorRequest, Met
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError, code_name
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.kafka_types import TopicPartition, kafka_id
-from sluice.worker.errors import DeniedError, DoubtError
+from sluice.worker.errors import DeniedError, DoubtError, MissingRightError
 from sluice.worker.protocol.connection import Connection
 
 TRANSACTION: Final = CoordinatorType.TRANSACTION
@@ -152,7 +152,7 @@ def raise_for(code: int, what: str) -> None:
     if not code:
         return
     if code in _AUTHORIZATION:
-        raise DeniedError(f"{what}: a right is missing ({code_name(code)})")
+        raise MissingRightError(what, code)
     raise DoubtError(f"{what}: Kafka answered {code_name(code)}")
 
 
