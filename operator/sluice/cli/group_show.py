@@ -164,8 +164,16 @@ def _state(membership: MembershipStatus | None) -> str:
 
 
 def _lag(report: LagReport) -> str:
-    text = "unknown" if report.records is None else count(report.records, "record")
-    text += f" in {count(report.count, 'partition')}"
+    known = [part.records for part in report.partitions if part.records is not None]
+    unknown, partitions = len(report.partitions) - len(known), count(report.count, "partition")
+    if report.records is not None:
+        text = f"{count(report.records, 'record')} in {partitions}"
+    elif len(report.partitions) < report.count:
+        text = f"unknown in at least {max(unknown, 1):,} of {partitions}"
+    elif known:
+        text = f"unknown in {unknown:,} of {partitions}, and {count(sum(known), 'record')} in the rest"
+    else:
+        text = f"unknown in {partitions}"
     if len(report.partitions) < report.count:
         text += f" (the {len(report.partitions)} furthest behind are listed)"
     oldest = max(report.partitions, key=lambda part: part.seconds or 0, default=None)

@@ -1,15 +1,16 @@
-"""``sluice group show`` waits for a measurement only if one can come."""
+"""``sluice group show`` waits for a measurement only if one can come, and sums it up."""
 
 from __future__ import annotations
 
 from contextlib import nullcontext
+from datetime import UTC, datetime
 from types import SimpleNamespace
 from typing import Any
 from unittest.mock import AsyncMock
 
 import pytest
 
-from sluice.api.group_lag import REPORT_ANNOTATION
+from sluice.api.group_lag import REPORT_ANNOTATION, LagReport, PartitionLag
 from sluice.cli import group_show
 
 THEN = "2026-12-01T00:00:00Z"
@@ -63,3 +64,19 @@ def test_an_answer_that_can_come_is_awaited(
 ) -> None:
     Api(monkeypatch, reason, generation).answer_at = answer_at
     assert group_show.run_show("g", None, "ns", None) == 0
+
+
+@pytest.mark.parametrize(
+    ("records", "partitions", "text"),
+    [
+        ([3, 4], 2, "7 records in 2 partitions"),
+        ([None, None], 2, "unknown in 2 partitions"),
+        ([None, 4], 2, "unknown in 1 of 2 partitions, and 4 records in the rest"),
+        ([None, 4], 900, "unknown in at least 1 of 900 partitions (the 2 furthest behind are listed)"),
+    ],
+)
+def test_the_lag_is_unknown_only_where_it_is(records: list[int | None], partitions: int, text: str) -> None:
+    listed = [PartitionLag(topic="orders", partition=number, records=one) for number, one in enumerate(records)]
+    total = None if None in records else sum(filter(None, records))
+    report = LagReport(request="r", time=datetime.now(UTC), count=partitions, records=total, partitions=listed)
+    assert group_show._lag(report) == text
