@@ -124,6 +124,12 @@ class Metrics:
             _OF_GROUP,
             registry=registry,
         )
+        self.group_last_snapshot = BulkGauge(
+            "sluice_consumer_group_last_snapshot_timestamp_seconds",
+            "When the newest scheduled or manual snapshot of a group's offsets was taken.",
+            _OF_GROUP,
+            registry=registry,
+        )
         self.dead_letters = Gauge(
             "sluice_consumer_group_dead_letters",
             "Offsets in the group's dead-letter topic that no completed Redrive has read.",

@@ -48,7 +48,7 @@ class ObjectiveStep:
         self._context.metrics.lag_unknown(key)
 
 
-def metric_labels(observed: Observed) -> tuple[str, str, str, str]:
+def metric_labels(observed: Observed) -> tuple[str, ...]:
     """Namespace, cluster, the cluster's namespace if it is another, and group id."""
     namespace = observed.group.namespace
     cluster = cluster_key(observed.group.spec.cluster_ref, namespace)

@@ -10,6 +10,7 @@ from sluice.api.base import Condition, ConditionType
 from sluice.api.group_snapshots import SNAPSHOT_ANNOTATION, SnapshotsStatus
 from sluice.api.objects import ConsumerGroup, Key
 from sluice.api.reasons import Reason
+from sluice.engine.group.objective import metric_labels
 from sluice.engine.group.protection import Protection
 from sluice.engine.group.step import Departure, Observed, Report, Reports, Scan
 from sluice.engine.runtime.conditions import condition
@@ -22,7 +23,7 @@ from sluice.plan.group import snapshot_schedule as schedule
 from sluice.plan.group.lag import condition_of
 from sluice.plan.group.protection import NO_FINDING, damaged, with_finding
 from sluice.plan.group.snapshot import Positions, Snapshot
-from sluice.plan.group.snapshot_names import Cause
+from sluice.plan.group.snapshot_names import Cause, is_of_consumer_group, time_of
 from sluice.plan.kafka_types import SHARE, TopicDescription
 
 _TAKEN: Final = condition(ConditionType.SNAPSHOTS_TAKEN, True, Reason.READY)
@@ -76,6 +77,7 @@ class SnapshotStep:
         """Forget the group. Its snapshots stay in Kafka."""
         self._protection.forget(key)
         self._idle.pop(key, None)
+        self._context.metrics.group_last_snapshot.forget(key)
 
     async def run(self, scan: Scan) -> Reports:
         """See `Step.run`."""
@@ -96,7 +98,14 @@ class SnapshotStep:
         for work in works:
             self._note_idle(work)
             self._tell_trouble(work)
+            self._measure_newest(work)
         return {work.observed.key: _report(work) for work in works}
+
+    def _measure_newest(self, work: _Work) -> None:
+        metrics, kept = self._context.metrics, work.status.kept if work.status is not None else []
+        newest = next(filter(is_of_consumer_group, reversed(kept)), None)
+        times = {} if newest is None else {metric_labels(work.observed): time_of(newest).timestamp()}
+        metrics.replace(work.observed.key, metrics.group_last_snapshot, times)
 
     def _tell_trouble(self, work: _Work) -> None:
         group, trouble = work.observed.group, work.trouble

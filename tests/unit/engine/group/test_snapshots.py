@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 
 import pytest
 
@@ -39,6 +39,26 @@ async def test_the_first_is_taken_at_once_and_the_next_just_before_the_hour(worl
         {"a": world.kafka.topics["a"].id},
     )
     assert world.condition(key, "SnapshotsTaken") == ("True", "Ready")
+
+
+async def test_a_metric_has_the_time_of_the_newest_that_was_stored(world: Groups) -> None:
+    def read_metric() -> datetime | None:
+        labels = {"namespace": "ns", "cluster": "demo", "cluster_namespace": "kafka", "group": "g"}
+        name = "sluice_consumer_group_last_snapshot_timestamp_seconds"
+        seconds = world.context.metrics.registry.get_sample_value(name, labels)
+        return None if seconds is None else datetime.fromtimestamp(seconds, UTC)
+
+    key = world.group()
+    await world.settle(key)
+    world.kafka.refuses["Produce"] = "TOPIC_AUTHORIZATION_FAILED"
+    await world.after(key, hours=2)
+    assert read_metric() == datetime(2026, 11, 24, 0, 10, tzinfo=UTC)
+    world.kafka.refuses.clear()
+    await world.after(key, minutes=1)
+    assert read_metric() == datetime(2026, 11, 24, 2, 11, tzinfo=UTC)
+    world.delete(key)
+    await world.reconcile(key)
+    assert read_metric() is None
 
 
 async def test_it_has_the_offsets_in_all_topics_but_no_mark_of_a_rewind(world: Groups) -> None:
