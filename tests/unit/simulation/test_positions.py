@@ -1,8 +1,11 @@
 """Where groups start, beside topics that are created again or keep records for them."""
 
+import pytest
+
 from tests.simulation.history import story
 from tests.simulation.subjects.consumers import INVOICES, SHIPPING, to_group_key
-from tests.simulation.subjects.topics import CUSTOMERS, ORDERS
+from tests.simulation.subjects.retention import GROUP, GROUP_KEY
+from tests.simulation.subjects.topics import CUSTOMERS, ORDERS, to_topic_key
 
 
 def list_warnings(simulation, name):
@@ -58,3 +61,35 @@ def test_a_group_that_sluice_may_not_move_stays_ready_and_its_loss_is_counted_on
         simulation.faults.mend(then=60)
         assert simulation.consumers.get_offsets(INVOICES)[ORDERS, 0] == 2
         assert [notice["records"] for notice in simulation.get_status(key)["notices"]] == [2]
+
+
+@pytest.mark.parametrize("has_status", [True, False])
+def test_a_group_that_goes_before_a_topics_status_has_the_window_comes_back_with_the_topic(has_status):
+    with story("retention", 1) as simulation:
+        key = to_topic_key(ORDERS)
+        simulation.retention.run_batch_job()
+        simulation.gitops.pause(target="Topic/shop/orders")
+        simulation.retention.allow_deletion(name=ORDERS, window="72h")
+        simulation.edit(key, {"allowRemovalOf": simulation.get_status(key)["topicId"]})
+        if not has_status:
+            simulation.gitops.back_up()
+            simulation.gitops.restore(statuses=False, then=35)
+            simulation.edit(GROUP_KEY, {"allowRemovalOf": GROUP})
+        simulation.delete(GROUP_KEY)
+        simulation.wait(5)
+        assert GROUP not in simulation.kafka.groups
+
+        simulation.gitops.resume(target="Topic/shop/orders")
+        simulation.retention.delete(name=ORDERS, with_group=False, then=35)
+        simulation.retention.restore(name=ORDERS)
+        assert simulation.kafka.groups[GROUP].offsets == {(ORDERS, 0): 2, (ORDERS, 1): 2}
+
+
+def test_the_refusal_of_more_partitions_names_the_groups_that_read_the_topic():
+    with story("positions", 1) as simulation:
+        for name in (SHIPPING, INVOICES):
+            simulation.consumers.apply(name=name, start="Earliest")
+        simulation.topics.produce(name=CUSTOMERS, age="now", keys=True)
+        simulation.topics.grow(name=CUSTOMERS, partitions=3)
+        message = simulation.get_condition(to_topic_key(CUSTOMERS))["message"]
+        assert "of a new partition (ConsumerGroup billing/shipping reads this topic)." in message

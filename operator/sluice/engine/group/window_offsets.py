@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from sluice.api.objects import Cluster, key_of
+from sluice.api.topic import DeletionPolicy
+from sluice.concurrent_tasks import paced
 from sluice.engine.runtime.bulk import readable
 from sluice.engine.runtime.reconciler import Context
 from sluice.journal.internal_topic import keep_others_out
@@ -12,7 +14,8 @@ from sluice.journal.rewind_ledger import snapshot_record
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.plan.kafka_types import SHARE
 from sluice.plan.times import stamp
-from sluice.plan.window.offsets import last_snapshots
+from sluice.plan.topic.changes import kafka_name
+from sluice.plan.window.offsets import last_snapshots, may_get_window
 from sluice.plan.window.opening import KIND
 from sluice.plan.window.windows import readable_ones
 
@@ -26,18 +29,20 @@ async def save_for_windows(context: Context, cluster: Cluster, admin: KafkaAdmin
         KafkaError: the offsets can't be read or saved now.
     """
     index = context.index
-    statuses = (body.get("status") or {} for body in index.of_cluster(cluster.key, "Topic"))
-    if not index.of_cluster(cluster.key, KIND) and not any(
-        s.get("deletionWindow") or s.get("floors") for s in statuses
-    ):
+    bodies = index.of_cluster(cluster.key, "Topic")
+    deleting = [body for body in bodies if body["spec"].get("deletionPolicy") == DeletionPolicy.DELETE]
+    objects = [readable(context, key_of(body)) async for body in paced(deleting)]
+    coming = [one for one in objects if one is not None and may_get_window(one, cluster.spec)]
+    if not coming and not index.of_cluster(cluster.key, KIND):
         return True
     if (await admin.list_groups()).get(group, SHARE) == SHARE:
         return True
     positions = (await admin.each_group_offsets({group: None})).all()[group]
     names = {place.topic for place in positions}
-    topics = [readable(context, key_of(body)) for body in index.claiming(cluster.key, "Topic", names)]
+    found = await admin.describe_topics(sorted(names.intersection(map(kafka_name, coming))))
+    topics = [(one, found[name].id) for one in coming if (name := kafka_name(one)) in found]
     windows = readable_ones(index.claiming(cluster.key, KIND, names))
-    snapshots = last_snapshots(group, positions, filter(None, topics), windows, stamp(context.clock()))
+    snapshots = last_snapshots(group, positions, topics, windows, stamp(context.clock()))
     if snapshots and not (await admin.each_group([group])).all()[group].empty:
         return False
     if snapshots and cluster.spec.external is None:

@@ -7,7 +7,7 @@ import logging
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from sluice.api.objects import Cluster, Key, Topic
+from sluice.api.objects import Cluster, Key, Topic, key_of
 from sluice.api.reasons import Reason
 from sluice.api.topic import RETENTION_KEYS, DeletionPolicy
 from sluice.concurrent_tasks import paced
@@ -96,6 +96,7 @@ async def observe(context: Context, admin: KafkaAdmin, key: Key, topics: Sequenc
         present, reassigning = descriptions.get(name), frozenset[int]()
         if present is not None and name in moving:
             present, reassigning = observed_moves(topic.spec, present, moving[name])
+        grows = present is not None and (topic.spec.partitions or 0) > len(present.partitions)
         observation.overrides[topic.key] = overrides.get(name, [])
         observation.topics[topic.key] = ObservedTopic(
             topic=present,
@@ -105,8 +106,16 @@ async def observe(context: Context, admin: KafkaAdmin, key: Key, topics: Sequenc
             protection=protection(topic, descriptions[name]) if name in descriptions else None,
             ignored=_ignored(topic),
             former=former_size(topic.status) if name not in descriptions else None,
+            readers=_list_readers(context, key, name) if grows else (),
         )
     return observation
+
+
+def _list_readers(context: Context, cluster: Key, topic: str) -> tuple[str, ...]:
+    """The ConsumerGroups that list a topic, without those that Sluice has never accepted."""
+    groups = context.index.of_cluster(cluster, "ConsumerGroup")
+    keys = [key_of(one) for one in groups if topic in one["spec"]["topics"] and "groupId" in (one.get("status") or {})]
+    return tuple(sorted(f"{key.namespace}/{key.name}" for key in keys))
 
 
 def _ignored(topic: Topic) -> frozenset[str]:

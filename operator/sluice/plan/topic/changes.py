@@ -16,7 +16,7 @@ from sluice.plan.kafka_types import Broker, ConfigValue, NewTopic, PartitionDesc
 from sluice.plan.problem import Problem
 from sluice.plan.replicas.placement import Placement, place
 from sluice.plan.schema import schema
-from sluice.plan.text import count
+from sluice.plan.text import count, named
 from sluice.plan.topic.config import asked, config_changes, ignored
 from sluice.plan.topic.lifetime import MIN_LAG
 from sluice.plan.topic.origin import TopicSize, consent
@@ -41,6 +41,7 @@ class ObservedTopic:
         classed: whether it has a retention class, or had one until now.
         trimming: changes by which Sluice itself deletes more records (`sluice.plan.topic.retention_change`).
         locked: prefixes of the keys whose changes have to wait (`sluice.plan.settings.overrides`).
+        readers: the ConsumerGroups that list it, if it is to get more partitions.
     """
 
     topic: TopicDescription | None = None
@@ -53,6 +54,7 @@ class ObservedTopic:
     classed: bool = False
     trimming: tuple[Cut, ...] = ()
     locked: tuple[str, ...] = ()
+    readers: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -319,12 +321,14 @@ def _partition_increase(name: str, spec: TopicSpec, observed: ObservedTopic) -> 
             f"itself. To add partitions in any case, set spec.allowPartitions: {spec.partitions}",
             waiting=True,
         ), None
+    readers = f" ({named('ConsumerGroup', observed.readers, 'read')} this topic)" if observed.readers else ""
     return Problem(
         Reason.PARTITION_INCREASE_REFUSED,
         f"topic {name} keeps its {count(number, 'partition')}, because it has records: with {spec.partitions}"
         " partitions, new records of a key could go to another partition than earlier ones, and lose their order."
-        " Running consumers without auto.offset.reset=earliest would skip the first records of a new partition. To"
-        f" accept that, set spec.allowPartitions: {spec.partitions}. Otherwise set spec.partitions back to {number}",
+        " Running consumers without auto.offset.reset=earliest would skip the first records of a new partition"
+        f"{readers}. To accept that, set spec.allowPartitions: {spec.partitions}. Otherwise set spec.partitions back"
+        f" to {number}",
     ), None
 
 

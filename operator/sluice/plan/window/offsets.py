@@ -7,12 +7,14 @@ from collections.abc import Iterable, Mapping
 from datetime import timedelta
 from typing import Final
 
+from sluice.api.cluster import MessagingClusterSpec
 from sluice.api.objects import DeletedTopic, Topic
 from sluice.api.topic import DeletionPolicy
 from sluice.plan.group.snapshot import Positions, Snapshot
 from sluice.plan.times import stamp
 from sluice.plan.topic.changes import kafka_name
-from sluice.plan.window.opening import name_for
+from sluice.plan.topic.classes import class_of
+from sluice.plan.window.opening import name_for, window_of
 from sluice.plan.window.windows import is_open, is_original
 
 _SAME_ACCIDENT: Final = timedelta(days=1)
@@ -37,19 +39,29 @@ def newer_snapshots(
     return newer
 
 
+def may_get_window(topic: Topic, cluster: MessagingClusterSpec) -> bool:
+    """Whether a Topic's deletion would leave its topic in Kafka for a while. Its status may lag behind its spec."""
+    of = class_of(topic.spec, cluster)
+    promised = window_of(topic, cluster) or topic.status.deletion_window or topic.status.floors or (of and of.at_least)
+    return topic.spec.deletion_policy is DeletionPolicy.DELETE and bool(promised)
+
+
 def last_snapshots(
-    group: str, positions: Positions, topics: Iterable[Topic], windows: Iterable[DeletedTopic], at: str
+    group: str,
+    positions: Positions,
+    topics: Iterable[tuple[Topic, str]],
+    windows: Iterable[DeletedTopic],
+    at: str,
 ) -> list[tuple[str, Snapshot]]:
-    """Namespaces and snapshots of a group that is about to be deleted: for open windows, and for those to come."""
+    """Namespaces and snapshots of a group that is about to be deleted: for open windows, and for those to come.
+
+    ``topics``: those that `may_get_window`, with their ids in Kafka.
+    """
     keepers = {
         (one.spec.former.namespace, one.name, one.spec.topic_name, one.spec.topic_id)
         for one in windows
         if is_original(one) and is_open(one)
-    } | {
-        (one.namespace, name_for(one), kafka_name(one), one.status.topic_id or "")
-        for one in topics
-        if one.spec.deletion_policy is DeletionPolicy.DELETE and (one.status.deletion_window or one.status.floors)
-    }
+    } | {(one.namespace, name_for(one), kafka_name(one), topic_id) for one, topic_id in topics}
     return [
         (namespace, Snapshot(_name(window, group), group, at, {topic: topic_id}, offsets))
         for namespace, window, topic, topic_id in sorted(keepers)
