@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from datetime import UTC, datetime, timedelta
-from typing import Any
 from unittest.mock import AsyncMock
 
 import pytest
@@ -12,13 +11,12 @@ from sluice.api.objects import parse
 from sluice.cli import keys_request
 from sluice.cli.keys_request import outcome, request
 from sluice.plan.times import stamp
-from tests.unit.engine.audit_fakes import use_audit_log
 from tests.unit.engine.user.login_fakes import LoginsWorld
 
 
 async def revoke(world: LoginsWorld) -> int:
-    kube: Any = world.kube
-    return await request(kube, parse(world.kube.objects[world.key]), "", 0, revoke=True)
+    kube = world.context.kube
+    return await request(kube, parse(world.get(world.key)), "", 0, revoke=True)
 
 
 @pytest.mark.parametrize(
@@ -31,7 +29,7 @@ async def test_what_cannot_be_revoked_is_not_asked_for(
     world.define(authentication)
     assert await revoke(world) == 1
     assert told in capsys.readouterr().err
-    assert not world.kube.writes
+    assert not world.writes
 
 
 def test_a_rotation_names_the_clients_of_the_former_login() -> None:
@@ -40,7 +38,7 @@ def test_a_rotation_names_the_clients_of_the_former_login() -> None:
     seen = {"10.0.0.8": now, "10.0.0.7": now, "10.0.0.6": now - timedelta(hours=1)}
     clients = [{"address": address, "lastUsed": stamp(at)} for address, at in seen.items()]
     status = {"formerLogins": [{"name": "billing", "replacedAt": stamp(now), "clients": clients}]}
-    told = outcome(parse({**world.kube.objects[world.key], "status": status}), None, revoke=False)
+    told = outcome(parse({**world.get(world.key), "status": status}), None, revoke=False)
     assert told.endswith("\nThe former login billing is in use by 10.0.0.7, 10.0.0.8.")
 
 
@@ -48,6 +46,9 @@ async def test_a_revocation_that_no_operator_confirms_is_a_failure(capsys: pytes
     world = LoginsWorld()
     world.run_by_sluice(keys={})
     world.define()
+    for kind in ("MutatingWebhookConfiguration", "ValidatingWebhookConfiguration"):
+        for body in world.kubernetes.peek_all(kind):
+            world.kubernetes.delete(kind, "", body["metadata"]["name"])  # else no write of a User gets in
     assert await revoke(world) == 1
     assert "so its credentials may still work" in capsys.readouterr().err
 
@@ -58,7 +59,6 @@ async def test_a_revocation_that_no_operator_confirms_is_a_failure(capsys: pytes
 async def test_a_team_that_may_not_read_the_cluster_learns_whether_its_paused_user_was_revoked(
     keys: bool, code: int, told: str, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    use_audit_log(monkeypatch, lambda kafka: kafka.audit_log)
     world = LoginsWorld()
     if keys:
         world.run_by_sluice(keys={})
@@ -71,6 +71,6 @@ async def test_a_team_that_may_not_read_the_cluster_learns_whether_its_paused_us
 
     monkeypatch.setattr(keys_request, "annotate", annotate)
     monkeypatch.setattr(keys_request, "_cluster", AsyncMock(return_value=None))
-    kube: Any = world.kube
-    assert await request(kube, parse(world.kube.objects[world.key]), "", 60, revoke=True) == code
+    kube = world.context.kube
+    assert await request(kube, parse(world.get(world.key)), "", 60, revoke=True) == code
     assert told in "".join(capsys.readouterr())

@@ -2,10 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import Any, cast
-
-from sluice.api.objects import Cluster, Key, parse
+from sluice.api.objects import Cluster, parse
 from sluice.engine.cluster.identity import Keys
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.kube import pki
@@ -13,48 +10,44 @@ from sluice.kube.pki import KeyPair
 from sluice.manifests import labels, node_files
 from sluice.manifests.metadata import Body, decode, encode
 from sluice.manifests.node import Node
-from tests.unit.engine.engine_fakes import NOW, FakeKube, make_context
+from tests.simulation.kubernetes import ApiServer
+from tests.unit.engine.world import NOW, make_context
 
 META = {"namespace": "ns", "name": "demo", "uid": "u", "creationTimestamp": "2026-11-24T00:00:00Z"}
 POOL = {"name": "n", "roles": ["broker", "controller"], "replicas": 3, "storage": {"size": "1Gi"}}
 CLUSTER: Cluster = parse({"kind": "MessagingCluster", "metadata": META, "spec": {"nodePools": [POOL]}})
+OWNER = {"apiVersion": "sluice.dev/v1alpha1", "kind": "MessagingCluster", "name": "demo", "uid": "u"}
 
 
-class Api(FakeKube):
-    """An API server that takes what is applied as it is."""
+class WithSecrets:
+    """An API server that has the MessagingCluster, and a context on it."""
 
-    def put(self, body: dict[str, Any]) -> Body:
-        return super().put({**body, "metadata": {"uid": body["metadata"]["name"], **body["metadata"]}})
-
-    async def list(self, version: str, kind: str, namespace: str, wanted: Mapping[str, str]) -> list[Body]:
-        found = (await self.listing(version, kind, namespace)).bodies
-        marks = [(body, body["metadata"].get("labels") or {}) for body in found]
-        return [body for body, has in marks if all(value in ("*", has.get(key)) for key, value in wanted.items())]
-
-    async def apply(self, body: dict[str, Any]) -> Body:
-        return self.put(body)
-
-    async def create_if_absent(self, body: dict[str, Any]) -> tuple[Body, bool]:
-        return self.put(body), True
+    def __init__(self) -> None:
+        self.now = NOW
+        self.kubernetes = ApiServer(lambda: self.now)
+        self.kubernetes.put({"kind": "MessagingCluster", "metadata": META, "spec": {"nodePools": [POOL]}})
+        self.context = make_context(self.kubernetes)
+        self.context.clock = lambda: self.now
 
     def secret(self, name: str) -> dict[str, str]:
-        return decode(self.objects.get(Key("Secret", "ns", name)))
+        return decode(self.kubernetes.peek("Secret", "ns", name))
+
+    def set_secret(self, name: str, data: dict[str, str]) -> None:
+        """Replace a Secret's data by hand."""
+        self.kubernetes.put({**self.kubernetes.peek("Secret", "ns", name), "data": encode(data)})
 
 
-class Rig:
+class Rig(WithSecrets):
     """Three nodes, which run with the files that they were started with."""
 
     def __init__(self) -> None:
-        self.api = Api()
-        self.context = make_context(self.api)
-        self.now = NOW
-        self.context.clock = lambda: self.now
+        super().__init__()
         self.nodes = [Node("demo", "ns", pool, id) for pool in CLUSTER.spec.node_pools or () for id in range(3)]
         self.runs: dict[int, Body] = {}
 
     async def wanted(self) -> dict[int, Body]:
         """Files that the nodes are to run with, by id."""
-        objects = ClusterObjects(cast(Any, self.api), CLUSTER)
+        objects = ClusterObjects(self.context.kube, CLUSTER)
         await objects.load()
         keys = Keys(self.context, objects)
         await keys.ensure_authorities()
@@ -66,7 +59,7 @@ class Rig:
                 key_pem=pairs[node.id].key_pem,
                 cluster_ca_pem=keys.trusted_pem,
                 clients_ca_pem=keys.trusted_clients_pem,
-                owner={},
+                owner=OWNER,
             )
             for node in self.nodes
         }
@@ -89,15 +82,15 @@ class Rig:
     def start(self, node_id: int, files: Body) -> None:
         volumes = [{"name": "tls", "secret": {"secretName": files["metadata"]["name"]}}]
         meta = {"name": f"demo-n-{node_id}", "namespace": "ns", "labels": labels.of_cluster("demo")}
-        self.api.put(files)
-        self.api.put(
+        self.kubernetes.put(files)
+        self.kubernetes.put(
             {"kind": "StatefulSet", "metadata": meta, "spec": {"template": {"spec": {"volumes": volumes}}}},
         )
         self.runs[node_id] = files
 
     def strangers(self) -> list[str]:
         """Who refuses whom, among the nodes and the operator."""
-        own = self.api.secret("demo-operator")
+        own = self.secret("demo-operator")
         sides = {"operator": (KeyPair(own["tls.crt"], own["tls.key"]), own["ca.crt"])}
         for node_id, body in self.runs.items():
             files = decode(body)
@@ -111,8 +104,8 @@ class Rig:
 
     def replace(self, authority: KeyPair, name: str = "demo-cluster-ca") -> None:
         data = {"ca.crt": authority.cert_pem, "ca.key": authority.key_pem}
-        self.api.objects[Key("Secret", "ns", name)]["data"] = encode(data)
+        self.set_secret(name, data)
 
     def delete(self, *names: str) -> None:
         for name in names:
-            del self.api.objects[Key("Secret", "ns", name)]
+            self.kubernetes.delete("Secret", "ns", name)

@@ -7,7 +7,7 @@ from datetime import timedelta
 from typing import Any, cast
 
 from sluice.api.certificates import KeysStatus
-from sluice.api.objects import Cluster, Key, parse
+from sluice.api.objects import Cluster, parse
 from sluice.engine.cluster.keys.listener_files import OWN, BrokerWants
 from sluice.engine.cluster.keys.node_keys import node_keys
 from sluice.engine.cluster.keys.view import KeysView
@@ -16,55 +16,31 @@ from sluice.kafka.handshake import Handshake
 from sluice.kube import pki
 from sluice.kube.pki import KeyPair
 from sluice.manifests import labels, names
-from sluice.manifests.metadata import Body, decode, encode
+from sluice.manifests.metadata import Body, decode
 from sluice.manifests.node import Node
 from sluice.plan.cluster.identity import Identity
-from tests.unit.engine.cluster.keys_fakes import META, POOL, Api
-from tests.unit.engine.engine_fakes import NOW, make_context
+from tests.unit.engine.cluster.keys_fakes import META, POOL, WithSecrets
+from tests.unit.engine.world import KilledError
 
 Files = dict[str, str]
 _PORTS = {9091: (OWN, "cluster-ca.pem"), 9093: ("keystore-tls.pem", "clients-ca.pem")}
 
 
-class KilledError(Exception):
-    """The operator has died before a write."""
-
-
-class DyingApi(Api):
-    writes_left: int | None = None
-
-    def _write(self) -> None:
-        if self.writes_left == 0:
-            raise KilledError
-        self.writes_left = self.writes_left and self.writes_left - 1
-
-    async def apply(self, body: dict[str, Any]) -> Body:
-        if decode(self.objects.get(Key("Secret", "ns", body["metadata"]["name"]))) != decode(body):
-            self._write()
-        return await super().apply(body)
-
-    async def create_if_absent(self, body: dict[str, Any]) -> tuple[Body, bool]:
-        self._write()
-        return await super().create_if_absent(body)
-
-    async def patch(self, *arguments: Any, **options: Any) -> Body:
-        self._write()
-        return await super().patch(*arguments, **options)
-
-
-class Reloading:
+class Reloading(WithSecrets):
     """Two nodes.
 
     Attributes:
         loaded: the listeners' files that each broker has loaded.
         started: the quorum's files that each node has started with.
+        writes_left: the writes after which the operator is killed.
         deaf: brokers whose kubelet updates nothing.
     """
 
     def __init__(self, **keys: Any) -> None:
-        self.api, self.now, self.keys = DyingApi(), NOW, keys
-        self.context = make_context(self.api)
-        self.context.clock = lambda: self.now
+        super().__init__()
+        self.keys = keys
+        self.writes_left: int | None = None
+        self.kubernetes.before_write = self._spend_write
         self.annotations: dict[str, str] = {}
         self.view = KeysView()
         self.nodes = [Node("demo", "ns", pool, id) for pool in self.cluster.spec.node_pools or () for id in range(2)]
@@ -73,6 +49,12 @@ class Reloading:
         self.deaf: set[int] = set()
         self.keystores: dict[str, KeyPair] = {}
         self.restarts = 0
+
+    def _spend_write(self, request: Any) -> None:
+        if request.key.kind != "Event":
+            if self.writes_left == 0:
+                raise KilledError
+            self.writes_left = self.writes_left and self.writes_left - 1
 
     @property
     def status(self) -> KeysStatus:
@@ -87,7 +69,7 @@ class Reloading:
 
     async def look(self) -> bool:
         """One look, then reloads and one restart at most. True if all is done."""
-        objects = ClusterObjects(cast(Any, self.api), self.cluster)
+        objects = ClusterObjects(self.context.kube, self.cluster)
         await objects.load()
         keys = node_keys(self.context, objects, Identity("id", {}, {}, "", "4.4.0", "4.4.0"), self.shake_hands)
         await keys.ensure_authorities()
@@ -114,7 +96,7 @@ class Reloading:
 
     def reload(self, broker: int) -> None:
         """Kafka keeps its files unless the old and the new ones accept each other."""
-        old, new = self.loaded[broker], self.api.secret(f"demo-n-{broker}-listeners")
+        old, new = self.loaded[broker], self.secret(f"demo-n-{broker}-listeners")
         if self.accepts(old["cluster-ca.pem"], new[OWN]) and self.accepts(new["cluster-ca.pem"], old[OWN]):
             self.loaded[broker] = new
 
@@ -124,7 +106,7 @@ class Reloading:
 
     def refusals(self) -> list[str]:
         """Who refuses whom among nodes, the operator, a client, and a User with a new certificate."""
-        own, issuer = self.api.secret("demo-operator"), self.api.secret("demo-clients-issuer")
+        own, issuer = self.secret("demo-operator"), self.secret("demo-clients-issuer")
         brokers = {f"broker {id}": (files["cluster-ca.pem"], files[OWN]) for id, files in self.loaded.items()}
         started = {f"node {id}": decode(body) for id, body in self.started.items()}
         quorum = {name: (files["cluster-ca.pem"], files["keystore.pem"]) for name, files in started.items()}
@@ -133,15 +115,15 @@ class Reloading:
             {**quorum, "operator": (own["quorum-ca.crt"], own["quorum.key"] + own["quorum.crt"])},
         ]
         pairs = [(a, b, group[a][0], group[b][1]) for group in groups for a in group for b in group if a != b]
-        pairs += [("client", name, self.api.secret("demo-ca-cert")["ca.crt"], one[1]) for name, one in brokers.items()]
+        pairs += [("client", name, self.secret("demo-ca-cert")["ca.crt"], one[1]) for name, one in brokers.items()]
         user = pki.issue(KeyPair(issuer["ca.crt"], issuer["ca.key"]), "user", (), self.now)
         pairs += [(str(id), "user", f["clients-ca.pem"], user.key_pem + user.cert_pem) for id, f in self.loaded.items()]
         return [f"{one} refuses {other}" for one, other, trusted, shown in pairs if not self.accepts(trusted, shown)]
 
     def put(self, secret: str, **values: str | None) -> None:
         """Change a Secret by hand; ``ca_crt`` is ``ca.crt``."""
-        data = self.api.secret(secret) | {key.replace("_", "."): value for key, value in values.items()}
-        self.api.objects[Key("Secret", "ns", secret)]["data"] = encode({k: v for k, v in data.items() if v is not None})
+        data = self.secret(secret) | {key.replace("_", "."): value for key, value in values.items()}
+        self.set_secret(secret, {k: v for k, v in data.items() if v is not None})
 
     async def shake_hands(self, host: str, port: int, cert_pem: str, key_pem: str) -> Handshake:
         files, (keystore, truststore) = self.loaded[int(host.split("-")[2])], _PORTS[port]
@@ -158,10 +140,12 @@ class Reloading:
         ready = {"conditions": [{"type": "Ready", "status": "True"}]}
         properties = {"server.properties": "listeners=REPLICATION://:9091,TLS://:9093,CONTROLLER://:9090\n"}
         template = {"spec": {"volumes": volumes}}
-        self.api.put(quorum)
-        self.api.put({"kind": "ConfigMap", "metadata": {**meta, "name": "config"}, "data": properties})
-        self.api.put({"kind": "StatefulSet", "metadata": {**meta, "name": node.name}, "spec": {"template": template}})
-        self.api.put({"kind": "Pod", "metadata": {**meta, "name": node.pod}, **template, "status": ready})
+        self.kubernetes.put(quorum)
+        self.kubernetes.put({"kind": "ConfigMap", "metadata": {**meta, "name": "config"}, "data": properties})
+        self.kubernetes.put(
+            {"kind": "StatefulSet", "metadata": {**meta, "name": node.name}, "spec": {"template": template}}
+        )
+        self.kubernetes.put({"kind": "Pod", "metadata": {**meta, "name": node.pod}, **template, "status": ready})
         self.restarts += node.id in self.started
         self.started[node.id] = copy.deepcopy(quorum)
-        self.loaded[node.id] = self.api.secret(names.listeners_secret(node.name))
+        self.loaded[node.id] = self.secret(names.listeners_secret(node.name))

@@ -13,7 +13,7 @@ from sluice.kube.pki import KeyPair
 from sluice.manifests.metadata import decode
 from sluice.plan.certificates import why_renew
 from tests.unit.engine.cluster.keys_fakes import Rig
-from tests.unit.engine.engine_fakes import NOW
+from tests.unit.engine.world import NOW, list_events
 
 WANTED, ISSUER = "demo-clients-ca", "demo-clients-issuer"
 RUBBISH = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"
@@ -30,7 +30,7 @@ class Clients:
 
     def renew(self) -> None:
         """What the User's reconciler does."""
-        held = self.rig.api.secret(ISSUER)
+        held = self.rig.secret(ISSUER)
         if held and why_renew(pki.inspect(self.quick, held["ca.crt"]), "alice", (), self.rig.now):
             self.quick = pki.issue(KeyPair(held["ca.crt"], held["ca.key"]), "alice", (), self.rig.now)
 
@@ -66,7 +66,7 @@ def trusted_by_all(rig: Rig) -> set[str]:
 async def test_users_get_to_another_authority_and_no_client_is_ever_refused(
     rig: Rig, clients: Clients, deleted: bool
 ) -> None:
-    former = rig.api.secret(WANTED)["ca.crt"]
+    former = rig.secret(WANTED)["ca.crt"]
     if deleted:
         rig.delete(WANTED, ISSUER)
     else:
@@ -77,7 +77,7 @@ async def test_users_get_to_another_authority_and_no_client_is_ever_refused(
         clients.renew()
         assert clients.refused() == []
     assert not await rig.restart_one()
-    new = rig.api.secret(WANTED)["ca.crt"]
+    new = rig.secret(WANTED)["ca.crt"]
     clients.renew()
     assert pki.in_use(clients.quick, new).issuer == new != former
     assert clients.refused() == []
@@ -87,7 +87,7 @@ async def test_users_get_to_another_authority_and_no_client_is_ever_refused(
         while await rig.restart_one():
             assert clients.refused() == []
         assert trusted_by_all(rig) == ({new, former} if days < 365 else {new})
-    assert list(rig.api.secret(ISSUER)) == ["ca.crt", "ca.key"]
+    assert list(rig.secret(ISSUER)) == ["ca.crt", "ca.key"]
 
 
 async def test_users_are_looked_at_when_another_authority_signs_and_not_before(rig: Rig) -> None:
@@ -103,22 +103,22 @@ async def test_users_are_looked_at_when_another_authority_signs_and_not_before(r
         assert not await rig.restart_one()
         assert woken == [Key("User", "ns", "alice")]
     await rig.context.events.flush()
-    [told] = [body for act, key, body in rig.api.writes if key.kind == "Event"]
+    [told] = list_events(rig.kubernetes)
     assert told["reason"] == "AuthorityReplaced"
     assert "the last on 2027-11-24" in told["note"]
 
 
 async def test_an_authority_whose_secret_somebody_deletes_comes_back(rig: Rig) -> None:
-    before = rig.api.secret(WANTED)
+    before = rig.secret(WANTED)
     rig.delete(WANTED)
     assert not await rig.restart_one()
-    assert rig.api.secret(WANTED) == before
+    assert rig.secret(WANTED) == before
 
 
 async def test_who_signs_is_found_again_if_its_secret_is_deleted(rig: Rig, clients: Clients) -> None:
     rig.replace(pki.make_authority("another", NOW), WANTED)
     while await rig.restart_one():
-        if rig.api.secret(ISSUER):
+        if rig.secret(ISSUER):
             rig.delete(ISSUER)
         clients.renew()
         assert clients.refused() == []
@@ -131,7 +131,7 @@ async def test_an_authority_that_has_leaked_is_dropped_at_once(rig: Rig, clients
     new = pki.make_authority("another", NOW)
     rig.replace(new, WANTED)
     assert await rig.restart_one()
-    del rig.api.objects[Key("Secret", "ns", ISSUER)]["data"]
+    rig.set_secret(ISSUER, {})
     assert await rig.settle() == 3, "one round is enough"
     assert trusted_by_all(rig) == {new.cert_pem}
     clients.renew()
@@ -140,7 +140,7 @@ async def test_an_authority_that_has_leaked_is_dropped_at_once(rig: Rig, clients
 
 async def test_users_keep_their_authority_while_the_new_one_can_not_sign(rig: Rig) -> None:
     one, other = (pki.make_authority("another", NOW) for _ in range(2))
-    before = rig.api.secret(ISSUER)
+    before = rig.secret(ISSUER)
     for pair, why in (
         (KeyPair(one.cert_pem, other.key_pem), "isn't the RSA or elliptic-curve key of its certificate"),
         (KeyPair(one.cert_pem + RUBBISH, one.key_pem), "must contain certificates only"),
@@ -148,4 +148,4 @@ async def test_users_keep_their_authority_while_the_new_one_can_not_sign(rig: Ri
         rig.replace(pair, WANTED)
         with pytest.raises(UserError, match=why):
             await rig.wanted()
-    assert rig.api.secret(ISSUER) == before
+    assert rig.secret(ISSUER) == before

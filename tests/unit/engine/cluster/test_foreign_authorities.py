@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import copy
 from dataclasses import replace
 from datetime import timedelta
-from typing import Any, cast
 
 import pytest
 
@@ -71,7 +69,7 @@ async def test_nodes_never_trust_the_root_above_a_ca_though_clients_and_the_oper
             for one in (first, second):
                 assert one.by.pem not in truststores(cluster)
                 if subject in needs:
-                    published = cluster.api.secret(needs[subject][0])[needs[subject][1]]
+                    published = cluster.secret(needs[subject][0])[needs[subject][1]]
                     assert (one.pem in published) == (one.by.pem in published)
         assert issued.pem in truststores(cluster)
         assert (cluster.view.problems, cluster.view.notes()) == ([], [])
@@ -85,7 +83,7 @@ async def test_without_spec_keys_neither_the_root_reaches_nodes_nor_a_key_in_ca_
     trusted = "".join(
         decode(files)[name] for files in cluster.runs.values() for name in ("cluster-ca.pem", "clients-ca.pem")
     )
-    published = cluster.api.secret("demo-ca-cert")["ca.crt"]
+    published = cluster.secret("demo-ca-cert")["ca.crt"]
     assert (issued.pem in trusted, ROOT.pem in trusted, "KEY-" in trusted + published) == (True, False, False)
     assert (ROOT.pem in published) == (secret == "demo-cluster-ca")
 
@@ -109,7 +107,7 @@ async def test_a_further_ca_of_clients_is_trusted_and_named():
 @pytest.mark.parametrize("defect", ["isn't a CA", "are the same"])
 async def test_a_ca_that_keys_ca_would_refuse_is_refused_by_hand_too(subject, defect):
     cluster = await with_keys()
-    other = cluster.api.secret(CAS[Subject.CA if subject is Subject.CLIENTS_CA else Subject.CLIENTS_CA])
+    other = cluster.secret(CAS[Subject.CA if subject is Subject.CLIENTS_CA else Subject.CLIENTS_CA])
     before = truststores(cluster)
     put(
         cluster,
@@ -152,17 +150,17 @@ async def rotate(cluster, subject, request="1"):
 @pytest.mark.parametrize("parts", [("data",), ("data", "metadata")], ids=["from Git", "from a backup"])
 async def test_a_replaced_ca_that_comes_back_is_refused_until_there_is_a_new_one(subject, parts):
     cluster, key = await with_keys(), Key("Secret", "ns", CAS[subject])
-    backup = copy.deepcopy(cluster.api.objects[key])
+    backup = cluster.kubernetes.get(*key)
     await rotate(cluster, subject)
     await cluster.settle()
     before = truststores(cluster)
-    cluster.api.objects[key].update({part: backup[part] for part in parts})
+    cluster.kubernetes.put(cluster.kubernetes.get(*key) | {part: backup[part] for part in parts})
     for _ in range(2):
         await cluster.settle()
         assert f"Secret {key.name} has a CA again that Sluice has replaced" in cluster.view.problems[0].message
         assert truststores(cluster) == before
     if subject is Subject.QUORUM_CA:
-        del cluster.api.objects[key]
+        cluster.kubernetes.delete(*key)
     else:
         await rotate(cluster, subject, "2")
     await cluster.settle()
@@ -172,9 +170,9 @@ async def test_a_replaced_ca_that_comes_back_is_refused_until_there_is_a_new_one
 @pytest.mark.parametrize("parts", [("data",), ("data", "metadata")], ids=["from Git", "from a backup"])
 async def test_a_rotation_that_is_undone_during_the_overlap_is_reported(parts):
     cluster, key = await with_keys("7d"), Key("Secret", "ns", "demo-cluster-ca")
-    backup = copy.deepcopy(cluster.api.objects[key])
+    backup = cluster.kubernetes.get(*key)
     await rotate(cluster, Subject.CA)
-    cluster.api.objects[key].update({part: backup[part] for part in parts})
+    cluster.kubernetes.put(cluster.kubernetes.get(*key) | {part: backup[part] for part in parts})
     for _ in range(2):
         await cluster.settle()
         assert "has a CA again that Sluice has replaced" in cluster.view.problems[0].message
@@ -182,22 +180,22 @@ async def test_a_rotation_that_is_undone_during_the_overlap_is_reported(parts):
 
 async def test_brokers_with_a_ca_that_restored_secrets_lack_are_named_until_they_have_restarted():
     cluster = await with_keys()
-    backup = copy.deepcopy(cluster.api.objects)
+    backup = cluster.kubernetes.snapshot()
     await rotate(cluster, Subject.CA)
     await cluster.settle()
     untrusted = UntrustedBrokers(cluster.shake_hands)
 
     async def problems(*, unreachable):
-        objects = ClusterObjects(cast(Any, cluster.api), cluster.cluster)
+        objects = ClusterObjects(cluster.context.kube, cluster.cluster)
         await objects.load()
         return [problem.message for problem in await untrusted.find(objects, unreachable=unreachable)]
 
     assert await problems(unreachable=True) == []
-    cluster.api.objects.update(backup)
+    cluster.kubernetes.restore(backup)
     assert "delete pods demo-n-0-0, demo-n-1-0 together" in (await problems(unreachable=True))[0]
-    cluster.loaded[0] = cluster.api.secret("demo-n-0-listeners")
+    cluster.loaded[0] = cluster.secret("demo-n-0-listeners")
     assert (await problems(unreachable=False))[0].startswith("broker demo-n-1 presents a certificate")
-    cluster.loaded[1] = cluster.api.secret("demo-n-1-listeners")
+    cluster.loaded[1] = cluster.secret("demo-n-1-listeners")
     assert await problems(unreachable=False) == []
 
 
@@ -205,7 +203,7 @@ async def test_brokers_with_a_ca_that_restored_secrets_lack_are_named_until_they
 async def test_a_user_whose_secret_nobody_updates_is_named_during_the_overlap_and_not_waited_for(paused, ready):
     cluster = await with_keys("1h")
     meta = {"namespace": "shop", "name": "billing-kafka", "labels": {labels.CLUSTER: "demo"}}
-    cluster.api.put({"kind": "Secret", "metadata": meta, "data": encode(cluster.api.secret("demo-ca-cert"))})
+    cluster.kubernetes.put({"kind": "Secret", "metadata": meta, "data": encode(cluster.secret("demo-ca-cert"))})
     notes = {"sluice.dev/paused": "true"} if paused else {}
     cluster.context.index.put(
         {

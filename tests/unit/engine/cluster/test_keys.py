@@ -11,7 +11,7 @@ from sluice.kube import pki
 from sluice.kube.pki import KeyPair
 from sluice.manifests.metadata import decode
 from tests.unit.engine.cluster.keys_fakes import Rig
-from tests.unit.engine.engine_fakes import NOW
+from tests.unit.engine.world import NOW
 
 
 @pytest.fixture
@@ -24,7 +24,7 @@ async def rig() -> Rig:
 
 @pytest.mark.parametrize("deleted", [False, True])
 async def test_nodes_get_to_another_authority_one_by_one_and_none_is_ever_a_stranger(rig: Rig, deleted: bool) -> None:
-    former = rig.api.secret("demo-cluster-ca")["ca.crt"]
+    former = rig.secret("demo-cluster-ca")["ca.crt"]
     if deleted:
         rig.delete("demo-cluster-ca", "demo-node-certificates", "demo-operator", "demo-ca-cert")
     else:
@@ -34,17 +34,17 @@ async def test_nodes_get_to_another_authority_one_by_one_and_none_is_ever_a_stra
         restarts += 1
         assert rig.strangers() == []
     assert restarts == 9, "trust both, have a new certificate, forget the former one"
-    authority = rig.api.secret("demo-cluster-ca")["ca.crt"]
+    authority = rig.secret("demo-cluster-ca")["ca.crt"]
     assert authority != former
     assert {decode(files)["cluster-ca.pem"] for files in rig.runs.values()} == {authority}
-    assert rig.api.secret("demo-ca-cert")["ca.crt"] == authority
+    assert rig.secret("demo-ca-cert")["ca.crt"] == authority
 
 
 async def test_who_wants_to_give_clients_time_gives_them_both_first(rig: Rig) -> None:
-    former, new = rig.api.secret("demo-cluster-ca"), pki.make_authority("another", NOW)
+    former, new = rig.secret("demo-cluster-ca"), pki.make_authority("another", NOW)
     rig.replace(KeyPair(former["ca.crt"] + new.cert_pem, former["ca.key"]))
     assert not await rig.restart_one(), "nothing goes on by itself"
-    assert rig.api.secret("demo-ca-cert")["ca.crt"] == former["ca.crt"] + new.cert_pem
+    assert rig.secret("demo-ca-cert")["ca.crt"] == former["ca.crt"] + new.cert_pem
     rig.replace(KeyPair(new.cert_pem + former["ca.crt"], new.key_pem))
     while await rig.restart_one():
         assert rig.strangers() == []
@@ -64,10 +64,10 @@ async def test_nodes_whose_certificates_have_ended_get_new_ones_at_once(rig: Rig
 async def test_nothing_is_begun_with_an_authority_that_cannot_sign(rig: Rig) -> None:
     one, other = (pki.make_authority("another", NOW) for _ in range(2))
     rig.replace(KeyPair(one.cert_pem, other.key_pem))
-    before = rig.api.secret("demo-operator")
+    before = rig.secret("demo-operator")
     with pytest.raises(UserError, match="isn't the RSA or elliptic-curve key of its certificate"):
         await rig.wanted()
-    assert rig.api.secret("demo-operator") == before
+    assert rig.secret("demo-operator") == before
     ended = pki.make_authority("another", NOW - timedelta(days=4000))
     rig.replace(ended)
     with pytest.raises(UserError, match="the CA expired on"):

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Any
 
@@ -13,39 +12,46 @@ from sluice.api.objects import Key, parse
 from sluice.engine.cluster.data_ownership import ClusterData
 from sluice.engine.runtime.errors import ClusterNotReadyError
 from sluice.kube.pki import end_of, make_authority
+from sluice.manifests.labels import of_cluster
 from sluice.manifests.metadata import encode
-from tests.unit.engine.engine_fakes import make_context
-from tests.unit.engine.kafka_fakes import CLUSTER, MemoryKube
+from tests.simulation.kubernetes import ApiServer
 from tests.unit.engine.user.login_fakes import LoginsWorld
+from tests.unit.engine.world import CLUSTER, make_context
 
 DEMO = Key("MessagingCluster", "ns", "demo")
 NAMES = [f"demo-nodes-{number}" for number in range(3)]
-READY = {"type": "Ready", "status": "True", "reason": "Ready", "message": "", "lastTransitionTime": ""}
+READY = {
+    "type": "Ready",
+    "status": "True",
+    "reason": "Ready",
+    "message": "",
+    "lastTransitionTime": "2026-01-01T00:00:00Z",
+}
 
 
-class LabelledKube(MemoryKube):
-    """Lists by kind and namespace; all that is there belongs to the cluster."""
-
-    async def list(
-        self, api_version: str, kind: str, namespace: str | None = None, marks: Mapping[str, str] | None = None
-    ) -> list[dict[str, Any]]:
-        return await super().list(api_version, kind, namespace)
-
-
-def node(kube: LabelledKube, name: str, replicas: int) -> None:
+def node(kubernetes: ApiServer, name: str, replicas: int) -> None:
     """A StatefulSet, and its pod if it has one."""
-    metadata = {"namespace": "ns", "name": name, "uid": name, "creationTimestamp": "2026-01-01T00:00:00Z"}
-    kube.put({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": metadata, "spec": {"replicas": replicas}})
+    metadata = {
+        "namespace": "ns",
+        "name": name,
+        "labels": of_cluster("demo"),
+        "creationTimestamp": "2026-01-01T00:00:00Z",
+    }
+    kubernetes.put(
+        {"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": metadata, "spec": {"replicas": replicas}}
+    )
     pod = Key("Pod", "ns", f"{name}-0")
-    kube.objects.pop(pod, None)
+    kubernetes.delete(*pod)
     if replicas:
         status = {"conditions": [{"type": "Ready", "status": "True"}]}
-        kube.put({"apiVersion": "v1", "kind": "Pod", "metadata": {**metadata, "name": pod.name}, "status": status})
+        kubernetes.put(
+            {"apiVersion": "v1", "kind": "Pod", "metadata": {**metadata, "name": pod.name}, "status": status}
+        )
 
 
 async def test_a_cluster_that_is_stopped_while_it_is_paused_is_not_ready_until_it_runs_again() -> None:
-    kube = LabelledKube()
-    context = make_context(kube)
+    kubernetes = ApiServer()
+    context = make_context(kubernetes)
     pool = {"name": "nodes", "roles": ["controller", "broker"], "replicas": 3, "storage": {"size": "1Gi"}}
     nodes = [{"id": n, "name": name, "pool": "nodes", "ready": True, "current": True} for n, name in enumerate(NAMES)]
     body = {
@@ -62,15 +68,15 @@ async def test_a_cluster_that_is_stopped_while_it_is_paused_is_not_ready_until_i
         "spec": {"nodePools": [pool]},
         "status": {"nodes": nodes, "conditions": [READY]},
     }
-    context.index.put(kube.put(body))
+    context.index.put(kubernetes.put(body))
     data = ClusterData(context)
 
     async def seen(replicas: int) -> tuple[str, list[bool]]:
         for name in NAMES:
-            node(kube, name, replicas)
+            node(kubernetes, name, replicas)
         cluster: Any = context.index.resource(DEMO)
         await data.pause(cluster)
-        status = kube.objects[DEMO]["status"]
+        status = kubernetes.get(*DEMO)["status"]
         (ready,) = status["conditions"]
         assert ready["reason"] == "Paused"
         return ready["status"], [one["ready"] for one in status["nodes"]]
@@ -84,13 +90,12 @@ async def test_a_cluster_that_is_stopped_while_it_is_paused_is_not_ready_until_i
 
 async def test_the_certificates_of_a_paused_cluster_are_measured_after_a_restart_of_the_operator() -> None:
     world = LoginsWorld()
-    world.kube.__class__ = LabelledKube
     authority = make_authority("nodes", world.now)
-    metadata = {"namespace": "kafka", "name": "demo-cluster-ca", "uid": "ca"}
-    world.kube.put(
+    metadata = {"namespace": "kafka", "name": "demo-cluster-ca", "labels": of_cluster("demo")}
+    world.kubernetes.put(
         {"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": encode({"ca.crt": authority.cert_pem})}
     )
-    await ClusterData(world.context).pause(parse(world.kube.objects[CLUSTER]))
+    await ClusterData(world.context).pause(parse(world.get(CLUSTER)))
     labels = {"kind": "MessagingCluster", "namespace": "kafka", "name": "demo", "secret": "demo-cluster-ca"}
     end = world.context.metrics.registry.get_sample_value("sluice_certificate_not_after_timestamp_seconds", labels)
     assert datetime.fromtimestamp(end or 0, UTC) == end_of(authority.cert_pem)

@@ -6,7 +6,6 @@ import asyncio
 from contextlib import suppress
 from datetime import timedelta
 from itertools import count
-from typing import Any, cast
 
 import pytest
 from cryptography import x509
@@ -16,7 +15,6 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from sluice.api.certificates import Subject
-from sluice.api.objects import Key
 from sluice.engine.cluster.keys.listener_files import OWN
 from sluice.engine.cluster.keys.node_keys import node_keys
 from sluice.engine.cluster.keys.view import KeysView
@@ -29,8 +27,8 @@ from sluice.manifests.metadata import decode, encode
 from sluice.plan.cluster.identity import Identity
 from sluice.plan.cluster.keys.rotations import without_effect
 from tests.unit.engine.cluster.keys_fakes import CLUSTER, Rig
-from tests.unit.engine.cluster.reloading_fakes import KilledError, Reloading
-from tests.unit.engine.engine_fakes import NOW
+from tests.unit.engine.cluster.reloading_fakes import Reloading
+from tests.unit.engine.world import NOW, KilledError
 
 MINUTE = timedelta(minutes=1)
 CAS = ("demo-cluster-ca", "demo-clients-ca", "demo-quorum-ca")
@@ -44,17 +42,17 @@ async def running(**keys: str) -> Reloading:
 
 async def test_everything_is_replaced_once_though_the_operator_dies_after_each_write() -> None:
     rig = await running()
-    before = {name: rig.api.secret(name)["ca.crt"] for name in CAS}
+    before = {name: rig.secret(name)["ca.crt"] for name in CAS}
     rig.annotations = {subject.annotation: "1" for subject in Subject}
     for looks in count():
         assert looks < 80, rig.status
-        rig.api.writes_left, rig.now = 1, rig.now + timedelta(seconds=1)
+        rig.writes_left, rig.now = 1, rig.now + timedelta(seconds=1)
         with suppress(KilledError):
             if await rig.look():
                 break
         assert rig.refusals() == []
-    assert all(rig.api.secret(name)["ca.crt"] != before[name] for name in CAS)
-    assert {files["cluster-ca.pem"] for files in rig.loaded.values()} == {rig.api.secret(CAS[0])["ca.crt"]}
+    assert all(rig.secret(name)["ca.crt"] != before[name] for name in CAS)
+    assert {files["cluster-ca.pem"] for files in rig.loaded.values()} == {rig.secret(CAS[0])["ca.crt"]}
     assert [len(rig.view.unaudited[subject]) for subject in Subject] == [1] * 4
     assert rig.restarts == 2
 
@@ -76,12 +74,12 @@ def test_any_requests_with_any_deaths_refuse_nobody_and_only_the_quorums_ca_rest
         rig = await running()
         for number, (subjects, deaths) in enumerate(story):
             rig.annotations |= {subject.annotation: str(number) for subject in subjects}
-            for rig.api.writes_left in deaths:
+            for rig.writes_left in deaths:
                 rig.now += timedelta(seconds=6)
                 with suppress(KilledError):
                     await rig.look()
                 assert rig.refusals() == []
-        rig.api.writes_left = None
+        rig.writes_left = None
         await rig.settle()
         assert all(rig.status.of(one).request == rig.annotations.get(one.annotation) for one in Subject)
         for subject in Subject:
@@ -106,7 +104,7 @@ async def test_certificates_of_minutes_and_cas_of_half_an_hour_are_renewed_by_th
 
 async def test_a_cluster_at_rest_is_not_written_to() -> None:
     rig = await running()
-    rig.api.writes_left = 0
+    rig.writes_left = 0
     assert await rig.look()
 
 
@@ -139,7 +137,7 @@ async def test_a_ca_of_your_own_takes_over(secret: str, restarts: int) -> None:
     rig.put(secret, ca_crt=own.cert_pem, ca_key=own.key_pem)
     await rig.settle()
     assert rig.restarts == restarts
-    assert own.cert_pem in "".join([*rig.loaded[0].values(), rig.api.secret("demo-operator")["quorum-ca.crt"]])
+    assert own.cert_pem in "".join([*rig.loaded[0].values(), rig.secret("demo-operator")["quorum-ca.crt"]])
 
 
 async def test_a_ca_of_your_own_is_never_overwritten() -> None:
@@ -149,7 +147,7 @@ async def test_a_ca_of_your_own_is_never_overwritten() -> None:
     rig.annotations = {Subject.CA.annotation: "1"}
     await rig.settle()
     await rig.settle()
-    assert rig.api.secret(CAS[0])["ca.key"] == own.key_pem
+    assert rig.secret(CAS[0])["ca.key"] == own.key_pem
     assert "is your own" in (rig.status.ca.refused or "")
     assert "remove spec.keys.caLifetime" in rig.view.problems[0].message
 
@@ -162,15 +160,15 @@ async def test_a_quorum_ca_of_your_own_is_overwritten_neither_on_request_nor_whe
     rig.annotations, rig.now = {Subject.QUORUM_CA.annotation: "1"}, rig.now + timedelta(days=2.5)
     await rig.settle()
     await rig.settle()
-    assert (rig.api.secret(CAS[2])["ca.key"], rig.restarts, rig.status.quorum_ca.renew_at) == (own.key_pem, 4, None)
+    assert (rig.secret(CAS[2])["ca.key"], rig.restarts, rig.status.quorum_ca.renew_at) == (own.key_pem, 4, None)
     assert "is your own" in without_effect(rig.annotations, rig.status)[0]
     assert "remove spec.keys.quorumCaLifetime" in rig.view.problems[0].message
 
 
 async def test_a_ca_from_a_source_is_not_replaced_though_sluice_once_created_it() -> None:
     rig = await running()
-    exported = rig.api.secret(CAS[0])
-    rig.api.put({"kind": "Secret", "metadata": {"namespace": "ns", "name": "vault"}, "data": encode(exported)})
+    exported = rig.secret(CAS[0])
+    rig.kubernetes.put({"kind": "Secret", "metadata": {"namespace": "ns", "name": "vault"}, "data": encode(exported)})
     rig.keys["ca"] = {"secretName": "vault"}
     rig.annotations = {Subject.CA.annotation: "1"}
     await rig.settle()
@@ -185,7 +183,7 @@ async def test_a_ca_from_a_source_is_not_replaced_though_sluice_once_created_it(
 def provide(rig: Reloading, name: str) -> KeyPair:
     company = pki.make_authority(name, rig.now)
     data = encode({"tls.crt": company.cert_pem, "tls.key": company.key_pem})
-    rig.api.put({"kind": "Secret", "metadata": {"namespace": "ns", "name": "vault"}, "data": data})
+    rig.kubernetes.put({"kind": "Secret", "metadata": {"namespace": "ns", "name": "vault"}, "data": data})
     return company
 
 
@@ -200,7 +198,7 @@ async def test_a_ca_from_a_source_keeps_and_names_every_ca_that_was_put_there_by
         await rig.settle()
     renewed = provide(rig, "company 2")
     await rig.settle()
-    keys = {name: text for name, text in rig.api.secret(secret).items() if name.endswith(".key")}
+    keys = {name: text for name, text in rig.secret(secret).items() if name.endswith(".key")}
     assert keys.pop("ca.key") == renewed.key_pem
     assert set(keys.values()) == {before.key_pem, over_the_copy.key_pem}
     assert all(name in " ".join(rig.view.notes()) for name in keys)
@@ -208,7 +206,7 @@ async def test_a_ca_from_a_source_keeps_and_names_every_ca_that_was_put_there_by
     del rig.keys[field]
     rig.put(secret, ca_crt=last.cert_pem, ca_key=last.key_pem)
     await rig.settle()
-    assert rig.api.secret(secret)["ca.key"] == last.key_pem
+    assert rig.secret(secret)["ca.key"] == last.key_pem
 
 
 async def test_the_age_of_a_companys_ca_counts_from_the_start_of_its_validity() -> None:
@@ -252,7 +250,7 @@ async def test_a_secret_that_is_deleted_in_the_middle_of_a_handover_comes_back(l
     rig = await running()
     rig.annotations = {Subject.CA.annotation: "1"}
     await rig.look()
-    del rig.api.objects[Key("Secret", "ns", f"demo-{lost}")]
+    rig.kubernetes.delete("Secret", "ns", f"demo-{lost}")
     await rig.settle()
     assert rig.restarts == 0
 
@@ -262,7 +260,7 @@ async def test_a_new_ca_signs_before_certificates_expire_whose_own_ca_is_lost() 
     await rig.settle()
     rig.annotations, end = {Subject.CA.annotation: "1"}, rig.now + 70 * MINUTE
     await rig.look()
-    del rig.api.objects[Key("Secret", "ns", "demo-cluster-issuer")]
+    rig.kubernetes.delete("Secret", "ns", "demo-cluster-issuer")
     while rig.now < end:
         await rig.look()
         rig.now += min(timedelta(seconds=rig.view.again), 10 * MINUTE)
@@ -273,20 +271,20 @@ async def test_a_new_ca_signs_before_certificates_expire_whose_own_ca_is_lost() 
 async def test_nothing_is_changed_while_the_listeners_ca_and_its_copy_are_both_missing() -> None:
     rig = await running()
     for name in ("demo-cluster-ca", "demo-cluster-issuer"):
-        del rig.api.objects[Key("Secret", "ns", name)]
+        rig.kubernetes.delete("Secret", "ns", name)
     with pytest.raises(UserError, match="demo-cluster-ca"):
         await rig.look()
 
 
 async def test_the_former_quorum_ca_is_dropped_by_one_more_restart_when_somebody_removes_it() -> None:
     rig = await running()
-    former = rig.api.secret(CAS[2])["ca.crt"]
+    former = rig.secret(CAS[2])["ca.crt"]
     rig.annotations = {Subject.QUORUM_CA.annotation: "1"}
     await rig.settle()
     assert (rig.restarts, rig.status.quorum_ca.former_trusted_until) == (2, pki.end_of(former))
     rig.put(CAS[2], former_crt=None)
     await rig.settle()
-    assert (rig.restarts, former in rig.api.secret("demo-operator")["quorum-ca.crt"]) == (4, False)
+    assert (rig.restarts, former in rig.secret("demo-operator")["quorum-ca.crt"]) == (4, False)
 
 
 async def test_a_listener_presents_a_given_certificate_and_keeps_it_if_the_next_does_not_match_its_key() -> None:
@@ -302,14 +300,14 @@ async def test_a_listener_presents_a_given_certificate_and_keeps_it_if_the_next_
 
 async def test_a_broker_that_does_not_load_holds_the_clients_ca_up_only_until_the_former_is_about_to_expire() -> None:
     rig = await running(clientsCaLifetime="30m")
-    rig.deaf, first = {1}, rig.api.secret("demo-clients-issuer")["ca.crt"]
+    rig.deaf, first = {1}, rig.secret("demo-clients-issuer")["ca.crt"]
     rig.now += 25 * MINUTE
     for _ in range(4):
         await rig.look()
-    assert rig.api.secret("demo-clients-issuer")["ca.crt"] == first
+    assert rig.secret("demo-clients-issuer")["ca.crt"] == first
     rig.now += 4 * MINUTE
     await rig.look()
-    assert rig.api.secret("demo-clients-issuer")["ca.crt"] != first
+    assert rig.secret("demo-clients-issuer")["ca.crt"] != first
     assert rig.refusals() == ["1 refuses user"]
 
 
@@ -328,7 +326,7 @@ async def test_a_ca_that_is_renewed_with_the_same_key_takes_over(secret: str, re
         }
         assert [version in trusted for trusted in of_nodes[secret]] == [True, True]
         if issuer := {CAS[0]: "demo-cluster-issuer", CAS[1]: "demo-clients-issuer"}.get(secret):
-            assert rig.api.secret(issuer)["ca.crt"] == version
+            assert rig.secret(issuer)["ca.crt"] == version
 
 
 def signed_again(authority: KeyPair, serial: int) -> str:
@@ -342,7 +340,7 @@ def signed_again(authority: KeyPair, serial: int) -> str:
 
 async def test_a_secret_of_somebody_else_does_not_make_a_cluster_without_spec_keys_reload() -> None:
     rig = Rig()
-    rig.api.put({"kind": "Secret", "metadata": {"namespace": "ns", "name": "demo-cluster-issuer"}})
-    objects = ClusterObjects(cast(Any, rig.api), CLUSTER)
+    rig.kubernetes.put({"kind": "Secret", "metadata": {"namespace": "ns", "name": "demo-cluster-issuer"}})
+    objects = ClusterObjects(rig.context.kube, CLUSTER)
     await objects.load()
     assert not node_keys(rig.context, objects, Identity("id", {}, {}, "", "4.4.0", "4.4.0"), shake_hands).reloads

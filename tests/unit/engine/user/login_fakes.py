@@ -2,130 +2,110 @@
 
 from __future__ import annotations
 
-import copy
-from collections.abc import Awaitable, Callable, Sequence
+import asyncio
+from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from sluice.api.objects import Key
-from sluice.journal.audit_entries import AuditRecord
-from sluice.kafka.errors import KafkaUnreachableError
 from sluice.kube.pki import make_authority
 from sluice.manifests.metadata import decode, encode
-from sluice.plan.kafka_types import AclBinding
-from tests.unit.engine.kafka_fakes import CLUSTER
-from tests.unit.engine.user.user_fakes import UsersKafka, UsersWorld
+from tests.simulation.kafka import Acl
+from tests.simulation.kubernetes.values import omit
+from tests.unit.engine.user.users_world import UsersWorld
+from tests.unit.engine.world import CLUSTER, KilledError
 
 SCRAM = "SCRAM-SHA-512"
 START = datetime(2026, 3, 2, 12, tzinfo=UTC)  # a Monday
 Secret = dict[str, str]
 
 
-class Killed(BaseException):
-    """The operator's process has ended."""
-
-
-class LoginsKafka(UsersKafka):
-    """``used``: when broker 0 has last seen each login. Brokers of ``mute`` know none.
-
-    ``connected``: addresses of open connections, by login and broker.
-    """
-
-    def __init__(self, clock: Callable[[], datetime]) -> None:
-        super().__init__()
-        self.clock = clock
-        self.started = START - timedelta(days=1000)
-        self.used: dict[str, datetime] = {}
-        self.connected: dict[tuple[str, int | None], list[str]] = {}
-        self.mute: set[int] = set()
-        self.audit_log: LoginsWorld | None = None
-
-    def listed(self, user: str) -> set[str]:
-        """Valid logins, without the record of a revocation."""
-        return self._valid(user) - {f"{user}~revoked"}
-
-    def _valid(self, user: str) -> set[str]:
-        return {acl.name for acl in self.acls if acl.principal == f"Login:{user}"}
-
-    async def describe_passwords(self, users: Sequence[str], node: int | None = None) -> dict[str, dict[str, int]]:
-        return await super().describe_passwords(users)
-
-    async def describe_acls(self, principal: str | None = None, *, node: int | None = None) -> set[AclBinding]:
-        if principal is None or not principal.startswith("LoginUse:"):
-            return await super().describe_acls(principal, node=node)
-        if node in self.mute:
-            raise KafkaUnreachableError("no answer")
-        found = set()
-        for login in self._valid(principal.partition(":")[2]):
-            used = self.used.get(login) if node == 0 else None
-            idle = (self.clock() - (used or self.started)) // timedelta(milliseconds=1)
-            hosts = [f"0 {client}" for client in self.connected.get((login, node), ())]
-            for host in hosts or [f"{idle} 10.0.0.7" if used else str(idle)]:
-                found.add(AclBinding("User", login, "Literal", principal, host, "", ""))
-        return found
-
-    def lets_in(self, secret: Secret, user: str = "billing") -> bool:
-        """Whether the credentials of a Secret have the user's rights."""
-        login = secret["username"]
-        if "password" in secret and not (self.scram.get(login) and self.passwords[login] == secret["password"]):
-            return False
-        rights = any(acl.principal == f"User:{user}" for acl in self.acls)
-        return rights and login in (self._valid(user) or {user})
-
-
 class LoginsWorld(UsersWorld):
-    """A cluster that Sluice runs, and its User ``billing`` in another namespace."""
+    """A cluster that Sluice runs, and its User ``billing`` in another namespace.
 
-    kafka: LoginsKafka
+    Attributes:
+        used: when broker 0 has last seen each login.
+        connected: addresses of open connections, by login and broker.
+        mute: brokers that don't answer about the use of logins.
+    """
 
     def __init__(self) -> None:
         super().__init__()
         self.now = START
-        self.context.clock = lambda: self.now
-        self.connect(LoginsKafka(self.context.clock))
-        self.kafka.audit_log = self
-        self.audit: dict[str, AuditRecord] = {}
-        self.audit_works = True
+        self.started = START - timedelta(days=1000)
+        self.used: dict[str, datetime] = {}
+        self.connected: dict[tuple[str, int], list[str]] = {}
+        self.mute: set[int] = set()
+        self.network.add("kafka:1", self.kafka)
+        self._answer, self.kafka.answer = self.kafka.answer, self._answer_as_image
         self.lives: int | None = None
         """Writes after which the operator is killed."""
         self.after_write: Callable[[], None] = lambda: None
         self.key = Key("User", "ns", "billing")
-        self.asked: dict[str, str] = {}
+        self.annotations: dict[str, str] = {}
         authority = make_authority("clients", START)
         for name in ("demo-ca-cert", "demo-clients-issuer"):
             data = encode({"ca.crt": authority.cert_pem, "ca.key": authority.key_pem})
-            self.kube.put({"kind": "Secret", "metadata": {"namespace": "kafka", "name": name}, "data": data})
-        for target, names in (
-            (self.kube, ("patch", "ensure", "delete")),
-            (self.kafka, ("create_acls", "delete_acls", "upsert_scram", "delete_scram")),
-            (self, ("write",)),
-        ):
-            for name in names:
-                setattr(target, name, self._mortal(getattr(target, name)))
+            self.kubernetes.put({"kind": "Secret", "metadata": {"namespace": "kafka", "name": name}, "data": data})
+        self.around_writes(self._spend_life, lambda: self.after_write())
         self.run_by_sluice(logins=False)
 
-    def _mortal(self, write: Callable[..., Awaitable[Any]]) -> Callable[..., Awaitable[Any]]:
-        async def call(*args: Any, **kwargs: Any) -> Any:
-            if self.lives is not None:
-                if self.lives == 0:
-                    raise Killed
-                self.lives -= 1
-            result = await write(*args, **kwargs)
-            self.after_write()
-            return result
+    async def reconcile(self, *keys: Key) -> dict[Key, Any]:
+        """A death ends all tasks of the look, and the clients with what they were still to send."""
+        self._other_tasks = asyncio.all_tasks()
+        look = asyncio.create_task(super().reconcile(*keys))
+        await asyncio.wait([look])
+        if look.cancelled():
+            await self.context.clusters.close()
+            raise KilledError
+        return look.result()
 
-        return call
+    def _spend_life(self) -> None:
+        if self.lives is not None:
+            if self.lives == 0:
+                for task in asyncio.all_tasks() - self._other_tasks:
+                    task.cancel()
+                raise asyncio.CancelledError
+            self.lives -= 1
 
-    async def write(self, records: Sequence[AuditRecord]) -> None:
-        """As the audit log."""
-        if not self.audit_works:
-            raise KafkaUnreachableError("its partition has no leader")
-        for record in records:
-            self.audit.setdefault(record.id, record)
+    def _answer_as_image(self, request: Any, version: int, principal: str, node: int) -> Any:
+        """The image's authorizer answers a question about ``LoginUse:`` with the use of a user's logins."""
+        asked = getattr(request, "principal_filter", None) or ""
+        if not asked.startswith("LoginUse:"):
+            return self._answer(request, version, principal, node)
+        if node in self.mute:
+            raise ConnectionResetError
+        uses = []
+        for login in self._find_valid(asked.partition(":")[2]):
+            used = self.used.get(login) if node == 0 else None
+            idle = (self.now - (used or self.started)) // timedelta(milliseconds=1)
+            hosts = [f"0 {client}" for client in self.connected.get((login, node), ())]
+            hosts = hosts or [f"{idle} 10.0.0.7" if used else str(idle)]
+            uses += [Acl("User", login, "Literal", asked, host, "Describe", "Allow") for host in hosts]
+        stored, self.kafka.acls = self.kafka.acls, uses
+        try:
+            return self._answer(request, version, principal, node)
+        finally:
+            self.kafka.acls = stored
+
+    def listed(self, user: str) -> set[str]:
+        """Valid logins, without the record of a revocation."""
+        return self._find_valid(user) - {f"{user}~revoked"}
+
+    def _find_valid(self, user: str) -> set[str]:
+        return {acl.name for acl in self.kafka.acls if acl.principal == f"Login:{user}"}
+
+    def lets_in(self, secret: Secret, user: str = "billing") -> bool:
+        """Whether the credentials of a Secret have the user's rights."""
+        login = secret["username"]
+        if "password" in secret and not self.kafka.accepts(login, secret["password"]):
+            return False
+        rights = any(acl.principal == f"User:{user}" for acl in self.kafka.acls)
+        return rights and login in (self._find_valid(user) or {user})
 
     @property
     def facts(self) -> list[str]:
-        return [record.fact.value for record in self.audit.values()]
+        return [entry["fact"] for entry in self.read_facts()]
 
     def run_by_sluice(self, *, logins: bool = True, **spec: Any) -> None:
         """The MessagingCluster, and whether its nodes understand logins."""
@@ -134,8 +114,8 @@ class LoginsWorld(UsersWorld):
         full = {"nodePools": [pool], "listeners": listeners, "allowedNamespaces": ["ns"], **spec}
         self.put("MessagingCluster", CLUSTER.name, full, namespace=CLUSTER.namespace)
         addresses = [{"name": name, "bootstrapServers": "kafka:1"} for name in ("tls", "scram")]
-        status = {"clusterId": "cluster", "listeners": addresses, **({"logins": True} if logins else {})}
-        self.context.index.put(self.kube.put({**self.kube.objects[CLUSTER], "status": status}))
+        self.merge(CLUSTER, {"status": {"clusterId": "cluster", "listeners": addresses, "logins": logins or None}})
+        self.start_nodes()
 
     async def apply(self, authentication: str = SCRAM, **spec: Any) -> Secret:
         """Create or change the User; its Secret afterwards."""
@@ -147,13 +127,11 @@ class LoginsWorld(UsersWorld):
         self._put({"authentication": authentication, "acls": acls, **spec})
 
     def _put(self, spec: dict[str, Any]) -> None:
-        present = self.kube.objects.get(self.key)
-        uid = present["metadata"]["uid"] if present else f"uid-{self.kube.version}"
-        self.put("User", "billing", spec, annotations=self.asked, uid=uid)
+        self.put("User", "billing", spec, annotations=self.annotations)
 
     def ask(self, what: str, value: str = "1") -> None:
-        self.asked = {**self.asked, f"sluice.dev/{what}": value}
-        self._put(self.kube.objects[self.key]["spec"])
+        self.annotations = {**self.annotations, f"sluice.dev/{what}": value}
+        self._put(self.get(self.key)["spec"])
 
     async def look(self, **later: float) -> Secret:
         """Reconcile so much later; the Secret afterwards."""
@@ -167,10 +145,12 @@ class LoginsWorld(UsersWorld):
 
     @property
     def secret(self) -> Secret:
-        return decode(self.kube.objects.get(self.secret_key))
+        return decode(self.kubernetes.peek(*self.secret_key))
 
     def backup(self) -> dict[str, Any]:
-        return copy.deepcopy(self.kube.objects[self.secret_key])
+        """The Secret as backup tools restore it."""
+        secret = self.get(self.secret_key)
+        return {**secret, "metadata": omit(secret["metadata"], "uid", "ownerReferences", "managedFields")}
 
     @property
     def former(self) -> list[dict[str, Any]]:

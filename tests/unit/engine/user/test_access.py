@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import copy
 import itertools
 from collections.abc import Callable
 from contextlib import suppress
@@ -16,8 +15,9 @@ from sluice.engine.runtime.errors import UserError
 from sluice.engine.user import login_brokers
 from sluice.manifests.metadata import encode
 from sluice.plan.kafka_types import AclBinding
-from tests.unit.engine.user.login_fakes import SCRAM, Killed, LoginsWorld, Secret
+from tests.unit.engine.user.login_fakes import SCRAM, LoginsWorld, Secret
 from tests.unit.engine.user.test_principals import SPEC, External
+from tests.unit.engine.world import KilledError, delay_acls
 
 EVERYTHING = {"acls": [{"resource": "Topic", "name": "*", "operations": ["All"]}]}
 
@@ -33,7 +33,7 @@ class Own(LoginsWorld):
         self.run_by_sluice(logins=bool(keys), **({"keys": {}} if keys else {}), **spec)
 
     def works(self, secret: Secret) -> bool:
-        return self.kafka.lets_in(secret)
+        return self.lets_in(secret)
 
 
 def with_keys(where: str) -> Any:
@@ -46,7 +46,7 @@ anywhere = pytest.mark.parametrize("where", ["own", "external"])
 
 
 def edit(world: LoginsWorld, **spec: Any) -> None:
-    world._put({**world.kube.objects[world.key]["spec"], **spec})
+    world._put({**world.get(world.key)["spec"], **spec})
 
 
 async def result(world: LoginsWorld) -> Any:
@@ -57,7 +57,7 @@ TROUBLES: dict[str, Callable[[LoginsWorld], object]] = {
     "paused": lambda world: world.ask("paused", "true"),
     "unreadable": lambda world: edit(world, restartOnRotation=["CronJob of a later release"]),
     "without its listener": lambda world: edit(world, listener="renamed"),
-    "with a stranger's Secret": lambda world: world.kube.objects[world.secret_key]["metadata"].pop("annotations"),
+    "with a stranger's Secret": lambda world: world.merge(world.secret_key, {"metadata": {"annotations": None}}),
 }
 in_any_trouble = pytest.mark.parametrize("trouble", TROUBLES)
 
@@ -70,7 +70,7 @@ async def test_a_user_in_trouble_is_shut_out(where: str, trouble: str) -> None:
     TROUBLES[trouble](world)
     world.outside(allowedNamespaces=[])
     assert (await result(world)).reason is Reason.CLUSTER_REFUSES_NAMESPACE
-    assert (world.kafka.acls, world.kafka.scram[secret["username"]]) == (set(), set())
+    assert (world.acls, world.find_mechanisms(secret["username"])) == (set(), set())
 
 
 @anywhere
@@ -81,7 +81,7 @@ async def test_a_user_in_trouble_is_kept_to_its_prefixes(where: str, trouble: st
     TROUBLES[trouble](world)
     world.outside(tenants=[{"namespace": "ns", "prefixes": ["bill"]}])
     await result(world)
-    assert {acl.name for acl in world.kafka.acls if acl.resource == "Topic"} == {"bill"}
+    assert {acl.name for acl in world.acls if acl.resource == "Topic"} == {"bill"}
 
 
 @anywhere
@@ -93,22 +93,22 @@ async def test_a_user_in_trouble_is_revoked_and_gets_its_next_login_when_it_is_m
         TROUBLES[trouble](world)
         world.ask("revoke", "1 in a build log")
         world.lives = lives
-        with suppress(Killed):
-            assert not isinstance(await result(world), Killed)
+        with suppress(KilledError):
+            assert not isinstance(await result(world), KilledError)
         survived, world.lives = world.lives, None
         answer = await result(world)
         assert not world.works(leaked)
-        assert not world.kafka.scram[leaked["username"]]
+        assert not world.find_mechanisms(leaked["username"])
         said = answer.message if isinstance(answer, Exception) else world.message(world.key)
         assert said.startswith("the credentials from before the request to revoke have ended")
         assert world.status(world.key)["nextLogin"]["othersEnded"]
         assert world.facts == ["LoginsRevoked"]
-        writes = len(world.kube.writes)
+        writes = len(world.writes)
         await result(world)
-        assert len(world.kube.writes) == writes
+        assert len(world.writes) == writes
 
-        world.asked = {"sluice.dev/revoke": "1 in a build log"} if lives % 2 else {}
-        world.kube.put(backup)
+        world.annotations = {"sluice.dev/revoke": "1 in a build log"} if lives % 2 else {}
+        world.kubernetes.put(backup)
         assert world.works(await world.apply(**SPEC))
         assert not world.works(leaked)
         assert world.facts == ["LoginsRevoked"]
@@ -124,7 +124,7 @@ async def test_the_revocation_of_a_paused_user_is_not_reported_before_every_brok
     await world.apply()
     world.ask("paused", "true")
     world.ask("revoke")
-    world.kafka.late_brokers[2] = 1000
+    delay_acls(world.kafka, {2: 1000})
     assert "broker 2 doesn't confirm the revocation" in (await result(world)).message
     assert not world.status(world.key)["nextLogin"].get("othersEnded")
 
@@ -133,10 +133,10 @@ async def test_a_revocation_on_an_external_cluster_keeps_quotas_that_no_spec_can
     world = External()
     await world.from_before()
     world.kafka.quotas["billing"]["controller_mutation_rate"] = 5
-    world.kafka.client_quotas["billing"] = {"batch": {"producer_byte_rate": 9}}
+    world.kafka.set_quotas({"user": "billing", "client-id": "batch"}, {"producer_byte_rate": 9})
     new = (await world.asks("revoke"))["username"]
     assert world.kafka.quotas[new]["controller_mutation_rate"] == 5
-    assert world.kafka.client_quotas[new] == {"batch": {"producer_byte_rate": 9}}
+    assert world.kafka.quotas[("client-id", "batch"), ("user", new)] == {"producer_byte_rate": 9}
 
 
 @anywhere
@@ -145,7 +145,7 @@ async def test_a_user_that_can_not_be_applied_can_give_up_its_rights(where: str)
     await world.apply(**SPEC)
     edit(world, listener="renamed", acls=[])
     assert isinstance(await result(world), Exception)
-    assert not [acl for acl in world.kafka.acls if acl.principal.startswith("User:")]
+    assert not [acl for acl in world.acls if acl.principal.startswith("User:")]
 
 
 @pytest.mark.parametrize("way", ["TLS", SCRAM])
@@ -154,11 +154,11 @@ async def test_a_user_that_can_not_be_applied_can_give_up_its_rights(where: str)
 async def test_a_backup_with_statuses_does_not_bring_a_revoked_login_back(way: str, end: str, timed: bool) -> None:
     world = Own()
     leaked = await world.apply(way)
-    secret, user = world.backup(), copy.deepcopy(world.kube.objects[world.key])
+    secret, user = world.backup(), world.get(world.key)
     world.ask("revoke")
     await world.look()
     if not timed:
-        world.kafka.acls -= {acl for acl in world.kafka.acls if acl.principal == "LastRevocation:billing"}
+        world.remove_acls({acl for acl in world.acls if acl.principal == "LastRevocation:billing"})
     if end == "deleted":
         world.delete(world.key)
         user["metadata"]["uid"] = "restored"
@@ -166,8 +166,8 @@ async def test_a_backup_with_statuses_does_not_bring_a_revoked_login_back(way: s
         world.outside(allowedNamespaces=[])
     await result(world)
     world.outside()
-    world.kube.put(secret)
-    world.context.index.put(world.kube.put(user))
+    world.kubernetes.put(secret)
+    world.store(user)
     assert world.works(await world.look())
     assert not world.works(leaked)
 
@@ -192,12 +192,12 @@ async def test_a_login_from_after_a_revocation_works_again_when_its_namespace_is
 async def test_a_revoked_password_that_a_script_sets_again_gets_no_rights(restored: bool) -> None:
     world = External()
     leaked = await world.from_before()
-    secret, user = world.backup(), copy.deepcopy(world.kube.objects[world.key])
+    secret, user = world.backup(), world.get(world.key)
     await world.asks("revoke")
-    world.kafka.set_password("billing", leaked["password"], 4096)
+    world.set_password("billing", leaked["password"], 4096)
     if restored:
-        world.kube.put(secret)
-        world.context.index.put(world.kube.put(user))
+        world.kubernetes.put(secret)
+        world.store(user)
         await result(world)
     await result(world)
     assert not world.rights("billing")
@@ -207,14 +207,14 @@ async def test_a_revoked_password_that_a_script_sets_again_gets_no_rights(restor
 async def test_another_team_that_takes_the_plain_name_keeps_what_it_has() -> None:
     world = with_keys("external")
     await world.apply(**SPEC, keys={"maxOverlap": "1d"})
-    world.kafka.set_password("billing", "theirs")
-    world.kafka.acls.add(AclBinding("Topic", "salaries", "Literal", "User:billing", "*", "Read", "Allow"))
+    world.set_password("billing", "theirs")
+    world.kafka.store_acl(AclBinding("Topic", "salaries", "Literal", "User:billing", "*", "Read", "Allow"))
     await world.look()
     await world.look(days=2)
     await world.asks("revoke")
     world.delete(world.key)
     await world.look()
-    assert (world.in_kafka, world.rights("billing"), world.kafka.scram["billing"]) == (
+    assert (world.in_kafka, world.rights("billing"), world.find_mechanisms("billing")) == (
         {"billing"},
         {"salaries"},
         {SCRAM},
@@ -232,10 +232,11 @@ async def test_a_leaked_password_that_comes_back_into_the_secret_is_refused(wher
         world.outside(allowedNamespaces=[])
         await result(world)
         world.outside()
-    world.kube.objects[world.secret_key]["data"] |= encode({"password": leaked["password"]})
+    world.merge(world.secret_key, {"data": encode({"password": leaked["password"]})})
     error = await result(world)
     assert (error.reason, "a password that Sluice didn't create" in error.message) == (Reason.CONFLICT, True)
-    assert world.kafka.passwords[new["username"]] == new["password"]
+    assert not world.kafka.accepts(new["username"], leaked["password"])
+    assert world.kafka.accepts(new["username"], new["password"]) != shut_out, "one that was deleted stays deleted"
     world.ask("rotate")
     assert world.works(await world.look())
     assert not world.works(new | {"password": leaked["password"]})
@@ -245,7 +246,7 @@ async def test_a_leaked_password_that_comes_back_into_the_secret_is_refused(wher
 async def test_a_user_that_was_never_revoked_may_choose_its_password_and_that_is_audited(where: str) -> None:
     world = with_keys(where)
     first = await world.apply(**SPEC)
-    world.kube.objects[world.secret_key]["data"] |= encode({"password": "chosen"})
+    world.merge(world.secret_key, {"data": encode({"password": "chosen"})})
     await world.look()
     await world.look()
     assert world.works(first | {"password": "chosen"})
@@ -260,7 +261,7 @@ async def test_a_tool_that_keeps_putting_an_older_secret_back_is_reported_after_
     world.ask("revoke")
     await world.look()
     for _ in range(10):
-        world.kube.put(sealed)
+        world.kubernetes.put(sealed)
         answer = await result(world)
     assert isinstance(answer, UserError)
     assert "somebody else keeps changing Secret billing-kafka" in answer.message
@@ -274,7 +275,7 @@ async def test_a_secret_may_be_deleted_now_and_then_for_ever() -> None:
     world = Own()
     await world.apply()
     for _ in range(6):
-        del world.kube.objects[world.secret_key]
+        world.delete(world.secret_key, force=True)
         assert world.works(await world.look())
         await world.look(days=2)
         await world.look()
@@ -310,7 +311,7 @@ async def test_a_request_waits_while_the_nodes_restart_for_keys() -> None:
     await world.look()
     world.run_by_sluice(keys={})
     await world.look()
-    assert not world.kafka.lets_in(leaked)
+    assert not world.lets_in(leaked)
 
 
 def days_left(world: LoginsWorld, metric: str) -> int | None:
@@ -324,7 +325,7 @@ async def test_a_former_certificate_in_use_is_named_with_its_expiry_and_counts_f
     first = await world.apply("TLS", keys={"maxOverlap": "180d"})
     expiry = world.status(world.key)["certificateNotAfter"]
     assert (days_left(world, "not_after"), days_left(world, "renewal")) == (365, 243)
-    world.kafka.connected[first["username"], 0] = ["10.0.0.7"]
+    world.connected[first["username"], 0] = ["10.0.0.7"]
     await world.look(days=244)
     await world.look(days=120)
     assert world.former[0]["endsAtLatest"] == expiry

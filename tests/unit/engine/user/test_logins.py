@@ -15,7 +15,8 @@ from hypothesis import strategies as st
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.manifests.metadata import encode
-from tests.unit.engine.user.login_fakes import SCRAM, Killed, LoginsWorld, Secret
+from tests.unit.engine.user.login_fakes import SCRAM, LoginsWorld, Secret
+from tests.unit.engine.world import KilledError
 
 both_ways = pytest.mark.parametrize("way", ["TLS", SCRAM])
 
@@ -53,7 +54,7 @@ async def dies(world: LoginsWorld, lives: int) -> None:
     world.lives = lives
     try:
         await world.reconcile(world.key)
-    except Killed:
+    except KilledError:
         world.lives = None
         world.restart()
         await world.look()
@@ -65,13 +66,13 @@ async def test_old_and_present_credentials_work_at_every_moment_of_a_rotation(wa
         first = await from_before(world, way)
 
         def both_work(world: LoginsWorld = world, first: Secret = first) -> None:
-            assert world.kafka.lets_in(first)
-            assert world.kafka.lets_in(world.secret)
+            assert world.lets_in(first)
+            assert world.lets_in(world.secret)
 
         world.after_write = both_work
         world.ask("rotate")
         await dies(world, lives)
-        assert world.kafka.listed("billing") == {"billing", world.secret["username"]} != {"billing"}
+        assert world.listed("billing") == {"billing", world.secret["username"]} != {"billing"}
         assert (world.facts, world.status(world.key)["rotate"]) == (["LoginRotated"], "1")
         assert "nextLogin" not in world.status(world.key)
 
@@ -84,15 +85,15 @@ async def test_a_revocation_is_completed_once_and_never_reported_early(way: str,
 
         def honest(world: LoginsWorld = world, leaked: list[Secret] = leaked) -> None:
             if "revoke" in world.status(world.key) or "LoginsRevoked" in world.facts or world.secret != leaked[-1]:
-                assert not any(map(world.kafka.lets_in, leaked))
+                assert not any(map(world.lets_in, leaked))
 
         world.after_write = honest
         world.ask("revoke")
         await dies(world, lives)
         assert world.status(world.key)["revoke"] == "1"
-        assert world.kafka.lets_in(world.secret)
-        assert world.kafka.listed("billing") == {world.secret["username"]}
-        assert {name for name, has in world.kafka.scram.items() if has} <= {world.secret["username"]}
+        assert world.lets_in(world.secret)
+        assert world.listed("billing") == {world.secret["username"]}
+        assert set(world.kafka.credentials) <= {world.secret["username"]}
         assert world.facts == ["LoginRotated"] * rotations + ["LoginsRevoked"]
 
 
@@ -118,12 +119,12 @@ def test_any_rotations_and_revocations_with_any_deaths_lock_out_the_revoked_and_
         def check() -> None:
             if world.secret not in (*in_use, *leaked):
                 in_use.append(world.secret)
-                world.kafka.connected[world.secret["username"], 0] = ["10.0.0.8"]
-            assert all(map(world.kafka.lets_in, in_use))
-            if world.status(world.key).get("revoke") == world.asked.get("sluice.dev/revoke"):
-                assert not any(map(world.kafka.lets_in, leaked))
+                world.connected[world.secret["username"], 0] = ["10.0.0.8"]
+            assert all(map(world.lets_in, in_use))
+            if world.status(world.key).get("revoke") == world.annotations.get("sluice.dev/revoke"):
+                assert not any(map(world.lets_in, leaked))
 
-        world.kafka.connected["billing", 0], world.after_write = ["10.0.0.7"], check
+        world.connected["billing", 0], world.after_write = ["10.0.0.7"], check
         for number, (act, deaths) in enumerate(story):
             if act == "wait":
                 world.now += timedelta(days=2)
@@ -133,15 +134,16 @@ def test_any_rotations_and_revocations_with_any_deaths_lock_out_the_revoked_and_
                 leaked += in_use
                 in_use.clear()
             for world.lives in deaths:
-                with suppress(Killed):
+                with suppress(KilledError):
                     await world.reconcile(world.key)
                 world.restart()
         world.lives = None
-        assert world.kafka.lets_in(await world.look())
+        assert world.lets_in(await world.look())
         check()
         status = world.status(world.key)
-        assert all(status[name.partition("/")[2]] == value for name, value in world.asked.items())
-        assert world.kafka.listed("billing") >= {secret["username"] for secret in in_use}
+        assert all(status[name.partition("/")[2]] == value for name, value in world.annotations.items())
+        listed = world.listed("billing") or {"billing"}  # the first request begins the list
+        assert listed >= {secret["username"] for secret in in_use}
         assert "nextLogin" not in status
 
     asyncio.run(play())
@@ -152,15 +154,15 @@ async def test_a_former_holder_of_the_name_never_gets_the_rights_of_the_next_one
         former = [await from_before(world, "TLS"), await rotated(world)]
         world.delete(world.key)
         await world.look()
-        assert not any(acl.principal.endswith(":billing") for acl in world.kafka.acls)
+        assert not any(acl.principal.endswith(":billing") for acl in world.acls)
 
         def kept_out(world: LoginsWorld = world, former: list[Secret] = former) -> None:
-            assert not any(map(world.kafka.lets_in, former))
+            assert not any(map(world.lets_in, former))
 
-        world.after_write, world.asked = kept_out, {}
+        world.after_write, world.annotations = kept_out, {}
         world.define("TLS")
         await dies(world, lives)
-        assert world.kafka.lets_in(world.secret)
+        assert world.lets_in(world.secret)
 
 
 async def test_the_end_of_a_former_login_leaves_no_password_and_is_audited_once() -> None:
@@ -168,8 +170,8 @@ async def test_the_end_of_a_former_login_leaves_no_password_and_is_audited_once(
         first, second = await from_before(world), await rotated(world)
         world.now += timedelta(days=1)
         await dies(world, lives)
-        assert (world.kafka.lets_in(first), world.kafka.lets_in(second), world.former) == (False, True, [])
-        assert not world.kafka.scram["billing"]
+        assert (world.lets_in(first), world.lets_in(second), world.former) == (False, True, [])
+        assert not world.find_mechanisms("billing")
         assert world.facts == ["LoginRotated", "LoginEnded"]
 
 
@@ -180,9 +182,9 @@ async def test_credentials_are_replaced_at_their_lifetime_and_the_users_own_coun
     world.run_by_sluice(keys={"users": {"passwordLifetime": "30d", "certificateLifetime": "30d"}})
     first = await world.apply(way)
     assert world.status(world.key)["login"]["rotateAt"] == "2026-04-01T12:00:00Z"
-    writes = len(world.kube.writes)
+    writes = len(world.writes)
     assert await world.look(days=29, hours=23) == first
-    assert len(world.kube.writes) == writes
+    assert len(world.writes) == writes
     assert (await world.reconcile(world.key))[world.key] == Outcome(requeue_after=3600)
     second = await world.look(hours=1)
     assert second["username"] != first["username"]
@@ -205,23 +207,23 @@ async def test_a_lifetime_waits_for_the_window_and_a_request_does_not(world: Log
 async def test_a_certificate_that_has_to_be_renewed_is_a_new_login(world: LoginsWorld) -> None:
     first = await from_before(world, "TLS")
     assert (await world.look(days=244))["username"] != "billing"
-    assert world.kafka.lets_in(first)
+    assert world.lets_in(first)
 
 
 async def test_a_login_in_use_stays_until_the_longest_overlap_and_the_status_says_so_before(world: LoginsWorld) -> None:
     first = await from_before(world, keys={"maxOverlap": "7d"})
     await rotated(world)
     for _ in range(6):
-        world.kafka.used["billing"] = world.now + timedelta(days=1)
+        world.used["billing"] = world.now + timedelta(days=1)
         await world.look(days=1)
-    assert world.kafka.lets_in(first)
+    assert world.lets_in(first)
     assert world.message(world.key) == (
         "the former login billing is still in use by 10.0.0.7: restart that client with the present Secret;"
         " it ends at 2026-03-09T12:00:00Z"
     )
-    world.kafka.used["billing"] = world.now + timedelta(days=1)
+    world.used["billing"] = world.now + timedelta(days=1)
     await world.look(days=1)
-    assert not world.kafka.lets_in(first)
+    assert not world.lets_in(first)
     assert world.events[-1][2].endswith("maxOverlap of 7d is over, though 10.0.0.7 still used it")
 
 
@@ -229,10 +231,10 @@ async def test_of_three_pods_the_two_that_have_not_switched_are_named_before_the
     world: LoginsWorld,
 ) -> None:
     await from_before(world, keys={"maxOverlap": "2d"})
-    world.kafka.connected = {("billing", 0): ["10.0.0.7", "10.0.0.8"], ("billing", 2): ["10.0.0.8", "10.0.0.9"]}
+    world.connected = {("billing", 0): ["10.0.0.7", "10.0.0.8"], ("billing", 2): ["10.0.0.8", "10.0.0.9"]}
     await rotated(world)
     assert "in use by 10.0.0.7, 10.0.0.8, 10.0.0.9: restart those clients" in world.message(world.key)
-    world.kafka.connected["billing", 0] = []
+    world.connected["billing", 0] = []
     await world.look(hours=1)
     assert "in use by 10.0.0.8, 10.0.0.9: restart" in world.message(world.key)
     assert world.former[0]["clients"][2] == {"address": "10.0.0.7", "lastUsed": "2026-03-02T12:00:00Z"}
@@ -245,31 +247,31 @@ async def test_of_three_pods_the_two_that_have_not_switched_are_named_before_the
 async def test_a_login_is_not_unused_while_a_broker_is_silent_or_has_forgotten(world: LoginsWorld) -> None:
     first = await from_before(world)
     await rotated(world)
-    world.kafka.mute = {2}
+    world.mute = {2}
     await world.look(days=3)
     assert "inUse" not in world.former[0]
     assert "broker 2 doesn't report its use" in world.message(world.key)
-    world.kafka.mute, world.kafka.started = set(), world.now
+    world.mute, world.started = set(), world.now
     await world.look(hours=23)
-    assert world.kafka.lets_in(first)
+    assert world.lets_in(first)
     await world.look(hours=1)
-    assert not world.kafka.lets_in(first)
+    assert not world.lets_in(first)
 
 
 @pytest.mark.parametrize("what", ["rotate", "revoke"])
 async def test_no_login_is_handed_out_before_every_broker_has_it(world: LoginsWorld, what: str) -> None:
     first = await from_before(world)
-    world.kafka.mute = {1}
+    world.mute = {1}
     world.ask(what)
     for _ in range(3):
         error = (await world.reconcile(world.key))[world.key]
         assert isinstance(error, WaitingError)
         assert error.message.startswith("broker 1 doesn't confirm the new login billing~")
     assert (world.secret, what in world.status(world.key)) == (first, False)
-    assert world.kafka.lets_in(first) == (what == "rotate")
-    assert len(world.kafka.listed("billing") - {"billing"}) == 1
-    world.kafka.mute = set()
-    assert world.kafka.lets_in(await world.look())
+    assert world.lets_in(first) == (what == "rotate")
+    assert len(world.listed("billing") - {"billing"}) == 1
+    world.mute = set()
+    assert world.lets_in(await world.look())
 
 
 @both_ways
@@ -278,16 +280,16 @@ async def test_a_secret_from_a_backup_does_not_bring_a_revoked_login_back(world:
     backup = world.backup()
     world.ask("revoke")
     good = await world.look()
-    world.kube.objects[world.secret_key] = backup
-    assert world.kafka.lets_in(await world.look())
-    assert (world.kafka.lets_in(leaked), world.kafka.lets_in(good)) == (False, True)
+    world.kubernetes.put(backup)
+    assert world.lets_in(await world.look())
+    assert (world.lets_in(leaked), world.lets_in(good)) == (False, True)
 
 
 async def test_a_deleted_secret_locks_nobody_out(world: LoginsWorld) -> None:
     first = await from_before(world)
-    del world.kube.objects[world.secret_key]
-    assert world.kafka.lets_in(await world.look())
-    assert world.kafka.lets_in(first)
+    world.delete(world.secret_key, force=True)
+    assert world.lets_in(await world.look())
+    assert world.lets_in(first)
 
 
 async def test_a_namespace_that_is_allowed_again_gets_its_last_login_back_and_no_revoked_one(
@@ -298,30 +300,30 @@ async def test_a_namespace_that_is_allowed_again_gets_its_last_login_back_and_no
     good = await world.look()
     world.run_by_sluice(keys={}, allowedNamespaces=[])
     await world.reconcile(world.key)
-    assert not world.kafka.listed("billing")
+    assert not world.listed("billing")
     world.run_by_sluice(keys={})
     assert await world.look() == good
-    assert (world.kafka.lets_in(leaked), world.kafka.lets_in(good)) == (False, True)
+    assert (world.lets_in(leaked), world.lets_in(good)) == (False, True)
 
 
 @pytest.mark.parametrize("name", ["sluice-operator", "payroll~0123abcd"])
 async def test_a_secret_that_names_somebody_else_gets_no_password_set_for_them(world: LoginsWorld, name: str) -> None:
     await from_before(world)
-    world.kube.objects[world.secret_key]["data"] |= encode({"username": name})
+    world.merge(world.secret_key, {"data": encode({"username": name})})
     assert (await world.look())["username"].startswith("billing~")
-    assert name not in {*world.kafka.passwords, *world.kafka.listed("billing")}
+    assert name not in {*world.kafka.credentials, *world.listed("billing")}
 
 
 async def test_a_revocation_does_not_wait_for_the_audit_log_which_gets_it_later(world: LoginsWorld) -> None:
     leaked = await from_before(world)
-    world.audit_works = False
+    world.kafka.refuses["Produce"] = "NOT_ENOUGH_REPLICAS"
     await rotated(world)
     world.ask("revoked-by", "ann")
     world.ask("revoke", "2 found in a log")
     await world.look()
-    assert not world.kafka.lets_in(leaked)
+    assert not world.lets_in(leaked)
     assert "can't write to the audit log" in world.message(world.key)
-    world.audit_works = True
+    world.kafka.refuses.clear()
     await world.look()
     assert world.facts == ["LoginRotated", "LoginsRevoked"]
     assert world.events[-1][2].startswith("all logins of User:billing were revoked at the request of ann, and it got")
@@ -330,7 +332,7 @@ async def test_a_revocation_does_not_wait_for_the_audit_log_which_gets_it_later(
 async def test_another_way_to_authenticate_is_a_rotation(world: LoginsWorld) -> None:
     first = await from_before(world)
     assert "user.crt" in await world.apply("TLS")
-    assert world.kafka.lets_in(first)
+    assert world.lets_in(first)
     await world.apply("External")
     assert "stay valid from the time before this User had authentication: External" in world.message(world.key)
 
@@ -359,4 +361,4 @@ async def test_a_tenant_with_logins_has_rights_on_its_own_names_only(world: Logi
     world.run_by_sluice(keys={}, tenants=[{"namespace": "ns", "prefixes": ["bill"]}])
     acls = [{"resource": "Topic", "name": name, "operations": ["Write"]} for name in ("bills", "payroll")]
     await world.apply(acls=acls)
-    assert {acl.name for acl in world.kafka.acls if acl.principal == "User:billing"} == {"bills"}
+    assert {acl.name for acl in world.acls if acl.principal == "User:billing"} == {"bills"}

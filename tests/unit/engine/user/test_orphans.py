@@ -4,18 +4,17 @@ from __future__ import annotations
 
 import dataclasses
 from datetime import timedelta
-from typing import Any
 
 import pytest
 
-from sluice.api.objects import Key, parse
+from sluice.api.objects import parse
 from sluice.engine.user.credentials import DELETED_USER
 from sluice.engine.user.orphans import Orphans
 from sluice.manifests.metadata import encode
 from sluice.plan.doctor.objects import of_object
 from sluice.plan.user.token_acls import holder_acl
-from tests.unit.engine.kafka_fakes import CLUSTER
 from tests.unit.engine.user.login_fakes import SCRAM, LoginsWorld
+from tests.unit.engine.world import CLUSTER
 
 
 class Swept(LoginsWorld):
@@ -24,26 +23,21 @@ class Swept(LoginsWorld):
     def __init__(self) -> None:
         super().__init__()
         self.orphans = Orphans(self.context)
-        self.kube.list = self._list  # type: ignore[method-assign,assignment]
-
-    async def _list(self, _: str, kind: str, namespace: str | None, labels: dict[str, str]) -> list[Any]:
-        found = [body for key, body in self.kube.objects.items() if key.kind == kind]
-        return [body for body in found if labels.keys() <= body["metadata"].get("labels", {}).keys()]
 
     async def sweep(self, times: int) -> list[str]:
         """Look at once, and so many times five minutes later; the last notes."""
-        kafka: Any = self.kafka
+        kafka = await self.admin()
         for _ in range(times + 1):
-            notes = await self.orphans.take(parse(self.kube.objects[CLUSTER]), kafka)
+            notes = await self.orphans.take(parse(self.get(CLUSTER)), kafka)
             self.now += timedelta(minutes=5)
         return notes
 
     async def delete_cluster_and_then_user(self) -> None:
-        gone = self.kube.objects.pop(CLUSTER)
-        self.context.index.remove(CLUSTER, gone["metadata"]["uid"])
+        gone = self.get(CLUSTER)
+        self.delete(CLUSTER)
         self.delete(self.key)
         await self.look()
-        self.context.index.put(self.kube.put({**gone, "metadata": {**gone["metadata"], "uid": "back"}}))
+        self.store({**gone, "metadata": {**gone["metadata"], "uid": "back"}})
 
 
 @pytest.mark.parametrize("way", ["TLS", SCRAM])
@@ -54,9 +48,9 @@ async def test_a_user_that_was_deleted_while_its_cluster_was_gone_loses_access_a
         world.run_by_sluice(keys={})
     leaver = await world.apply(way, quotas={"producerByteRate": 1000})
     await world.delete_cluster_and_then_user()
-    assert world.kafka.lets_in(leaver)
+    assert world.lets_in(leaver)
     assert await world.sweep(1) == []
-    assert (world.kafka.acls, world.kafka.quotas["billing"], world.secret) == (set(), {}, {})
+    assert (world.acls, world.kafka.quotas, world.secret) == (set(), {}, {})
     assert "was deleted while this cluster was gone" in world.events[-1][2]
 
 
@@ -65,18 +59,18 @@ async def test_a_user_that_comes_back_with_its_cluster_keeps_its_credentials():
     first = await world.apply()
     await world.delete_cluster_and_then_user()
     assert await world.apply() == first
-    assert DELETED_USER not in world.kube.objects[world.secret_key]["metadata"]["labels"]
+    assert DELETED_USER not in world.get(world.secret_key)["metadata"]["labels"]
     await world.sweep(2)
-    assert world.kafka.lets_in(first)
+    assert world.lets_in(first)
 
 
 async def test_a_secret_without_working_credentials_removes_no_principal():
     world = Swept()
     first = await world.apply()
     await world.delete_cluster_and_then_user()
-    world.kube.objects[world.secret_key]["data"] |= encode({"password": "guessed"})
+    world.merge(world.secret_key, {"data": encode({"password": "guessed"})})
     await world.sweep(1)
-    assert world.kafka.lets_in(first)
+    assert world.lets_in(first)
 
 
 async def test_logins_of_a_user_that_is_merely_missing_stay_and_are_named():
@@ -84,13 +78,13 @@ async def test_logins_of_a_user_that_is_merely_missing_stay_and_are_named():
     world.run_by_sluice(keys={})
     first = await world.apply()
     assert await world.sweep(1) == []
-    world.context.index.remove(world.key, world.kube.objects.pop(world.key)["metadata"]["uid"])
+    world.delete(world.key, force=True)
     (note,) = await world.sweep(3)
     assert "without a User for billing" in note
     ready = {"type": "Ready", "status": "True", "reason": "Ready", "message": f"3 nodes run. {note}"}
-    findings = of_object({**world.kube.objects[CLUSTER], "status": {"conditions": [ready]}}, world.now)
+    findings = of_object({**world.get(CLUSTER), "status": {"conditions": [ready]}}, world.now)
     assert [finding.what for finding in findings] == [note]
-    assert world.kafka.lets_in(first)
+    assert world.lets_in(first)
     assert [reason for _, reason, _ in world.events] == ["PrincipalWithoutUser"]
 
 
@@ -106,18 +100,18 @@ async def test_logins_of_a_user_that_is_merely_missing_stay_and_are_named():
 async def test_tokens_stop_logging_in_as_a_principal_without_a_user(subject, looks):
     world = Swept()
     world.run_by_sluice(keys={}, allowedNamespaces=["ns", "gone"])
-    world.kube.objects[Key("Namespace", "", "refused")] = {"kind": "Namespace", "metadata": {"name": "refused"}}
-    world.kafka.acls.add(holder_acl(subject, "billing"))
+    world.kubernetes.put({"kind": "Namespace", "metadata": {"name": "refused"}})
+    world.kafka.store_acl(holder_acl(subject, "billing"))
     await world.sweep(looks - 1)
-    assert holder_acl(subject, "billing") in world.kafka.acls
+    assert holder_acl(subject, "billing") in world.acls
     await world.sweep(0)
-    assert holder_acl(subject, "billing") not in world.kafka.acls
+    assert holder_acl(subject, "billing") not in world.acls
 
 
 async def test_tokens_of_a_namespace_that_the_operator_does_not_watch_stay():
     world = Swept()
     world.run_by_sluice(keys={})
     world.context.settings = dataclasses.replace(world.context.settings, watch_namespaces=("kafka",))
-    world.kafka.acls.add(holder := holder_acl("kubernetes/system:serviceaccount:ns:app", "billing"))
+    world.kafka.store_acl(holder := holder_acl("kubernetes/system:serviceaccount:ns:app", "billing"))
     assert await world.sweep(3)
-    assert holder in world.kafka.acls
+    assert holder in world.acls

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import copy
 import itertools
-from collections.abc import AsyncIterator, Mapping, Sequence
-from contextlib import asynccontextmanager, suppress
+from collections.abc import Mapping
+from contextlib import suppress
 from typing import Any
 
 import pytest
@@ -15,13 +14,11 @@ from sluice.api.reasons import Reason
 from sluice.cli.keys_request import refusal
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.user import login_brokers
-from sluice.kafka.settings import ConnectionSettings
 from sluice.manifests.metadata import encode
-from sluice.plan.kafka_types import AclBinding, GroupDescription, GroupMember
-from tests.unit.engine.kafka_fakes import CLUSTER
-from tests.unit.engine.user.login_fakes import SCRAM, Killed, LoginsWorld, Secret
+from sluice.plan.kafka_types import AclBinding
+from tests.unit.engine.user.login_fakes import SCRAM, LoginsWorld, Secret
 from tests.unit.engine.user.test_logins import dies
-from tests.unit.engine.user.user_fakes import UsersKafka
+from tests.unit.engine.world import CLUSTER, KilledError, delay_acls
 
 ACLS = [
     {"resource": "Topic", "name": "bills", "operations": ["Write"]},
@@ -35,20 +32,11 @@ class External(LoginsWorld):
 
     def __init__(self) -> None:
         super().__init__()
-        self.members: list[GroupMember] = []
-        kafka: Any = self.kafka
-        kafka.alter_user_quotas = self._mortal(kafka.alter_user_quotas)
-        kafka.list_groups, kafka.describe_groups, kafka.group_members = self._groups, self._described, self._members
         self.outside(keys=None)
 
-    async def _groups(self) -> dict[str, str]:
-        return {"billing": "classic", "others": "classic"}
-
-    async def _described(self, groups: Sequence[str]) -> dict[str, GroupDescription]:
-        return {name: GroupDescription(name, "Stable", "consumer", 1) for name in groups}
-
-    async def _members(self, group: GroupDescription) -> list[GroupMember]:
-        return self.members if group.group_id == "billing" else [GroupMember("other", "other", "/10.0.0.9")]
+    def join(self, group: str, address: str) -> None:
+        self.kafka.client_host = address
+        self.kafka.join(group, "bills", client_id="app")
 
     def outside(self, external: Mapping[str, Any] | None = None, **spec: Any) -> None:
         full = {"external": {"bootstrapServers": ["a:1"], **(external or {})}, "allowedNamespaces": ["ns"], "keys": {}}
@@ -67,19 +55,19 @@ class External(LoginsWorld):
         return await self.look(**later)
 
     def rights(self, login: str) -> set[str]:
-        return {acl.name for acl in self.kafka.acls if acl.principal == f"User:{login}"}
+        return {acl.name for acl in self.acls if acl.principal == f"User:{login}"}
 
     def works(self, secret: Secret) -> bool:
         login, kafka = secret["username"], self.kafka
-        known = bool(kafka.scram.get(login)) and kafka.passwords[login] == secret["password"]
+        known = kafka.accepts(login, secret["password"])
         return known and self.rights(login) == {"bills", "bill"} and kafka.quotas[login]["producer_byte_rate"] == 1000
 
     @property
     def in_kafka(self) -> set[str]:
         """Names of which Kafka has anything."""
-        kafka = self.kafka
-        having = {name for name, has in (*kafka.scram.items(), *kafka.quotas.items()) if has}
-        return having | {acl.principal.removeprefix("User:") for acl in kafka.acls}
+        quotas = {entity if isinstance(entity, str) else dict(entity)["user"] for entity in self.kafka.quotas}
+        having = quotas | self.kafka.credentials.keys()
+        return having | {acl.principal.removeprefix("User:") for acl in self.acls}
 
     async def error(self) -> Any:
         return (await self.reconcile(self.key))[self.key]
@@ -96,7 +84,7 @@ async def test_both_principals_work_at_every_moment_of_a_rotation(earlier: int) 
         world = External()
         first = await world.from_before()
         world.kafka.quotas["billing"]["controller_mutation_rate"] = 5
-        world.kafka.client_quotas["billing"] = {"batch": {"producer_byte_rate": 9}}
+        world.kafka.set_quotas({"user": "billing", "client-id": "batch"}, {"producer_byte_rate": 9})
         if earlier:
             first = await world.asks(value="0")
             await world.look(days=1)
@@ -111,7 +99,7 @@ async def test_both_principals_work_at_every_moment_of_a_rotation(earlier: int) 
         new = world.secret["username"]
         assert world.in_kafka == {first["username"], new} != {new}
         assert world.kafka.quotas[new]["controller_mutation_rate"] == 5
-        assert world.kafka.client_quotas[new] == {"batch": {"producer_byte_rate": 9}}
+        assert world.kafka.quotas[("client-id", "batch"), ("user", new)] == {"producer_byte_rate": 9}
         assert (world.facts.count("LoginRotated"), world.facts.count("LoginEnded")) == (1 + earlier, earlier)
         assert world.status(world.key)["rotate"] == "1"
         if world.lives is not None:
@@ -125,7 +113,7 @@ async def test_a_revocation_leaves_one_new_principal_and_is_never_reported_early
 
         def not_early(world: External = world, leaked: set[str] = leaked) -> None:
             assert "revoke" not in world.status(world.key) or not leaked & world.in_kafka
-            assert any(acl.name == "bills" for acl in world.kafka.acls), "a topic without ACLs may be open to all"
+            assert any(acl.name == "bills" for acl in world.acls), "a topic without ACLs may be open to all"
 
         world.after_write = not_early
         world.ask("revoke")
@@ -141,16 +129,16 @@ async def test_a_restore_at_any_moment_of_a_revocation_does_not_set_an_ended_pas
     for lives in itertools.count():
         world = External()
         await world.from_before()
-        user, secret = copy.deepcopy(world.kube.objects[world.key]), world.backup()
+        user, secret = world.get(world.key), world.backup()
         world.ask("revoke")
         world.lives = lives
-        with suppress(Killed):
+        with suppress(KilledError):
             await world.reconcile(world.key)
         survived, world.lives = world.status(world.key).get("revoke"), None
         had_ended = "billing" not in world.in_kafka
-        world.context.index.put(world.kube.put(user))
-        world.kube.put(secret)
-        world.asked = {}
+        world.store(user)
+        world.kubernetes.put(secret)
+        world.annotations = {}
         assert world.works(await world.look())
         assert ("billing" not in world.in_kafka) == had_ended
         if survived:
@@ -163,7 +151,7 @@ async def test_deletion_removes_every_principal_also_one_that_is_half_made() -> 
         await world.from_before()
         world.ask("rotate")
         world.lives = lives
-        with suppress(Killed):
+        with suppress(KilledError):
             await world.reconcile(world.key)
         survived, world.lives = world.status(world.key).get("rotate"), None
         world.delete(world.key)
@@ -177,21 +165,23 @@ async def test_a_new_user_gets_a_name_that_no_connection_has_had(world: External
     world.outside()
     secret = await world.apply(**SPEC)
     assert world.in_kafka == {secret["username"]} - {"billing"}
-    writes = len(world.kube.writes)
+    writes = len(world.writes)
     await world.look(days=100)
-    assert len(world.kube.writes) == writes
+    assert len(world.writes) == writes
 
 
 async def test_the_status_names_members_that_were_not_restarted_and_says_what_it_cannot_see(world: External) -> None:
     first = await world.from_before()
-    world.members = [GroupMember("old", "app", "/10.0.0.7")]
+    world.join("others", "10.0.0.9")
+    world.join("billing", "10.0.0.7")
     second = await world.asks()
     assert await world.asks(value="2", days=5) == second
     assert "the rotation waits" in world.message(world.key)
     assert "a member of group billing at 10.0.0.7. Kafka doesn't show" in world.message(world.key)
-    objects = [parse(world.kube.objects[key]) for key in (world.key, CLUSTER)]
+    objects = [parse(world.get(key)) for key in (world.key, CLUSTER)]
     assert "is still in use" in (refusal(objects[0], objects[1], revoke=False) or "")
-    world.members = [GroupMember("new", "app", "/10.0.0.8")]
+    world.kafka.leave("billing")
+    world.join("billing", "10.0.0.8")
     assert await world.look(minutes=5) == second
     assert "inUse" not in world.former[0], "unknown, since producers can't be seen"
     assert (world.works(first), world.status(world.key)["rotate"]) == (True, "1")
@@ -214,11 +204,11 @@ async def test_the_secret_stays_while_a_broker_lacks_the_rights(
     monkeypatch.setattr(login_brokers, "SECONDS", 0.01)
     first = await world.from_before()
     world.ask("rotate")
-    world.kafka.late_brokers[2] = 1000
+    delay_acls(world.kafka, {2: 1000})
     monkeypatch.setattr("sluice.engine.user.acl_propagation._SECONDS", 0.01)
     assert "broker 2 doesn't confirm" in (await world.error()).message
     assert world.secret == first
-    world.asked = {}
+    world.annotations = {}
     await world.apply(**SPEC)
     assert world.in_kafka == {"billing"}, "a rotation that is withdrawn leaves nothing behind"
 
@@ -226,23 +216,14 @@ async def test_the_secret_stays_while_a_broker_lacks_the_rights(
 async def test_a_super_user_is_not_replaced_by_a_principal_with_fewer_rights(world: External) -> None:
     first = await world.from_before()
     world.outside({"authentication": {"type": SCRAM, "secretName": "own"}})
-
-    async def settings_of(_: object) -> ConnectionSettings:
-        return ConnectionSettings(("a:1",))
-
-    @asynccontextmanager
-    async def logged_in(settings: ConnectionSettings) -> AsyncIterator[UsersKafka]:
-        view = UsersKafka()
-        if settings.username == "billing":
-            view.add_topic("salaries")
-        yield view
-
-    clusters: Any = world.context.clusters
-    clusters.settings_of, clusters.logged_in = settings_of, logged_in
+    world.put_secret("kafka", "own", {"username": "sluice", "password": "secret"})
+    world.set_password("sluice", "secret")
+    world.kafka.super_users |= {"User:sluice", "User:billing"}
+    world.kafka.create_topic("salaries")
     world.ask("rotate")
     error = await world.error()
     assert (error.reason, world.secret) == (Reason.RIGHTS_DIFFER, first)
-    assert "may describe topic salaries" in error.message
+    assert "User:billing may alter the cluster's configuration and describe topic salaries" in error.message
 
 
 async def test_changed_rights_and_tenants_reach_both_principals(world: External) -> None:
@@ -277,7 +258,7 @@ async def test_a_read_only_cluster_is_not_written_to(world: External) -> None:
 
 async def test_principals_of_a_former_holder_are_a_conflict(world: External) -> None:
     world.outside()
-    await world.kafka.upsert_scram("billing~0123abcd", "theirs", SCRAM)
+    await (await world.admin()).upsert_scram("billing~0123abcd", "theirs", SCRAM)
     world.define(**SPEC)
     assert (await world.error()).reason is Reason.CONFLICT
 
@@ -285,23 +266,23 @@ async def test_principals_of_a_former_holder_are_a_conflict(world: External) -> 
 async def test_somebody_elses_user_that_is_named_like_a_principal_is_never_touched(world: External) -> None:
     await world.from_before(keys={"maxOverlap": "1d"})
     name = "billing~20260302"
-    world.kafka.set_password(name, "theirs")
-    world.kafka.acls.add(AclBinding("Topic", "salaries", "Literal", f"User:{name}", "*", "Read", "Allow"))
+    world.set_password(name, "theirs")
+    world.kafka.store_acl(AclBinding("Topic", "salaries", "Literal", f"User:{name}", "*", "Read", "Allow"))
     await world.asks()
     assert f"passwords or rights that Sluice didn't set for {name}" in world.message(world.key)
     await world.look(days=2)
     await world.asks("revoke")
-    world.kube.objects[world.secret_key]["data"] |= encode({"username": name, "password": "mine"})
+    world.merge(world.secret_key, {"data": encode({"username": name, "password": "mine"})})
     assert (await world.look())["username"] != name
     world.delete(world.key)
     await world.look()
-    assert (world.in_kafka, world.rights(name), world.kafka.passwords[name]) == ({name}, {"salaries"}, "theirs")
+    assert (world.in_kafka, world.rights(name), world.kafka.accepts(name, "theirs")) == ({name}, {"salaries"}, True)
 
 
 async def test_a_user_that_has_lost_its_status_still_revokes_its_former_principal(world: External) -> None:
     world.outside()
     first, second = await world.apply(**SPEC), await world.asks()
-    world.context.index.put(world.kube.put({**world.kube.objects[world.key], "status": {}}))
+    world.store({**world.get(world.key), "status": {}})
     assert await world.look() == second
     assert [one["name"] for one in world.former] == [first["username"]]
     third = await world.asks("revoke")
@@ -322,13 +303,13 @@ async def test_a_restored_secret_does_not_bring_a_revoked_principal_back(world: 
     await world.from_before()
     backup = world.backup()
     await world.asks("revoke")
-    world.kube.put(backup)
+    world.kubernetes.put(backup)
     await world.look()
     assert "billing" not in world.in_kafka
 
 
 async def test_a_revoked_connection_gains_nothing_from_rules_for_everybody(world: External) -> None:
-    world.kafka.acls.add(AclBinding("Topic", "*", "Literal", "User:*", "*", "Read", "Allow"))
+    world.kafka.store_acl(AclBinding("Topic", "*", "Literal", "User:*", "*", "Read", "Allow"))
     await world.from_before()
     await world.apply(acls=[{"resource": "Topic", "name": "salaries", "operations": ["Read"], "permission": "Deny"}])
     await world.asks("revoke")

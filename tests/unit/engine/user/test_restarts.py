@@ -9,12 +9,11 @@ from typing import Any
 import pytest
 
 from sluice.api.objects import Key
-from sluice.kube.errors import ForbiddenError
 from sluice.kube.pki import make_authority
 from sluice.manifests.metadata import encode
-from tests.unit.engine.kafka_fakes import CLUSTER
 from tests.unit.engine.user.login_fakes import SCRAM, START, LoginsWorld
 from tests.unit.engine.user.test_logins import dies
+from tests.unit.engine.world import CLUSTER, refuse_writes
 
 NAMES = ["a", "b"]
 LISTED = [f"Deployment/{name}" for name in NAMES]
@@ -28,36 +27,33 @@ class Clients(LoginsWorld):
         super().__init__()
         self.run_by_sluice(logins=logins, **({"keys": {}} if logins else {}))
         self.rollouts: Counter[str] = Counter()
-        self.templates: dict[str, str] = {}
-        patch = self.kube.patch
-
-        async def controlled(version: str, kind: str, namespace: str, name: str, *more: Any, **how: Any) -> Any:
-            answer = await patch(version, kind, namespace, name, *more, **how)
-            self.control()
-            return self.body(name) if kind == "Deployment" else answer
-
-        self.kube.patch = controlled  # type: ignore[method-assign,assignment]
+        self.templates: dict[str, Any] = {}
+        self.kubernetes.watch(self._count_rollout, {"Deployment"})
         for name in NAMES:
             self.create(name)
 
     def create(self, name: str, **spec: Any) -> None:
-        metadata = {"namespace": "ns", "name": name, "generation": 1}
-        self.kube.put({"kind": "Deployment", "metadata": metadata, "spec": {"replicas": 2, "template": {}, **spec}})
-        self.templates[name] = "{}"
+        metadata = {"namespace": "ns", "name": name}
+        self.templates[name] = {}
+        self.kubernetes.put(
+            {"kind": "Deployment", "metadata": metadata, "spec": {"replicas": 2, "template": {}, **spec}}
+        )
 
     def body(self, name: str) -> dict[str, Any]:
-        return self.kube.objects[Key("Deployment", "ns", name)]
+        return self.get(Key("Deployment", "ns", name))
 
-    def control(self) -> None:
-        for name, template in self.templates.items():
-            if (present := str(self.body(name)["spec"]["template"])) != template:
-                self.templates[name] = present
-                self.body(name)["metadata"]["generation"] += 1
-                self.rollouts[name] += 1
+    def _count_rollout(self, _: str, body: dict[str, Any]) -> None:
+        name, template = body["metadata"]["name"], body["spec"]["template"]
+        if self.templates[name] != template:
+            self.templates[name] = template
+            self.rollouts[name] += 1
+
+    def change(self, name: str, changes: dict[str, Any]) -> None:
+        self.kubernetes.merge("Deployment", "ns", name, changes)
 
     def roll_out(self, name: str) -> None:
         counts = dict.fromkeys(("replicas", "updatedReplicas", "availableReplicas", "readyReplicas"), 2)
-        self.body(name)["status"] = {"observedGeneration": self.body(name)["metadata"]["generation"], **counts}
+        self.change(name, {"status": {"observedGeneration": self.body(name)["metadata"]["generation"], **counts}})
 
     async def start(self, way: str = SCRAM, **spec: Any) -> None:
         await self.apply(way, restartOnRotation=LISTED, **spec)
@@ -90,9 +86,9 @@ def world() -> Clients:
 async def test_a_new_user_and_other_changes_restart_nothing(world: Clients) -> None:
     await world.start()
     await world.start(quotas={"producerByteRate": 1000}, secretName="other", secretMountPath="/etc/kafka")
-    writes = len(world.kube.writes)
+    writes = len(world.writes)
     await world.look(days=1)
-    assert (world.rollouts, world.reason, len(world.kube.writes)) == ({}, "UpToDate", writes)
+    assert (world.rollouts, world.reason, len(world.writes)) == ({}, "UpToDate", writes)
 
 
 @pytest.mark.parametrize("change", ["rotate", "revoke", "password by hand", "Secret deleted", "listed and rotated"])
@@ -101,9 +97,9 @@ async def test_each_client_restarts_once_and_after_the_one_before(change: str) -
         world = Clients(logins=change not in ("password by hand", "Secret deleted"))
         await (world.apply() if change == "listed and rotated" else world.start())
         if change == "password by hand":
-            world.kube.objects[world.secret_key]["data"] |= encode({"password": "another"})
+            world.merge(world.secret_key, {"data": encode({"password": "another"})})
         elif change == "Secret deleted":
-            del world.kube.objects[world.secret_key]
+            world.delete(world.secret_key, force=True)
         else:
             world.define(restartOnRotation=LISTED)
             world.ask(change.split()[-1].removesuffix("d"))
@@ -123,7 +119,7 @@ async def test_each_client_restarts_once_and_after_the_one_before(change: str) -
 async def test_other_trusted_cas_restart_clients(world: Clients) -> None:
     await world.start("TLS")
     both = world.secret["ca.crt"] + make_authority("next", START).cert_pem
-    world.kube.objects[Key("Secret", "kafka", "demo-ca-cert")]["data"] |= encode({"ca.crt": both})
+    world.merge(Key("Secret", "kafka", "demo-ca-cert"), {"data": encode({"ca.crt": both})})
     await world.look()
     await world.finish()
     assert world.rollouts == {"a": 1, "b": 1}
@@ -137,11 +133,11 @@ async def test_clients_do_not_wait_for_a_window_that_opens_after_a_change_of_tru
 ) -> None:
     await world.start("TLS", restartWindows=SATURDAY)
     both = world.secret["ca.crt"] + make_authority("next", START).cert_pem
-    world.kube.objects[Key("Secret", "kafka", "demo-ca-cert")]["data"] |= encode({"ca.crt": both})
+    world.merge(Key("Secret", "kafka", "demo-ca-cert"), {"data": encode({"ca.crt": both})})
     for day, rollouts in ((8, {}), (6, {"a": 1})):
-        cluster = world.kube.objects[CLUSTER]
+        cluster = world.get(CLUSTER)
         cluster["status"]["keys"] = {of: {when: f"2026-03-0{day}T00:00:00Z"}}
-        world.context.index.put(world.kube.put(cluster))
+        world.store(cluster)
         await world.look()
         assert world.rollouts == rollouts
 
@@ -172,7 +168,7 @@ async def test_restarts_wait_for_a_window_unless_clients_would_fail_before(
     world: Clients, what: str, keys: dict[str, str], waits: bool
 ) -> None:
     await world.start(restartWindows=SATURDAY, keys=keys)
-    world.kafka.used[world.secret["username"]] = START.replace(year=2030)
+    world.used[world.secret["username"]] = START.replace(year=2030)
     await world.rotate(what)
     if waits:
         assert (world.rollouts, world.reason) == ({}, "WaitingForWindow")
@@ -194,7 +190,7 @@ async def test_a_stuck_rollout_holds_up_clients_that_work_and_not_those_that_are
 
 async def test_a_missing_workload_is_named_and_holds_up_no_other(world: Clients) -> None:
     await world.start()
-    del world.kube.objects[Key("Deployment", "ns", "a")], world.templates["a"]
+    world.delete(Key("Deployment", "ns", "a"))
     await world.rotate()
     assert (world.states, world.reason) == (["Missing", "RollingOut"], "WorkloadNotFound")
     world.create("a")
@@ -204,10 +200,10 @@ async def test_a_missing_workload_is_named_and_holds_up_no_other(world: Clients)
 
 async def test_a_refused_patch_is_reported_and_retried(world: Clients) -> None:
     await world.start()
-    world.kube.refused[Key("Deployment", "ns", "a")] = ForbiddenError(403, "Forbidden", "a policy says no")
+    refuse_writes(world.kubernetes, Key("Deployment", "ns", "a"), 403, "Forbidden", "a policy says no")
     await world.rotate()
     assert "a policy says no" in world.message(world.key, "ClientsRestarted")
-    world.kube.refused.clear()
+    world.kubernetes.before_write = None
     await world.look(seconds=30)
     assert world.rollouts == {"a": 1}
 
@@ -238,8 +234,7 @@ async def test_what_the_revoker_may_not_restart_waits_for_a_restart_by_hand(worl
     await world.finish()
     assert (world.rollouts, world.reason) == ({"b": 1}, "ManualRestartNeeded")
     by_hand = {"kubectl.kubernetes.io/restartedAt": "2026-03-02T13:00:09+01:00"}
-    world.body("a")["spec"]["template"] = {"metadata": {"annotations": by_hand}}
-    world.control()
+    world.change("a", {"spec": {"template": {"metadata": {"annotations": by_hand}}}})
     await world.finish()
     assert world.reason == "UpToDate"
     await world.rotate()
@@ -247,7 +242,7 @@ async def test_what_the_revoker_may_not_restart_waits_for_a_restart_by_hand(worl
 
 
 async def test_kafkas_own_nodes_are_never_restarted(world: Clients) -> None:
-    world.body("a")["metadata"]["labels"] = {"app.kubernetes.io/managed-by": "sluice"}
+    world.change("a", {"metadata": {"labels": {"app.kubernetes.io/managed-by": "sluice"}}})
     await world.start()
     await world.rotate()
     assert (world.rollouts, world.states[0]) == ({"b": 1}, "Manual")
