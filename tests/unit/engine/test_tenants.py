@@ -19,10 +19,10 @@ from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.kafka.errors import KafkaUnreachableError
 from tests.unit.engine.hold import test_reconciler as holds
 from tests.unit.engine.hold.test_reconciler import audited
-from tests.unit.engine.kafka_fakes import CLUSTER, World
 from tests.unit.engine.replay.replay_stage import JOB, LOGIN, Stage, stage
 from tests.unit.engine.replay.rewind.rewind_stage import rewind_stage
-from tests.unit.engine.user.user_fakes import UsersWorld
+from tests.unit.engine.user.users_world import UsersWorld
+from tests.unit.engine.world import CLUSTER, World, lose_connection
 
 __all__ = ["audited"]
 
@@ -35,7 +35,7 @@ def listed(**prefixes: str) -> list[dict[str, Any]]:
 
 
 def tenants(world: World, **prefixes: str) -> None:
-    spec = world.kube.objects[CLUSTER]["spec"] | {"tenants": listed(**prefixes)}
+    spec = world.context.index.get(CLUSTER)["spec"] | {"tenants": listed(**prefixes)}
     world.put("MessagingCluster", CLUSTER.name, spec, namespace=CLUSTER.namespace)
 
 
@@ -50,7 +50,7 @@ async def refused(world: World, key: Key) -> str:
 
 
 def rights(world: World) -> set[tuple[str, str]]:
-    return {(acl.permission, acl.name) for acl in world.kafka.acls}
+    return {(acl.permission, acl.name) for acl in world.acls}
 
 
 async def test_a_topic_of_another_tenant_is_neither_created_nor_changed_nor_deleted() -> None:
@@ -64,8 +64,8 @@ async def test_a_topic_of_another_tenant_is_neither_created_nor_changed_nor_dele
     await refused(world, world.put("Topic", "shop.b", {"replicas": 1}))
     world.delete(had)
     await world.settle(had)
-    assert had not in world.kube.objects
-    assert world.kafka.configs == {"shop.a": {}}
+    assert not world.exists(had)
+    assert {name: world.kafka.topics[name].config for name in world.topic_names} == {"shop.a": {}}
     assert "spec.tenants" in next(message for _, reason, message in world.events if reason == "TopicKept")
 
 
@@ -85,16 +85,16 @@ async def test_no_position_is_committed_for_another_tenants_group_or_topic() -> 
     world = World(ConsumerGroupReconciler)
     tenants(world, ns="ns.")
     for name, topic in (("shop.g", "ns.a"), ("ns.g", "shop.a")):
-        world.kafka.add_topic(topic)
+        world.kafka.create_topic(topic)
         await refused(world, world.put("ConsumerGroup", name, {"topics": [topic]}))
-    assert not world.kafka.offsets
+    assert not world.kafka.groups
 
 
 async def test_a_user_keeps_its_login_and_its_own_names_and_gets_the_rest_back_with_the_list() -> None:
     world = UsersWorld()
     key = world.put("User", "app", {**SCRAM, "acls": EVERYTHING})
     await world.settle(key)
-    passwords = dict(world.kafka.passwords)
+    passwords = dict(world.kafka.credentials)
     tenants(world, ns="ns.")
     await world.settle(key)
     assert rights(world) == {("Allow", "ns.")}
@@ -106,7 +106,7 @@ async def test_a_user_keeps_its_login_and_its_own_names_and_gets_the_rest_back_w
     await world.settle(key)
     assert rights(world) == {("Allow", "*")}
     assert world.condition(key) == ("True", "Ready")
-    assert world.kafka.passwords == passwords
+    assert world.kafka.credentials == passwords
 
 
 async def test_a_principal_with_a_name_outside_stays_and_a_new_one_is_not_created() -> None:
@@ -117,7 +117,7 @@ async def test_a_principal_with_a_name_outside_stays_and_a_new_one_is_not_create
     await world.settle(old)
     assert "a new User couldn't have this name" in world.message(old)
     await refused(world, world.put("User", "new", SCRAM))
-    assert set(world.kafka.passwords) == {"old"}
+    assert set(world.kafka.credentials) == {"old"}
 
 
 @pytest.mark.parametrize(
@@ -140,23 +140,18 @@ async def test_a_user_that_is_paused_or_invalid_loses_the_names_of_others_too(sp
 
 
 @pytest.mark.parametrize("paused", ["true", "false"])
-@pytest.mark.parametrize("request_", ["describe_acls", "create_acls", "delete_acls"])
-async def test_rights_that_cannot_be_taken_now_are_taken_later(
-    paused: str, request_: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
+@pytest.mark.parametrize("api", ["DescribeAcls", "CreateAcls", "DeleteAcls"])
+async def test_rights_that_cannot_be_taken_now_are_taken_later(paused: str, api: str) -> None:
     world = UsersWorld()
     key = world.put("User", "ns.app", {**SCRAM, "acls": EVERYTHING})
     await world.settle(key)
     world.put("User", "ns.app", {**SCRAM, "acls": EVERYTHING}, annotations={PAUSED_ANNOTATION: paused})
     tenants(world, ns="ns.")
-
-    async def silence(*_: Any) -> None:
-        raise KafkaUnreachableError("nobody answers")
-
-    with monkeypatch.context() as meanwhile, contextlib.suppress(KafkaUnreachableError):
-        meanwhile.setattr(world.kafka, request_, silence)
+    world.kafka.before_request = lambda call: call.api == api and lose_connection()
+    with contextlib.suppress(KafkaUnreachableError):
         assert isinstance((await world.reconcile(key))[key], (WaitingError, KafkaUnreachableError))
     assert rights(world), "its own topics stay readable"
+    world.kafka.before_request = None
     world.restart()
     await world.reconcile(key)
     assert rights(world) == {("Allow", "ns.")}
@@ -193,7 +188,7 @@ async def test_a_topic_that_is_left_alone_no_longer_says_that_records_are_kept()
         "reason": "Kept",
         "lastTransitionTime": "2026-01-01T00:00:00Z",
     }
-    world.context.index.put(world.kube.put(world.kube.objects[key] | {"status": {"conditions": [kept]}}))
+    world.merge(key, {"status": {"conditions": [kept]}})
     tenants(world, shop="shop.")
     workers = Workers(concurrency=1, queue_limit=10)
     workers.equip(world.context, [world.reconciler])
