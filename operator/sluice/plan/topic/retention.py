@@ -21,7 +21,8 @@ class Cut:
     new: str | None
 
     def __str__(self) -> str:
-        return f"{self.key} {self.old} → {self.new or 'an unknown default'}"
+        old = self.old or '""'
+        return f"{self.key} {old} → {self.new or 'an unknown default'}"
 
 
 @dataclass(frozen=True)
