@@ -12,8 +12,7 @@ import yaml
 
 from sluice.api.objects import Key
 from sluice.cli import topic_restore
-from tests.unit.engine.kafka_fakes import refusal
-from tests.unit.engine.window.window_fakes import Shop, with_journals_in_memory
+from tests.unit.engine.window.window_fakes import Shop
 
 ORDERS = Key("Topic", "ns", "orders")
 Output = pytest.CaptureFixture[str]
@@ -21,17 +20,21 @@ Output = pytest.CaptureFixture[str]
 
 @pytest.fixture
 def shop(monkeypatch: pytest.MonkeyPatch) -> Shop:
-    with_journals_in_memory(monkeypatch)
+    async def admit(_: str, review: Any) -> Any:
+        return {"response": {"uid": review["request"]["uid"], "allowed": True}}
+
     made = Shop()
+    made.kubernetes.webhooks = admit
+    kube = made.kubernetes.client("ann")
 
     class Api:
         def __getattr__(self, name: str) -> Any:
-            return getattr(made.kube, name)
+            return getattr(kube, name)
 
         async def get(self, *said: Any) -> Any:
-            if not made.kafka.silent:
+            if not made.kafka.unreachable:
                 await made.run()
-            return await made.kube.get(*said)
+            return await kube.get(*said)
 
     @asynccontextmanager
     async def kubernetes(_: Any) -> AsyncIterator[Api]:
@@ -53,22 +56,23 @@ async def test_the_topic_comes_back_with_its_labels_and_without_the_marks_of_the
 ) -> None:
     key = await shop.in_use()
     marks = {"owner": "shop", "argocd.argoproj.io/tracking-id": "shop:sluice.dev/Topic:ns/orders"}
-    shop.kube.objects[key]["metadata"] |= {"labels": {"team": "shop"}, "annotations": marks}
+    shop.merge(key, {"metadata": {"labels": {"team": "shop"}, "annotations": marks}})
     shop.delete(key)
     await shop.run()
     assert await restore(output="yaml") == 0
     printed = yaml.safe_load(capsys.readouterr().out)["metadata"]
     assert (printed["labels"], set(printed["annotations"])) == ({"team": "shop"}, {"owner", "sluice.dev/restore"})
-    assert key not in shop.kube.objects
+    assert not shop.exists(key)
     assert await restore() == 0
     assert "is restored as Topic ns/orders" in capsys.readouterr().out
 
 
 async def test_a_topic_that_waits_for_the_name_gets_the_records_and_keeps_its_spec(shop: Shop) -> None:
     await shop.deleted()
+    former = shop.topic_id
     shop.topic(config={"max.message.bytes": "5000"})
     assert await restore() == 0
-    assert (shop.status(ORDERS)["topicId"], shop.kafka.configs["orders"]["max.message.bytes"]) == ("id-1", "5000")
+    assert (shop.status(ORDERS)["topicId"], shop.config["max.message.bytes"]) == (former, "5000")
 
 
 async def test_an_object_of_the_same_name_for_another_topic_is_left_alone(shop: Shop, capsys: Output) -> None:
@@ -92,18 +96,15 @@ async def test_what_is_in_no_window_gets_a_sentence(shop: Shop, capsys: Output, 
 
 
 async def test_missing_offsets_make_the_command_fail(shop: Shop, capsys: Output) -> None:
-    async def busy(*_: Any) -> None:
-        raise refusal("UNKNOWN_MEMBER_ID")
-
     await shop.deleted()
-    shop.kafka.offsets["billing"].clear()
-    shop.kafka.alter_group_offsets = busy  # type: ignore[method-assign,assignment]
+    shop.kafka.delete_group("billing", "expiry")
+    shop.kafka.join("billing", "orders")
     assert await restore() == 1
     assert "offsets of group billing have expired" in capsys.readouterr().err
 
 
 async def test_a_restore_that_is_not_done_in_time_says_so(shop: Shop, capsys: Output) -> None:
     await shop.deleted()
-    shop.kafka.silent = True
+    shop.kafka.unreachable = True
     assert await restore() == 1
     assert "isn't restored yet" in capsys.readouterr().err

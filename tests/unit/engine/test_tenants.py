@@ -18,13 +18,13 @@ from sluice.engine.runtime.loop import Workers
 from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.kafka.errors import KafkaUnreachableError
 from tests.unit.engine.hold import test_reconciler as holds
-from tests.unit.engine.hold.test_reconciler import audited
+from tests.unit.engine.hold.test_reconciler import no_pauses
 from tests.unit.engine.replay.replay_stage import JOB, LOGIN, Stage, stage
 from tests.unit.engine.replay.rewind.rewind_stage import rewind_stage
 from tests.unit.engine.user.users_world import UsersWorld
 from tests.unit.engine.world import CLUSTER, World, lose_connection
 
-__all__ = ["audited"]
+__all__ = ["no_pauses"]
 
 EVERYTHING = [{"resource": "Topic", "name": "*", "operations": ["Read"]}]
 SCRAM = {"authentication": "SCRAM-SHA-512"}

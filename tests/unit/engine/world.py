@@ -12,7 +12,7 @@ import random
 from collections import Counter
 from contextlib import ExitStack, contextmanager
 from datetime import UTC, datetime
-from functools import cache
+from functools import cache, partial
 from types import SimpleNamespace
 from unittest.mock import AsyncMock, patch
 
@@ -207,6 +207,7 @@ class World:
         self.asked, self.events, self.woken = Counter(), [], []
         self._chance = random.Random(0)  # noqa: S311 - it has to be repeatable
         self._uses_of_names, self._gone, self._patches = Counter(), [], ExitStack()
+        self._spared, self._is_dead = None, False
         self.kubernetes = ApiServer(lambda: self.now, self._chance)
         self.kubernetes.watch(self._note_change, KINDS)
         self.network = Network()
@@ -432,8 +433,39 @@ class World:
 
     def around_writes(self, before, after):
         """Call two functions around each write of the operator, to Kafka or to Kubernetes."""
+        before, after = partial(self._call_hook, before), partial(self._call_hook, after)
         self.kubernetes.before_write, self.kubernetes.after_write = lambda _: before(), lambda _: after()
         self.kafka.before_request, self.kafka.after_write = lambda call: call.writes and before(), lambda _: after()
+
+    async def run_as_process(self, work):
+        """Await the operator's work. A `KilledError` from `around_writes` ends all its tasks and connections.
+
+        Without this, the error ends only the task that writes, and others may wait for that one forever.
+        """
+        self._spared = asyncio.all_tasks()
+        try:
+            return await asyncio.create_task(work)
+        except asyncio.CancelledError:
+            if not self._is_dead:
+                raise
+            await asyncio.gather(*asyncio.all_tasks() - self._spared, return_exceptions=True)
+            self.context.clusters = Clusters(self.context.kube, self.context.index, self.make_admin)
+            raise KilledError from None
+        finally:
+            self._spared, self._is_dead = None, False
+
+    def _call_hook(self, hook):
+        if self._is_dead:
+            raise asyncio.CancelledError
+        try:
+            hook()
+        except KilledError:
+            if self._spared is None:
+                raise
+            self._is_dead = True
+            for task in asyncio.all_tasks() - self._spared:
+                task.cancel()
+            raise asyncio.CancelledError from None
 
     def restart(self):
         """Forget what the reconciler has only in memory."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import copy
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -15,20 +15,20 @@ from sluice.engine.hold.refusal import on_apply
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.plan.hold.rules import on_cluster, on_topic
-from sluice.plan.kafka_types import AclBinding, TopicPartition
+from sluice.plan.kafka_types import AclBinding
 from tests.unit.engine.hold.test_reconciler import (
     CLIENTS,
     RULES,
-    audited,
     external,
     held,
+    no_pauses,
     policy,
     release,
     world,
 )
-from tests.unit.engine.kafka_fakes import CLUSTER, World
+from tests.unit.engine.world import CLUSTER, World, edit_replies, once_at
 
-__all__ = ["audited", "world"]
+__all__ = ["no_pauses", "world"]
 
 
 async def doomed(world: World, name: str = "orders") -> tuple[TopicReconciler, Key]:
@@ -40,9 +40,7 @@ async def doomed(world: World, name: str = "orders") -> tuple[TopicReconciler, K
 
 
 def edit(world: World, key: Key, part: str, **fields: Any) -> None:
-    body = world.kube.objects[key]
-    body[part] = {**body.get(part, {}), **fields}
-    world.context.index.put(world.kube.put(body))
+    world.merge(key, {part: fields})
 
 
 async def test_a_deletion_does_not_overtake_a_hold_that_was_applied_during_an_outage(world: World) -> None:
@@ -85,12 +83,12 @@ async def test_a_hold_that_is_deleted_with_its_crd_holds_until_it_is_released(wo
     await world.settle(key)
     world.delete(key)
     await world.settle(key)
-    assert (policy(world), world.kafka.acls) == ("", RULES)
+    assert (policy(world), world.acls) == ("", RULES)
     assert "stays until the hold is released" in world.message(key)
     release(world, key)
     await world.settle(key)
-    assert (policy(world), world.kafka.acls) == ("compact,delete", set())
-    assert key not in world.kube.objects
+    assert (policy(world), world.acls) == ("compact,delete", set())
+    assert not world.exists(key)
 
 
 async def test_a_hold_gets_its_finalizer_back_after_the_chart_was_uninstalled(world: World) -> None:
@@ -101,36 +99,37 @@ async def test_a_hold_gets_its_finalizer_back_after_the_chart_was_uninstalled(wo
     release(world, key)
     world.delete(key)
     await world.settle(key)
-    assert world.kafka.acls == set()
+    assert world.acls == set()
 
 
 async def test_a_hold_from_a_backup_removes_the_rules_of_its_former_self(world: World) -> None:
-    world.kafka.configs["orders"]["cleanup.policy"] = ""
-    world.kafka.acls |= RULES
+    world.kafka.topics["orders"].config["cleanup.policy"] = ""
+    world.add_acls(RULES)
     key = held(world)
     await world.settle(key)
     release(world, key)
     await world.settle(key)
-    assert (policy(world), world.kafka.acls) == ("", set())
+    assert (policy(world), world.acls) == ("", set())
 
 
 async def test_a_hold_that_comes_between_two_steps_is_checked_like_any_other(world: World) -> None:
-    create = world.kafka.create_acls
-
-    async def meanwhile(acls: Any) -> None:
-        held(world, "late", ("plain", "oders"))
-        await create(acls)
-
-    world.kafka.create_acls = meanwhile  # type: ignore[method-assign]
+    once_at(world.kafka, "before_request", "CreateAcls", lambda: held(world, "late", ("plain", "oders")))
     await world.settle(held(world))
-    assert (policy(world, "plain"), world.kafka.acls) == (None, RULES)
+    assert (policy(world, "plain"), world.acls) == (None, RULES)
 
 
 async def test_a_hold_is_ready_only_when_every_broker_has_the_empty_policy(world: World) -> None:
-    world.kafka.stale_configs[2] = copy.deepcopy(world.kafka.configs)
+    def lag_behind(reply: Any, node: int) -> None:
+        for result in reply.results if node == 2 else ():
+            stale = {"value": "compact,delete"}
+            result.configs = [
+                SimpleNamespace(**vars(one) | stale) if one.name == "cleanup.policy" else one for one in result.configs
+            ]
+
+    edit_replies(world.kafka, "DescribeConfigs", lag_behind)
     key = held(world)
     assert "some brokers don't know" in str(await _error(world, key))
-    world.kafka.stale_configs.clear()
+    del world.kafka.answer
     await world.settle(key)
     assert world.condition(key) == ("True", "Enforced")
 
@@ -143,11 +142,12 @@ async def _error(world: World, key: Key) -> object:
 
 
 async def test_records_that_were_deleted_though_held_are_reported(world: World) -> None:
-    world.kafka.starts[TopicPartition("orders", 0)] = 40
+    world.kafka.produce("orders", 0, *[("key", "value")] * 1240)
+    world.kafka.delete_records("orders", 0, 40)
     key = held(world)
     await world.settle(key)
     assert world.condition(key) == ("True", "Enforced")
-    world.kafka.starts[TopicPartition("orders", 0)] = 1240
+    world.kafka.find_partition("orders", 0).move_start(1240, "retention")
     world.restart()
     await world.settle(key)
     assert world.condition(key) == ("False", "HoldBroken")
@@ -157,7 +157,8 @@ async def test_records_that_were_deleted_though_held_are_reported(world: World) 
 async def test_a_topic_that_was_created_again_gets_its_own_policy_back_and_can_be_held_anew(world: World) -> None:
     first = held(world, "first")
     await world.settle(first)
-    world.kafka.add_topic("orders", **{"cleanup.policy": "compact"})
+    world.kafka.delete_topic("orders")
+    world.kafka.create_topic("orders", config={"cleanup.policy": "compact"}, replicas=1)
     await world.settle(first)
     second = held(world, "second")
     await world.settle(first, second)
@@ -179,24 +180,26 @@ async def test_a_hold_may_last_until_the_last_day_of_the_calendar(world: World) 
 
 async def test_a_hold_stays_enforced_when_all_other_acls_are_deleted(world: World) -> None:
     external(world)
-    world.kafka.acls |= CLIENTS
+    world.add_acls(CLIENTS)
     key = held(world)
     await world.settle(key)
-    world.kafka.acls -= CLIENTS
+    world.remove_acls(CLIENTS)
     await world.settle(key)
-    assert world.kafka.acls == RULES
+    assert world.acls == RULES
 
 
 async def test_a_hold_says_which_of_its_topics_kafka_protects_and_which_are_only_watched(world: World) -> None:
     external(world)
-    world.kafka.add_topic("others")
-    world.kafka.acls |= {
-        AclBinding(kind, name, "Literal", "User:shop", "*", "Describe", "Allow")
-        for kind, name in (("Topic", "orders"), ("Cluster", "kafka-cluster"))
-    }
+    world.kafka.create_topic("others", replicas=1)
+    world.add_acls(
+        {
+            AclBinding(kind, name, "Literal", "User:shop", "*", "Describe", "Allow")
+            for kind, name in (("Topic", "orders"), ("Cluster", "kafka-cluster"))
+        }
+    )
     key = held(world, topics=("orders", "plain"))
     await world.settle(key, held(world, "other", ("others",)))
-    assert world.kafka.acls >= on_cluster() | on_topic("orders")
+    assert world.acls >= on_cluster() | on_topic("orders")
     assert world.condition(key) == ("True", "Watched")
     assert "Kafka enforces that for topic orders:" in world.message(key)
     assert "Sluice only watches topic plain, because" in world.message(key)
@@ -240,6 +243,6 @@ async def test_a_hold_that_has_to_wait_for_its_topic_or_for_kafka_is_let_in_with
     world.put("Topic", "new", {})
     found = await verdict(world, "new")
     assert (found.refused, "begins when all of its topics exist" in found.message) == (False, True)
-    world.kafka.silent = True
+    world.kafka.unreachable = True
     found = await verdict(world, "orders")
     assert (found.refused, "wait until the hold is Ready" in found.message) == (False, True)

@@ -7,10 +7,9 @@ from __future__ import annotations
 
 import os
 import random
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
-from typing import Any
 
 import pytest
 
@@ -22,9 +21,9 @@ from sluice.engine.runtime.reconciler import Reconciler
 from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.engine.window.reconciler import DeletedTopicReconciler
 from sluice.plan.hold.rules import on_cluster, on_topic
-from tests.unit.engine.hold.test_reconciler import EFFECTS, Killed, release
-from tests.unit.engine.kafka_fakes import CLUSTER
-from tests.unit.engine.window.window_fakes import Shop, with_journals_in_memory
+from tests.unit.engine.hold.test_reconciler import release
+from tests.unit.engine.window.window_fakes import Shop
+from tests.unit.engine.world import CLUSTER, KilledError
 
 HISTORIES = int(os.environ.get("SLUICE_TEST_HISTORIES", "40"))
 STEPS = 30
@@ -71,16 +70,12 @@ class History:
 
     def __init__(self, seed: int) -> None:
         self.chance, self.world, self.told = random.Random(seed), Shop(), list[str]()  # noqa: S311 - not secrets
-        self.model = Model(self.world.context.clock())
-        self.world.context.clock = lambda: self.model.now
+        self.model = Model(self.world.now)
         self.ids: dict[str, str] = {}
         self.writes_left: int | None = None
         self.reconcilers: dict[str, Reconciler] = {}
         self.start()
-        for name in (*EFFECTS, "delete_topics"):
-            setattr(self.world.kafka, name, self._mortal(getattr(self.world.kafka, name)))
-        for name in ("patch", "ensure", "create", "delete"):
-            setattr(self.world.kube, name, self._mortal(getattr(self.world.kube, name)))
+        self.world.around_writes(self._begin_write, self._end_write)
 
     # The operator
 
@@ -88,44 +83,34 @@ class History:
         context = self.world.context
         made = (RetentionHoldReconciler, TopicReconciler, DeletedTopicReconciler)
         self.reconcilers = {make.kind: make(context) for make in made}
-        self._relist()
+        self.world.relist(*self.reconcilers)
 
-    def _relist(self) -> None:
-        for kind in self.reconcilers:
-            self.world.context.index.replace(kind, [self.world.kube.objects[key] for key in self._keys(kind)])
+    def _begin_write(self) -> None:
+        if self.writes_left == 0:
+            raise KilledError
 
-    def _keys(self, kind: str) -> list[Key]:
-        return [key for key in self.world.kube.objects if key.kind == kind]
-
-    def _mortal(self, call: Callable[..., Awaitable[Any]]) -> Callable[..., Awaitable[Any]]:
-        async def write(*args: Any, **kwargs: Any) -> Any:
+    def _end_write(self) -> None:
+        self.check_promises()
+        if self.writes_left is not None:
+            self.writes_left -= 1
             if self.writes_left == 0:
-                raise Killed
-            answer = await call(*args, **kwargs)
-            self.check_promises()
-            if self.writes_left is not None:
-                self.writes_left -= 1
-                if self.writes_left == 0:
-                    raise Killed
-            return answer
-
-        return write
+                raise KilledError
 
     async def look(self, key: Key) -> None:
         try:
-            error = (await self.reconcilers[key.kind].reconcile([key])).get(key)
+            error = (await self.world.run_as_process(self.reconcilers[key.kind].reconcile([key]))).get(key)
             if isinstance(error, UserError) and (one := self.world.context.index.resource(key)):  # as the loop does
                 told = conditions.stalled(one, self.model.now, error.reason, error.message)
                 await conditions.write_conditions(self.world.context, one, told)
-        except Killed:
+        except KilledError:
             self.told.append("the operator dies")
             self.writes_left = None
             self.start()
-        self._relist()
+        self.world.relist(*self.reconcilers)
 
     async def work(self) -> None:
         """Look at some objects in any order, and perhaps die in the middle."""
-        keys = [key for kind in self.reconcilers for key in self._keys(kind)]
+        keys = [key for kind in self.reconcilers for key in self.world.find_keys(kind)]
         self.writes_left = self.chance.choice([None, self.chance.randint(1, 8)])
         for key in self.chance.sample(keys, self.chance.randint(0, len(keys))):
             self.told.append(f"look at {key}")
@@ -134,9 +119,13 @@ class History:
 
     async def settle(self) -> None:
         self.told.append("settle")
-        for kind in 3 * [*self.reconcilers]:
-            for key in self._keys(kind):
-                await self.look(key)
+        for _ in range(3):
+            before = self.world.kubernetes.version, len(self.world.kafka.journal)
+            for kind in self.reconcilers:
+                for key in self.world.find_keys(kind):
+                    await self.look(key)
+            if before == (self.world.kubernetes.version, len(self.world.kafka.journal)):
+                break
         self.model.stopped = dict.fromkeys(self.model.deleted, self.model.now) | self.model.stopped
         self.check_all()
 
@@ -172,21 +161,21 @@ class History:
             self.world.delete(Key("Topic", "ns", name))
 
     async def restore(self) -> None:
-        for key in self._keys("DeletedTopic"):
-            body = self.world.kube.objects[key]
+        for key in self.world.find_keys("DeletedTopic"):
+            body = self.world.get(key)
             name, is_open = body["spec"]["topicName"], "restored" not in body.get("status", {})
-            gone = Key("Topic", "ns", name) not in self.world.kube.objects
+            gone = not self.world.exists(Key("Topic", "ns", name))
             if key.namespace == CLUSTER.namespace and is_open and gone and name in self.world.kafka.topics:
                 self.told.append(f"restore {name}")
                 self.world.restore(key)
-                self._relist()
+                self.world.relist(*self.reconcilers)
                 self.model.restored.add(name)
                 del self.model.deleted[name]
                 self.model.stopped.pop(name, None)
                 return
 
     async def hold(self) -> None:
-        there = sorted(self.world.kafka.topics)
+        there = sorted(self.world.topic_names)
         names = tuple(self.chance.sample(there, self.chance.randint(1, min(2, len(there)))))
         end = self.chance.choice([None, self.model.now + timedelta(hours=self.chance.randint(1, 3))])
         until = {"until": f"{end:%Y-%m-%dT%H:%M:%SZ}"} if end else {}
@@ -206,7 +195,7 @@ class History:
 
     async def wait(self) -> None:
         self.told.append("an hour passes")
-        self.model.now += timedelta(hours=1)
+        self.world.now = self.model.now = self.model.now + timedelta(hours=1)
 
     # What has to be true
 
@@ -219,15 +208,15 @@ class History:
         for key, names in self.model.active().items():
             for name in names:
                 if self.world.status(key).get("heldSince"):
-                    assert kafka.configs[name].get("cleanup.policy") == "", f"topic {name} loses records"
-                    assert kafka.acls >= on_cluster() | on_topic(name), f"topic {name} is open"
+                    assert kafka.topics[name].config.get("cleanup.policy") == "", f"topic {name} loses records"
+                    assert self.world.acls >= on_cluster() | on_topic(name), f"topic {name} is open"
 
     def check_all(self) -> None:
         kafka, kept = self.world.kafka, self.model.held()
-        assert self.model.must_exist() <= kafka.topics.keys() <= self.model.may_exist()
+        assert self.model.must_exist() <= self.world.topic_names <= self.model.may_exist()
         rules = on_cluster().union(*map(on_topic, kept)) if kept else set()
-        for name in kafka.topics:
-            has, asked = kafka.configs[name], self.model.configs[name]
+        for name in self.world.topic_names:
+            has, asked = kafka.topics[name].config, self.model.configs[name]
             assert (has["cleanup.policy"] == "") == (name in kept), name
             if name not in self.model.deleted:
                 assert has["cleanup.policy"] in ("", asked["cleanup.policy"]), name
@@ -240,16 +229,13 @@ class History:
                 rules |= on_topic(name, ["Write"])
                 assert "delete" not in has["cleanup.policy"] or has["retention.ms"] == "-1", name
                 assert "compact" not in has["cleanup.policy"] or "min.compaction.lag.ms" in has, name
-        assert kafka.acls == rules
+        assert self.world.acls == rules
         for key in self.model.active():
             assert self.world.condition(key) == ("True", "Enforced")
 
 
 @pytest.mark.parametrize("seed", range(HISTORIES))
-async def test_kafka_has_what_the_model_says_whatever_happens_in_whatever_order(
-    seed: int, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    with_journals_in_memory(monkeypatch)
+async def test_kafka_has_what_the_model_says_whatever_happens_in_whatever_order(seed: int) -> None:
     history = History(seed)
     events = {
         history.work: 8,

@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Awaitable, Callable
 from datetime import datetime
-from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -17,48 +15,41 @@ from sluice.engine.hold.reconciler import RetentionHoldReconciler
 from sluice.engine.hold.report import CHECK_SECONDS
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.reconciler import Outcome
-from sluice.journal.audit_entries import AuditRecord, Fact
-from sluice.kafka.errors import KafkaError, KafkaRefusedError
+from sluice.journal.audit_entries import Fact
+from sluice.kafka.errors import KafkaError
 from sluice.plan.hold.release import RELEASED_BY
 from sluice.plan.hold.rules import on_cluster, on_topic
 from sluice.plan.kafka_types import AclBinding
-from tests.unit.engine.audit_fakes import use_audit_log
-from tests.unit.engine.kafka_fakes import CLUSTER, World, refusal
+from tests.simulation.kafka.errors import CODES
+from tests.unit.engine.world import (
+    CLUSTER,
+    SLUICE,
+    KilledError,
+    World,
+    delay_acls,
+    edit_replies,
+    keep_unknown_fields,
+)
 
 OWN = {"nodePools": [{"name": "kafka", "roles": ["controller", "broker"], "replicas": 3, "storage": {"size": "1Gi"}}]}
 RULES = on_cluster() | on_topic("orders")
 CLIENTS = {AclBinding(kind, "*", "Literal", "User:shop", "*", "Describe", "Allow") for kind in ("Topic", "Cluster")}
-EFFECTS = ("create_acls", "delete_acls", "alter_topic_configs")
-Audited = list[AuditRecord]
-
-
-class Killed(BaseException):
-    """The operator's process ends here."""
 
 
 @pytest.fixture(autouse=True)
-def audited(monkeypatch: pytest.MonkeyPatch) -> Audited:
-    """What the audit log has."""
-    records: Audited = []
-
-    class Log:
-        def __init__(self, *_: Any) -> None:
-            pass
-
-        async def write(self, new: Audited) -> None:
-            records.extend(new)
-
-    use_audit_log(monkeypatch, Log)
+def no_pauses(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(reconciler, "_PAUSE", 0.0)
-    return records
 
 
 def made() -> World:
     """A cluster that Sluice runs, with a topic that has a policy of its own, and one that goes by the default."""
     world = World(RetentionHoldReconciler, allowed=["ns", "legal"])
     world.put("MessagingCluster", CLUSTER.name, {**OWN, "allowedNamespaces": ["ns", "legal"]}, namespace="kafka")
-    world.kafka.add_topic("orders", **{"cleanup.policy": "compact,delete", "retention.ms": "604800000"})
-    world.kafka.add_topic("plain")
+    world.start_nodes()
+    world.kafka.create_topic(
+        "orders", config={"cleanup.policy": "compact,delete", "retention.ms": "604800000"}, replicas=1
+    )
+    world.kafka.create_topic("plain", replicas=1)
     return world
 
 
@@ -73,40 +64,39 @@ def held(world: World, name: str = "case", topics: tuple[str, ...] = ("orders",)
 
 def release(world: World, key: Key) -> None:
     """As admission records it."""
-    body = world.kube.objects[key]
     record = {"user": "ann", "reason": "closed", "at": "2026-11-24T00:00:00Z"}
-    body["metadata"].setdefault("annotations", {})[RELEASED_BY] = json.dumps(record)
-    world.context.index.put(world.kube.put(body))
+    world.merge(key, {"metadata": {"annotations": {RELEASED_BY: json.dumps(record)}}})
 
 
 def policy(world: World, topic: str = "orders") -> str | None:
     """The topic's own; None if it has none."""
-    return world.kafka.configs[topic].get("cleanup.policy")
+    return world.kafka.topics[topic].config.get("cleanup.policy")
 
 
 def closed(world: World) -> str:
     """What the admission policy refuses to delete."""
-    found = world.kube.objects.get(Key("ValidatingAdmissionPolicy", "", "sluice-operator-held"))
+    found = world.get(Key("ValidatingAdmissionPolicy", "", "sluice-operator-held"))
     return "\n".join(rule["message"] for rule in found["spec"]["validations"]) if found else ""
 
 
-async def test_a_held_topic_loses_nothing_until_its_release_puts_back_what_it_had(
-    world: World, audited: Audited
-) -> None:
+async def test_a_held_topic_loses_nothing_until_its_release_puts_back_what_it_had(world: World) -> None:
     key = held(world, until="2027-12-31")
     await world.settle(key)
     assert policy(world) == ""
-    assert world.kafka.acls == RULES
+    assert world.acls == RULES
     assert world.condition(key) == ("True", "Enforced")
     assert "older than 7 days" in world.message(key)
     assert "MessagingCluster kafka/demo can't be deleted, because RetentionHold legal/case" in closed(world)
     release(world, key)
     await world.settle(key)
     assert policy(world) == "compact,delete"
-    assert world.kafka.acls == set()
+    assert world.acls == set()
     assert world.condition(key) == ("True", "Released")
     assert closed(world) == ""
-    assert [(fact.fact, fact.detail.get("by")) for fact in audited] == [(Fact.HELD, None), (Fact.HOLD_RELEASED, "ann")]
+    assert [(one["fact"], one.get("by")) for one in world.read_audit()] == [
+        (Fact.HELD, None),
+        (Fact.HOLD_RELEASED, "ann"),
+    ]
 
 
 async def test_a_topic_without_a_policy_of_its_own_goes_by_the_clusters_default_again(world: World) -> None:
@@ -124,26 +114,26 @@ async def test_a_topic_with_two_holds_is_free_when_the_last_one_ends(world: Worl
     release(world, first)
     await world.settle(first)
     assert (policy(world), policy(world, "plain")) == ("", "")
-    assert world.kafka.acls == RULES | on_topic("plain")
+    assert world.acls == RULES | on_topic("plain")
     assert "topic orders is still held" in world.message(first)
     world.restart()
     release(world, second)
     await world.settle(second)
     assert (policy(world), policy(world, "plain")) == ("compact,delete", None)
-    assert world.kafka.acls == set()
+    assert world.acls == set()
 
 
-async def test_a_hold_ends_by_itself_after_its_last_day(world: World, audited: Audited) -> None:
+async def test_a_hold_ends_by_itself_after_its_last_day(world: World) -> None:
     key = held(world, until="2026-11-24")
     outcome = (await world.reconcile(key))[key]
     assert isinstance(outcome, Outcome)
     assert outcome.requeue_after == CHECK_SECONDS
     assert policy(world) == ""
-    world.context.clock = lambda: datetime.fromisoformat("2026-11-25T00:00:00Z")
+    world.now = datetime.fromisoformat("2026-11-25T00:00:00Z")
     await world.settle(key)
     assert policy(world) == "compact,delete"
     assert world.condition(key) == ("True", "Expired")
-    assert audited[-1].fact is Fact.HOLD_EXPIRED
+    assert world.read_audit()[-1]["fact"] == Fact.HOLD_EXPIRED
 
 
 async def test_a_released_and_deleted_hold_frees_its_topics_before_it_is_gone(world: World) -> None:
@@ -153,8 +143,8 @@ async def test_a_released_and_deleted_hold_frees_its_topics_before_it_is_gone(wo
     world.delete(key)
     await world.settle(key)
     assert policy(world) == "compact,delete"
-    assert world.kafka.acls == set()
-    assert key not in world.kube.objects
+    assert world.acls == set()
+    assert not world.exists(key)
 
 
 @pytest.mark.parametrize("namespace_goes", [False, True])
@@ -167,20 +157,20 @@ async def test_a_deleted_hold_waits_for_the_end_of_read_only_unless_its_namespac
         release(world, key)
         world.delete(key)
         if namespace_goes:
-            world.kube.objects[Key("Namespace", "", key.namespace)]["metadata"]["deletionTimestamp"] = "now"
+            world.delete(Key("Namespace", "", key.namespace))
         result = (await world.reconcile(key)).get(key)
-        assert (key in world.kube.objects, policy(world)) == (not namespace_goes, "")
+        assert (world.exists(key), policy(world)) == (not namespace_goes, "")
         assert closed(world) == "", "a hold that is over keeps nobody from deleting the cluster"
     if not namespace_goes:
         assert "can't put back the topic settings" in str(result)
         await world.settle(key)
-        assert (key in world.kube.objects, policy(world)) == (False, "compact,delete")
+        assert (world.exists(key), policy(world)) == (False, "compact,delete")
 
 
 async def test_a_protected_cluster_and_its_namespace_stay_closed_after_a_hold_and_open_with_the_field(
     world: World,
 ) -> None:
-    spec = world.kube.objects[CLUSTER]["spec"]
+    spec = world.get(CLUSTER)["spec"]
     world.put("MessagingCluster", CLUSTER.name, spec | {"deletionProtection": True}, namespace="kafka")
     await world.reconcile(*world.woken)
     protected = closed(world)
@@ -201,27 +191,20 @@ async def test_a_protected_cluster_and_its_namespace_stay_closed_after_a_hold_an
 
 def mortal(world: World, effect: int, *, before: bool) -> None:
     """Have the process die right before or after its nth write; each write must leave the topic safe."""
-    count = iter(range(10_000))
+    count, number = iter(range(10_000)), -1
 
-    def guarded(call: Callable[..., Awaitable[Any]]) -> Callable[..., Awaitable[Any]]:
-        async def run(*args: Any, **kwargs: Any) -> Any:
-            if kwargs.get("validate_only"):
-                return await call(*args, **kwargs)
-            number = next(count)
-            if before and number == effect:
-                raise Killed
-            answer = await call(*args, **kwargs)
-            assert policy(world) != "" or world.kafka.acls >= RULES, "the setting without the rules"
-            if not before and number == effect:
-                raise Killed
-            return answer
+    def begin_write() -> None:
+        nonlocal number
+        number = next(count)
+        if before and number == effect:
+            raise KilledError
 
-        return run
+    def end_write() -> None:
+        assert policy(world) != "" or world.acls >= RULES, "the setting without the rules"
+        if not before and number == effect:
+            raise KilledError
 
-    for name in EFFECTS:
-        setattr(world.kafka, name, guarded(getattr(world.kafka, name)))
-    for name in ("patch", "ensure"):
-        setattr(world.kube, name, guarded(getattr(world.kube, name)))
+    world.around_writes(begin_write, end_write)
 
 
 @pytest.mark.parametrize("before", [True, False], ids=["before", "after"])
@@ -235,22 +218,15 @@ async def test_killed_at_any_write_it_goes_on_to_hold_and_to_free(before: bool) 
             if act is not None:
                 act(world, key)
             try:
-                await world.settle(key)
-            except Killed:
+                await world.run_as_process(world.settle(key))
+            except KilledError:
                 died = True
                 world.restart()
-                _relist(world)
+                world.relist("RetentionHold", "Topic")
                 await world.settle(key)
-            assert (policy(world), world.kafka.acls) == (wanted, acls), f"write {effect}"
+            assert (policy(world), world.acls) == (wanted, acls), f"write {effect}"
         effect += 1
     assert effect > 10
-
-
-def _relist(world: World) -> None:
-    """A new process lists everything."""
-    for kind in ("RetentionHold", "Topic"):
-        bodies = [body for key, body in world.kube.objects.items() if key.kind == kind]
-        world.context.index.replace(kind, bodies)
 
 
 # Others undo it
@@ -259,10 +235,10 @@ def _relist(world: World) -> None:
 async def test_what_somebody_changed_is_put_back_and_told(world: World) -> None:
     key = held(world)
     await world.settle(key)
-    world.kafka.configs["orders"]["cleanup.policy"] = "delete"
+    world.kafka.topics["orders"].config["cleanup.policy"] = "delete"
     world.kafka.acls.clear()
     await world.settle(key)
-    assert (policy(world), world.kafka.acls) == ("", RULES)
+    assert (policy(world), world.acls) == ("", RULES)
     [(_, reason, message)] = world.events
     assert reason == "HoldBroken"
     assert "Kafka may have deleted records" in message
@@ -271,7 +247,8 @@ async def test_what_somebody_changed_is_put_back_and_told(world: World) -> None:
 async def test_a_held_topic_that_was_made_anew_is_a_broken_hold(world: World) -> None:
     key = held(world)
     await world.settle(key)
-    world.kafka.add_topic("orders")
+    world.kafka.delete_topic("orders")
+    world.kafka.create_topic("orders", replicas=1)
     await world.settle(key)
     assert world.condition(key) == ("False", "HoldBroken")
     assert policy(world) == ""
@@ -279,13 +256,13 @@ async def test_a_held_topic_that_was_made_anew_is_a_broken_hold(world: World) ->
 
 async def test_rules_of_somebody_else_outlive_the_hold(world: World) -> None:
     theirs = on_cluster(["Delete"]) | on_topic("orders", ["AlterConfigs"])
-    world.kafka.acls |= theirs
+    world.add_acls(theirs)
     key = held(world)
     await world.settle(key)
-    assert world.kafka.acls == RULES
+    assert world.acls == RULES
     release(world, key)
     await world.settle(key)
-    assert world.kafka.acls == theirs
+    assert world.acls == theirs
 
 
 # Where Kafka can't refuse
@@ -298,21 +275,23 @@ def external(world: World) -> None:
 
 async def test_an_external_kafka_enforces_a_hold_if_sluice_is_a_super_user_there(world: World) -> None:
     external(world)
-    world.kafka.acls |= CLIENTS
+    world.add_acls(CLIENTS)
     key = held(world)
     await world.settle(key)
-    assert world.kafka.acls == CLIENTS | RULES
+    assert world.acls == CLIENTS | RULES
     assert world.condition(key) == ("True", "Enforced")
 
 
 async def test_rules_that_would_bind_sluice_are_taken_back_and_the_hold_is_watched(world: World) -> None:
     external(world)
-    world.kafka.acls |= CLIENTS
-    world.kafka.super_user = False
+    world.add_acls(CLIENTS)
+    world.kafka.super_users.clear()
+    world.kafka.add_acl(SLUICE, "All", "Cluster")
+    world.kafka.add_acl(SLUICE, "All", "Topic", "*")
     key = held(world)
     await world.settle(key)
     await world.settle(key)
-    assert (policy(world), world.kafka.acls) == ("", CLIENTS)
+    assert (policy(world), world.acls) == ("", CLIENTS)
     assert world.condition(key) == ("True", "Watched")
     assert "isn't a super user" in world.message(key)
     release(world, key)
@@ -324,16 +303,13 @@ async def test_the_first_rule_on_a_topic_would_lock_its_clients_out_so_the_hold_
     external(world)
     key = held(world)
     await world.settle(key)
-    assert (policy(world), world.kafka.acls) == ("", set())
+    assert (policy(world), world.acls) == ("", set())
     assert world.condition(key) == ("True", "Watched")
     assert "allow.everyone.if.no.acl.found" in world.message(key)
 
 
-async def test_without_an_authorizer_a_hold_is_watched(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
-    async def disabled(*_: Any, **__: Any) -> None:
-        raise refusal("SECURITY_DISABLED")
-
-    monkeypatch.setattr(world.kafka, "describe_acls", disabled)
+async def test_without_an_authorizer_a_hold_is_watched(world: World) -> None:
+    world.kafka.authorizer = False
     external(world)
     key = held(world)
     await world.settle(key)
@@ -357,18 +333,24 @@ async def test_without_an_authorizer_a_hold_is_watched(world: World, monkeypatch
 async def test_a_hold_that_can_not_be_changes_nothing(
     world: World, topics: tuple[str, ...], spec: dict[str, Any], sentence: str
 ) -> None:
-    world.kafka.add_topic("tiered", **{"remote.storage.enable": "true"})
+    world.kafka.static_config["remote.log.storage.system.enable"] = "true"
+    world.kafka.create_topic("tiered", config={"remote.storage.enable": "true"}, replicas=1)
     key = held(world, topics=topics, **spec)
     error = (await world.reconcile(key))[key]
     assert isinstance(error, (UserError, WaitingError))
     assert sentence in error.message
     assert "holds nothing" in error.message
-    assert (policy(world), world.kafka.acls) == ("compact,delete", set())
+    assert (policy(world), world.acls) == ("compact,delete", set())
     assert "topics" not in world.status(key)
 
 
 async def test_a_kafka_that_takes_no_empty_policy_is_named_and_nothing_is_held(world: World) -> None:
-    world.kafka.refused["alter orders cleanup.policy"] = refusal("INVALID_CONFIG")
+    def refuse_orders(reply: Any, _: int) -> None:
+        for one in reply.responses:
+            if one.resource_name == "orders":
+                one.error_code = CODES["INVALID_CONFIG"]
+
+    edit_replies(world.kafka, "IncrementalAlterConfigs", refuse_orders)
     key, other = held(world), held(world, "other", ("plain",))
     results = await world.reconcile(key, other)
     error = results[key]
@@ -376,7 +358,7 @@ async def test_a_kafka_that_takes_no_empty_policy_is_named_and_nothing_is_held(w
     assert error.reason is Reason.KAFKA_REFUSED
     assert "4.0" in error.message
     assert isinstance(results[other], Outcome)
-    assert world.kafka.acls == on_cluster() | on_topic("plain")
+    assert world.acls == on_cluster() | on_topic("plain")
 
 
 async def test_a_namespace_that_may_not_use_the_cluster_holds_nothing_there(world: World) -> None:
@@ -391,44 +373,39 @@ async def test_a_hold_outlives_the_end_of_its_namespaces_access(world: World) ->
     await world.settle(key)
     world.put("MessagingCluster", CLUSTER.name, {**OWN, "allowedNamespaces": []}, namespace="kafka")
     await world.settle(key)
-    assert (policy(world), world.kafka.acls) == ("", RULES)
+    assert (policy(world), world.acls) == ("", RULES)
 
 
-async def test_topics_stay_held_until_the_audit_log_has_their_release(
-    world: World, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_topics_stay_held_until_the_audit_log_has_their_release(world: World) -> None:
     key = held(world)
     await world.settle(key)
     release(world, key)
-
-    async def full(*_: Any) -> None:
-        raise KafkaRefusedError(Reason.KAFKA_REFUSED, "no", code="POLICY_VIOLATION")
-
-    with monkeypatch.context() as broken:
-        use_audit_log(broken, lambda _: SimpleNamespace(write=full))
-        error = (await world.reconcile(key))[key]
+    world.kafka.refuses["Produce"] = "TOPIC_AUTHORIZATION_FAILED"
+    error = (await world.reconcile(key))[key]
+    world.kafka.refuses.clear()
     assert isinstance(error, KafkaError)
     assert "stay held" in error.message
-    assert (policy(world), world.kafka.acls) == ("", RULES)
+    assert (policy(world), world.acls) == ("", RULES)
     await world.settle(key)
     assert policy(world) == "compact,delete"
 
 
 async def test_holds_wait_for_brokers_that_do_not_know_the_rules_yet(world: World) -> None:
-    world.kafka.late_brokers[2] = 5
+    late = delay_acls(world.kafka, {2: 5})
     await world.settle(held(world))
-    assert world.kafka.late_brokers[2] == 0
+    assert late[2] == 0
     assert policy(world) == ""
 
 
 async def test_a_hold_that_only_a_later_release_can_read_keeps_its_topics_when_another_ends(world: World) -> None:
     known, later = held(world, "known"), held(world, "later")
     await world.settle(known, later)
-    body = world.kube.objects[later]
+    keep_unknown_fields(world.kubernetes, "RetentionHold")
+    body = world.get(later)
     body["spec"]["topics"] = {"matching": "orders.*"}
-    world.context.index.put(world.kube.put(body))
+    world.store(body)
     release(world, known)
     await world.settle(known)
     assert world.condition(known) == ("True", "Released")
     assert policy(world) == ""
-    assert world.kafka.acls == RULES
+    assert world.acls == RULES

@@ -10,10 +10,10 @@ from sluice.engine.runtime.holds import all_overrides
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.plan.topic.lifetime import Brokers
 from sluice.plan.topic.retention_report import KeptTopic
-from tests.unit.engine.kafka_fakes import CLUSTER
 from tests.unit.engine.window.test_beside_others import hold, release
 from tests.unit.engine.window.test_where_features_meet import WEEK, from_backup
 from tests.unit.engine.window.window_fakes import DAY, Shop
+from tests.unit.engine.world import CLUSTER
 
 
 async def test_records_that_a_hold_had_kept_come_back_with_the_topic(shop: Shop) -> None:
@@ -33,7 +33,7 @@ async def test_records_that_a_hold_had_kept_come_back_with_the_topic(shop: Shop)
 @pytest.mark.parametrize("spec", [{"config": WEEK, "allowShorterRetention": WEEK}, {}], ids=["set", "default"])
 async def test_a_backup_from_that_time_neither_ends_it_nor_makes_it_last(shop: Shop, spec: dict[str, Any]) -> None:
     key = await shop.in_use(None, deletionWindow="30d", **spec)
-    before = dict(shop.kafka.configs["orders"])
+    before = dict(shop.config)
     shop.delete(key)
     await shop.run()
     (window,) = shop.windows()
@@ -44,7 +44,7 @@ async def test_a_backup_from_that_time_neither_ends_it_nor_makes_it_last(shop: S
     await shop.run()
     assert shop.days() == 7 + 20 + 7
     await shop.run(days=8)
-    assert (shop.kafka.configs["orders"], shop.windows()) == (before, [])
+    assert (shop.config, shop.windows()) == (before, [])
 
 
 async def test_a_restored_window_that_is_deleted_waits_for_the_end_of_read_only(shop: Shop) -> None:
@@ -55,9 +55,9 @@ async def test_a_restored_window_that_is_deleted_waits_for_the_end_of_read_only(
     with shop.read_only():
         shop.delete(window)
         await shop.run(topics=False)
-        assert (window in shop.kube.objects, shop.days()) == (True, 7 + 1 + 7)
+        assert (shop.exists(window), shop.days()) == (True, 7 + 1 + 7)
     await shop.run(topics=False)
-    assert (window in shop.kube.objects, shop.days()) == (False, 7)
+    assert (shop.exists(window), shop.days()) == (False, 7)
 
 
 async def test_a_class_that_keeps_more_by_now_is_applied_at_once_and_its_keep_afterwards(shop: Shop) -> None:
@@ -67,7 +67,7 @@ async def test_a_class_that_keeps_more_by_now_is_applied_at_once_and_its_keep_af
     key = shop.restore(window)
     await shop.run()
     assert (shop.results[key], shop.days()) == (Outcome(), 7 + 1 + 7)
-    assert shop.kafka.configs["orders"]["message.timestamp.before.max.ms"] == str(2 * DAY)
+    assert shop.config["message.timestamp.before.max.ms"] == str(2 * DAY)
     shop.classes({"name": "standard", "keep": "11d", "atLeast": "10d"})
     await shop.run(days=8)
     assert shop.days() == 12, "nobody has consented to 11 days"
@@ -78,9 +78,9 @@ async def test_the_report_promises_a_new_record_no_more_than_the_topics_own_rete
     await shop.run(days=100)
     shop.restore(window)
     await shop.run()
-    config = await shop.kafka.describe_topic_configs({"orders": list(shop.kafka.configs["orders"])})
-    own = all_overrides(shop.context.index).own(CLUSTER, shop.kafka.topics["orders"], config["orders"])
-    kept = KeptTopic.of(shop.kafka.configs["orders"], Brokers(), None, {key: one.value for key, one in own.items()})
+    config = await shop.describe_config(shop.config)
+    own = all_overrides(shop.context.index).own(CLUSTER, await shop.describe(), config)
+    kept = KeptTopic.of(shop.config, Brokers(), None, {key: one.value for key, one in own.items()})
     assert (shop.days(), kept.shortest_ms) == (400 + 100 + 7, 365 * DAY)
 
 

@@ -2,89 +2,75 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Awaitable, Callable
 from itertools import count
-from typing import Any
 
 import pytest
 
 from sluice.plan.window.keeping import stop_rule
 from tests.unit.engine.window.window_fakes import ORDERS, Shop
+from tests.unit.engine.world import KilledError
 
 Run = Callable[[float], Awaitable[None]]
 Story = Callable[[Shop, Run], Awaitable[None]]
 
 
-class Killed(BaseException):
-    """The operator's process ends here."""
-
-
 class Mortal:
-    """An operator that dies right before or after its nth write, and writes nothing more until it is restarted."""
+    """An operator that dies right before or after its nth write."""
 
     def __init__(self, shop: Shop, write: int, *, before: bool) -> None:
         self._shop, self._write, self._before = shop, write, before
         self._writes = count()
-        self._dead = self.died = False
-        effects = (
-            (shop.kafka, ("create_acls", "delete_acls", "alter_topic_configs", "alter_group_offsets", "delete_topics")),
-            (shop.kube, ("create", "patch", "delete")),
-            (shop.journal, ("write", "put")),
-        )
-        for target, names in effects:
-            for name in names:
-                setattr(target, name, self._guarded(getattr(target, name)))
+        self._fatal = self.died = False
+        shop.around_writes(self._begin_write, self._end_write)
 
-    def _guarded(self, call: Callable[..., Awaitable[Any]]) -> Callable[..., Awaitable[Any]]:
-        async def run(*args: Any, **kwargs: Any) -> Any:
-            fatal = not self._dead and next(self._writes) == self._write
-            if not (self._dead or (fatal and self._before)):
-                answer = await call(*args, **kwargs)
-                if not fatal:
-                    return answer
-            self._dead = self.died = True
-            raise Killed
+    def _begin_write(self) -> None:
+        self._fatal = next(self._writes) == self._write
+        if self._fatal and self._before:
+            self._die()
 
-        return run
+    def _end_write(self) -> None:
+        if self._fatal:
+            self._die()
+
+    def _die(self) -> None:
+        self.died = True
+        raise KilledError
 
     async def run(self, days: float) -> None:
         try:
-            await self._shop.run(days=days)
-        except Killed:
-            others = asyncio.all_tasks() - {asyncio.current_task()}
-            await asyncio.gather(*others, return_exceptions=True)
-            self._dead = False
+            await self._shop.run_as_process(self._shop.run(days=days))
+        except KilledError:
             self._shop.restart()
             await self._shop.run()
 
 
 async def opened(shop: Shop, run: Run) -> None:
-    shop.delete(next(key for key in shop.kube.objects if key.kind == "Topic"))
+    shop.delete(*shop.find_keys("Topic"))
     await run(0)
-    assert (shop.kafka.acls, shop.kafka.configs["orders"]["retention.ms"]) == ({stop_rule("orders")}, "-1")
-    assert (len(shop.windows()), len(shop.windows("ns")), len(shop.journal.ledger)) == (1, 1, 1)
+    assert (shop.acls, shop.config["retention.ms"]) == ({stop_rule("orders")}, "-1")
+    assert (len(shop.windows()), len(shop.windows("ns")), len(shop.read_ledger())) == (1, 1, 1)
 
 
 async def to_its_end(shop: Shop, run: Run) -> None:
     await opened(shop, run)
     await run(29)
-    assert shop.kafka.deleted == []
+    assert shop.deleted_topics == []
     await run(1)
-    assert (shop.kafka.deleted, await shop.journal.values()) == (["orders"], {})
+    assert (shop.deleted_topics, shop.read_ledger()) == (["orders"], {})
     assert shop.said() == ["WindowOpened", "TopicDeleted"]
 
 
 async def restored(shop: Shop, run: Run) -> None:
-    before = dict(shop.kafka.configs["orders"])
+    before = dict(shop.config)
     await opened(shop, run)
     await run(20)
-    shop.kafka.offsets.clear()
+    shop.kafka.delete_group("billing", "expiry")
     key = shop.restore(shop.windows()[0])
     await run(0)
-    assert (shop.days(), shop.kafka.acls, shop.kafka.offsets) == (7 + 20 + 7, set(), {"billing": {ORDERS: 40}})
+    assert (shop.days(), shop.acls, shop.offsets) == (7 + 20 + 7, set(), {"billing": {ORDERS: 40}})
     await run(20)
-    assert (shop.kafka.configs["orders"], shop.status(key)["origin"]) == (before, "Created")
+    assert (shop.config, shop.status(key)["origin"]) == (before, "Created")
     assert shop.said() == ["WindowOpened", "TopicRestored"]
 
 
@@ -103,7 +89,7 @@ async def test_killed_at_any_write_it_goes_on_and_leaves_nothing_behind(story: S
         await shop.in_use()
         operator = Mortal(shop, write, before=before)
         await story(shop, operator.run)
-        assert (shop.kafka.acls, shop.windows(), shop.windows("ns")) == (set(), [], []), f"write {write}"
+        assert (shop.acls, shop.windows(), shop.windows("ns")) == (set(), [], []), f"write {write}"
         if not operator.died:
             break
     assert write > 12
@@ -124,7 +110,7 @@ async def test_a_topic_that_is_deleted_at_any_step_of_its_restore_is_in_a_window
         await operator.run(1)
         if not operator.died:
             break
-        assert (shop.kafka.acls, shop.kafka.configs["orders"]["retention.ms"]) == ({stop_rule("orders")}, "-1"), write
+        assert (shop.acls, shop.config["retention.ms"]) == ({stop_rule("orders")}, "-1"), write
         await shop.run(days=30)
-        assert (shop.kafka.deleted, shop.kafka.acls, shop.windows()) == (["orders"], set(), []), write
+        assert (shop.deleted_topics, shop.acls, shop.windows()) == (["orders"], set(), []), write
     assert write > 5

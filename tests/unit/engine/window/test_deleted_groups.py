@@ -9,28 +9,23 @@ from sluice.engine.group.deletion import DeletionStep
 from sluice.engine.group.step import Departure
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.finalizers import finalizer_of
-from sluice.plan.kafka_types import GroupDescription
 from tests.unit.engine.window.window_fakes import ORDERS, Shop
 
 
 async def delete_group(shop: Shop) -> None:
-    async def delete(name: str) -> None:
-        del shop.kafka.offsets[name]
-
-    shop.kafka.delete_group = delete  # type: ignore[attr-defined]
     spec = {"topics": ["orders"], "deletionPolicy": "Delete", "allowRemovalOf": "billing"}
     key = shop.put("ConsumerGroup", "billing", spec, finalizers=[finalizer_of("ConsumerGroup")])
-    shop.kube.objects[key]["status"] = {"groupId": "billing", "clusterId": "cluster"}
+    shop.merge(key, {"status": {"groupId": "billing", "clusterId": "cluster"}})
     shop.delete(key)
     await DeletionStep(shop.context).leave(key, shop.context.index.resource(key), Departure.DELETING)
-    assert "billing" not in shop.kafka.offsets
+    assert "billing" not in shop.offsets
 
 
 async def restored_offsets(shop: Shop) -> object:
     await shop.run()
     shop.restore(*shop.windows())
     await shop.run()
-    return shop.kafka.offsets.get("billing")
+    return shop.offsets.get("billing")
 
 
 @pytest.mark.parametrize("order", ["group, Topic", "Topic, group", "Topic, window, commit, group"])
@@ -44,7 +39,7 @@ async def test_the_offsets_come_back_with_the_topic(shop: Shop, order: str) -> N
         elif step == "window":
             await shop.run()
         else:
-            shop.kafka.offsets["billing"][ORDERS] = offset = 70
+            shop.commit(offset := 70)
     assert await restored_offsets(shop) == {ORDERS: offset}
 
 
@@ -58,11 +53,12 @@ async def test_a_group_that_was_deleted_long_before_stays_deleted(shop: Shop) ->
 
 async def test_nothing_is_saved_without_a_window_or_while_the_group_has_members(shop: Shop) -> None:
     await shop.in_use()
-    shop.kafka.groups["billing"] = GroupDescription("billing", "Stable", "consumer", 0)
+    shop.kafka.join("billing", "orders")
     with pytest.raises(WaitingError, match="has members"):
         await delete_group(shop)
-    assert Key("ConsumerGroup", "ns", "billing") in shop.kube.objects
+    assert shop.exists(Key("ConsumerGroup", "ns", "billing"))
+    shop.kafka.leave("billing")
     shop.topic("plain")
     await shop.run()
     await delete_group(shop)
-    assert shop.journal.ledger == {}
+    assert shop.read_ledger() == {}

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import copy
 import json
 from collections.abc import Callable
 
@@ -11,11 +10,12 @@ import pytest
 from sluice.api.deleted_topic import BEFORE_WINDOW
 from sluice.api.objects import Key
 from sluice.engine.runtime.holds import own_settings_in
+from sluice.engine.runtime.index import Index
 from sluice.engine.runtime.reconciler import Outcome
-from tests.unit.engine.kafka_fakes import CLUSTER
 from tests.unit.engine.window.test_beside_others import hold, release
 from tests.unit.engine.window.test_where_features_meet import WEEK, from_backup
 from tests.unit.engine.window.window_fakes import DAY, ORDERS, Shop
+from tests.unit.engine.world import CLUSTER
 
 COMPACT = {"cleanup.policy": "compact"}
 UNKNOWN = "Kafka has the ACL of a hold on it (Deny Delete for User:*), and no RetentionHold names it"
@@ -23,15 +23,12 @@ UNKNOWN = "Kafka has the ACL of a hold on it (Deny Delete for User:*), and no Re
 
 def back_up(shop: Shop) -> Callable[[], None]:
     """Take a backup of etcd; the function restores it."""
-    objects = copy.deepcopy(shop.kube.objects)
+    snapshot = shop.kubernetes.snapshot()
 
     def restore() -> None:
-        shop.kube.objects.clear()
-        for key, body in objects.items():
-            if key.kind == "Namespace":
-                shop.kube.objects[key] = body
-            else:
-                shop.kube.put(body)
+        shop.kubernetes.restore(snapshot)
+        shop.context.index = shop.context.clusters._index = Index()
+        shop.relist("MessagingCluster")
         shop.restart()
 
     return restore
@@ -58,39 +55,51 @@ async def test_a_topic_whose_hold_is_lost_is_not_deleted(shop: Shop, window: dic
     shop.delete(key)
     await shop.run()
     await shop.run(days=4)
-    assert shop.kafka.deleted == []
+    assert shop.deleted_topics == []
     assert UNKNOWN in (shop.message(*shop.windows()) if window else str(shop.results[key]))
     await follow_the_advice(shop)
-    assert (shop.kafka.deleted, shop.kafka.acls) == (["orders"], set())
+    assert (shop.deleted_topics, shop.acls) == (["orders"], set())
 
 
 async def test_a_topic_whose_hold_is_lost_is_not_compacted_by_a_consent_that_was_left(shop: Shop) -> None:
     await shop.in_use(None, config=COMPACT, allowShorterRetention=COMPACT)
     await lose_a_hold(shop)
-    key = shop.topic(None, config=COMPACT, allowShorterRetention=COMPACT)
+    key = shop.topic(None, config=COMPACT, allowShorterRetention=COMPACT, partitions=2)
     await shop.run()
-    assert (shop.kafka.configs["orders"], shop.condition(key)) == ({"cleanup.policy": ""}, ("False", "Held"))
+    assert (shop.config, shop.condition(key)) == ({"cleanup.policy": ""}, ("False", "Held"))
     assert UNKNOWN in shop.message(key)
     await follow_the_advice(shop)
-    assert (shop.kafka.configs["orders"], shop.kafka.acls) == (COMPACT, set())
+    assert (shop.config, shop.acls) == (COMPACT, set())
+
+
+async def test_a_topic_whose_hold_was_lost_asks_for_a_new_consent_to_be_compacted_again(shop: Shop) -> None:
+    key = await shop.in_use(None, config=COMPACT, allowShorterRetention=COMPACT)
+    await lose_a_hold(shop)
+    await follow_the_advice(shop)
+    assert (shop.config, shop.condition(key)) == ({"cleanup.policy": ""}, ("False", "ShorterRetentionRefused"))
+    assert 'cleanup.policy "" → compact' in shop.message(key)
+    assert "remove the consent, apply the Topic, and set the consent again" in shop.message(key)
+    for consent in ({}, COMPACT):
+        shop.topic(None, config=COMPACT, allowShorterRetention=consent)
+        await shop.run()
+    assert (shop.config, shop.condition(key)) == (COMPACT, ("True", "Ready"))
 
 
 async def test_a_topic_whose_hold_is_lost_is_compacted_for_replays_if_its_topic_says_so(shop: Shop) -> None:
     await shop.in_use(None, config=COMPACT)
     await lose_a_hold(shop)
-    config = (await shop.kafka.describe_topic_configs({"orders": list(COMPACT)}))["orders"]
-    own = own_settings_in(shop.context.index, CLUSTER)(shop.kafka.topics["orders"], config)
+    config = await shop.describe_config(COMPACT)
+    own = own_settings_in(shop.context.index, CLUSTER)(await shop.describe(), config)
     assert (config["cleanup.policy"].value, own["cleanup.policy"].value) == ("", "compact")
 
 
 async def test_a_topic_whose_hold_is_lost_keeps_its_consumed_records(shop: Shop) -> None:
     retention = {"class": "plain", "untilConsumedBy": {"groups": ["billing"], "atMost": "7d"}}
     key = await shop.in_use(None, retention=retention)
-    shop.kafka.times[ORDERS] = [int(shop.now.timestamp() * 1000)] * 100
-    shop.kafka.offsets["billing"] = {ORDERS: 100}
+    shop.commit(100)
     await lose_a_hold(shop)
     await shop.run(days=8)
-    assert shop.kafka.starts.get(ORDERS, 0) == 0
+    assert shop.kafka.find_partition(*ORDERS).start == 0
     assert UNKNOWN in shop.message(key, "KeptUntilConsumed")
 
 
@@ -103,11 +112,11 @@ async def test_a_window_whose_topic_was_restored_since_starts_again(shop: Shop) 
     restore()
     await shop.run(days=1.5)
     await shop.run(days=2.9)
-    assert shop.kafka.deleted == []
+    assert shop.deleted_topics == []
     (told,) = [message for _, reason, message in shop.events if reason == "WindowRestarted"]
     assert "kubectl sluice topic restore orders -n ns" in told
     await shop.run(days=0.2)
-    assert shop.kafka.deleted == ["orders"]
+    assert shop.deleted_topics == ["orders"]
 
 
 async def test_a_spec_from_before_a_longer_retention_does_not_shorten_it_by_its_old_consent(shop: Shop) -> None:
@@ -137,7 +146,7 @@ async def test_a_hold_from_before_its_release_gives_back_the_policy_that_the_top
     await shop.run()
     release(shop, case)
     await shop.run()
-    assert shop.kafka.configs["orders"]["cleanup.policy"] == "delete"
+    assert shop.config["cleanup.policy"] == "delete"
 
 
 @pytest.mark.parametrize("days", [1, 20], ids=["while consumers catch up", "later"])
@@ -146,17 +155,17 @@ async def test_a_restored_window_from_a_backup_does_not_open_again(shop: Shop, d
     window = await shop.deleted()
     key = shop.restore(window)
     await shop.run()
-    saved = copy.deepcopy(shop.kube.objects[window])
+    saved = shop.get(window)
     if not noted:
         note = json.loads(saved["metadata"]["annotations"][BEFORE_WINDOW])
         note["restored"]["complete"] = False
         saved["metadata"]["annotations"][BEFORE_WINDOW] = json.dumps(note)
     await shop.run(days=days)
-    shop.kube.objects[window] = saved
-    del shop.kube.objects[Key("Topic", "ns", "orders")]
+    shop.kubernetes.put(saved)
+    shop.delete(Key("Topic", "ns", "orders"), force=True)
     from_backup(shop, window)
     shop.topic()
     await shop.run()
-    assert (shop.kafka.acls, shop.results[key]) == (set(), Outcome())
+    assert (shop.acls, shop.results[key]) == (set(), Outcome())
     await shop.run(days=31)
-    assert (shop.kafka.deleted, shop.windows(), shop.days()) == ([], [], 7)
+    assert (shop.deleted_topics, shop.windows(), shop.days()) == ([], [], 7)

@@ -7,8 +7,8 @@ import pytest
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.reconciler import Outcome
-from tests.unit.engine.kafka_fakes import CLUSTER
 from tests.unit.engine.window.window_fakes import CLASSES, DAY, ORDERS, OWN, Shop
+from tests.unit.engine.world import CLUSTER
 
 WEEK = {"retention.ms": str(7 * DAY)}
 
@@ -16,9 +16,9 @@ WEEK = {"retention.ms": str(7 * DAY)}
 async def stays_for(shop: Shop, days: int) -> None:
     await shop.run()
     await shop.run(days=days - 1)
-    assert shop.kafka.deleted == []
+    assert shop.deleted_topics == []
     await shop.run(days=1)
-    assert (shop.kafka.deleted, shop.windows()) == (["orders"], [])
+    assert (shop.deleted_topics, shop.windows()) == (["orders"], [])
 
 
 async def test_a_topic_with_a_floor_stays_until_its_last_record_has_had_its_time(shop: Shop) -> None:
@@ -37,7 +37,7 @@ async def test_a_topic_without_records_has_promised_nothing(shop: Shop) -> None:
     await shop.run()
     shop.delete(key)
     await shop.run()
-    assert shop.kafka.deleted == ["orders"]
+    assert shop.deleted_topics == ["orders"]
 
 
 @pytest.mark.parametrize("seen", [True, False], ids=["later", "in the same moment"])
@@ -75,9 +75,9 @@ async def test_the_owner_of_the_cluster_can_lower_a_floor(shop: Shop) -> None:
 @pytest.mark.parametrize("applied", [True, False], ids=["and applied", "and deleted at once"])
 async def test_a_retained_topic_brings_its_floor_to_the_next_topic(shop: Shop, applied: bool) -> None:
     retained = await shop.deleted("payments", deletionPolicy="Retain")
-    assert (shop.condition(retained), shop.kafka.acls, shop.days()) == (("True", "Retained"), set(), 400)
+    assert (shop.condition(retained), shop.acls, shop.days()) == (("True", "Retained"), set(), 400)
     await shop.run(days=65)
-    removal = {"deletionPolicy": "Delete", "allowRemovalOf": "id-1"}
+    removal = {"deletionPolicy": "Delete", "allowRemovalOf": shop.topic_id}
     key = shop.put("Topic", "orders", removal, finalizers=["sluice.dev/topic"])
     if applied:
         await shop.run()
@@ -89,7 +89,7 @@ async def test_a_retained_topic_brings_its_floor_to_the_next_topic(shop: Shop, a
 async def test_a_retained_topic_is_never_deleted_and_its_floor_is_forgotten_when_it_is_over(shop: Shop) -> None:
     await shop.deleted("payments", deletionPolicy="Retain")
     await shop.run(days=365)
-    assert (shop.kafka.deleted, shop.windows(), shop.windows("ns")) == ([], [], [])
+    assert (shop.deleted_topics, shop.windows(), shop.windows("ns")) == ([], [], [])
 
 
 async def test_a_topic_that_is_restored_without_its_class_keeps_the_floor(shop: Shop) -> None:
@@ -98,7 +98,7 @@ async def test_a_topic_that_is_restored_without_its_class_keeps_the_floor(shop: 
     shop.topic("plain", allowShorterRetention=WEEK)
     await shop.run()
     assert shop.days() == 400 + 7  # with the time for consumers to catch up
-    shop.kafka.ends[ORDERS] += 1
+    shop.kafka.produce(*ORDERS, ("key", "late"))
     shop.delete(key)
     await stays_for(shop, 365)
 
@@ -113,9 +113,10 @@ async def test_a_floor_outlasts_a_topic_that_is_deleted_while_sluice_can_not_act
         shop.put("MessagingCluster", CLUSTER.name, spec, namespace=CLUSTER.namespace)
     shop.delete(key)
     await shop.run()
-    assert key not in shop.kube.objects
+    assert not shop.exists(key)
     spec = {**OWN, "allowedNamespaces": ["ns"], "retention": {"classes": CLASSES}}
     shop.put("MessagingCluster", CLUSTER.name, spec, namespace=CLUSTER.namespace, uid="again")
-    removal = {"deletionPolicy": "Delete", "allowRemovalOf": "id-1"}
+    shop.start_nodes()
+    removal = {"deletionPolicy": "Delete", "allowRemovalOf": shop.topic_id}
     shop.delete(shop.put("Topic", "orders", removal, finalizers=["sluice.dev/topic"]))
     await stays_for(shop, 365)

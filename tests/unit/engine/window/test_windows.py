@@ -13,11 +13,12 @@ from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.handlers.dispatch import Edge
+from sluice.journal import audit
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.admission import ClusterView, judge
 from sluice.plan.window.keeping import stop_rule
-from tests.unit.engine.kafka_fakes import CLUSTER, refusal
 from tests.unit.engine.window.window_fakes import CLASSES, ORDERS, Shop
+from tests.unit.engine.world import CLUSTER, edit_replies
 
 STOP = stop_rule("orders")
 
@@ -30,17 +31,17 @@ def refused(shop: Shop, key: Key) -> UserError:
 
 async def test_a_deleted_topic_stays_without_producers_for_its_window_and_is_deleted_then(shop: Shop) -> None:
     window = await shop.deleted()
-    assert Key("Topic", "ns", "orders") not in shop.kube.objects
-    assert shop.kafka.acls == {STOP}
-    assert shop.kafka.configs["orders"] == {"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"}
+    assert not shop.exists(Key("Topic", "ns", "orders"))
+    assert shop.acls == {STOP}
+    assert shop.config == {"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"}
     assert shop.condition(window) == ("True", "Enforced")
     assert "stays until 2026-12-24T00:00:00Z" in shop.message(window)
     await shop.run(days=29.5)
     (copy,) = shop.windows("ns")
     assert (shop.status(copy)["remaining"], shop.message(copy)) == ("12h", shop.message(window))
     await shop.run(days=0.5)
-    assert shop.kafka.deleted == ["orders"]
-    assert (shop.kafka.acls, shop.windows(), shop.windows("ns"), await shop.journal.values()) == (set(), [], [], {})
+    assert shop.deleted_topics == ["orders"]
+    assert (shop.acls, shop.windows(), shop.windows("ns"), shop.read_ledger()) == (set(), [], [], {})
     assert shop.said() == ["WindowOpened", "TopicDeleted"]
 
 
@@ -52,31 +53,31 @@ async def test_the_longer_window_of_topic_and_class_counts(shop: Shop, of: str |
 async def test_without_a_window_a_topic_is_deleted_at_once_and_a_retained_one_is_left_alone(shop: Shop) -> None:
     shop.delete(await shop.in_use("plain"))
     await shop.run()
-    assert shop.kafka.deleted == ["orders"]
+    assert shop.deleted_topics == ["orders"]
     shop.delete(await shop.in_use("standard", deletionPolicy="Retain"))
     await shop.run()
-    assert (shop.windows(), shop.kafka.acls, shop.days()) == ([], set(), 7)
+    assert (shop.windows(), shop.acls, shop.days()) == ([], set(), 7)
 
 
 async def test_an_adopted_topic_gets_no_window_as_it_is_not_deleted(shop: Shop) -> None:
-    shop.kafka.add_topic("orders")
+    shop.kafka.create_topic("orders", replicas=1)
     shop.delete(await shop.in_use())
     await shop.run(days=31)
-    assert (shop.windows(), shop.kafka.deleted) == ([], [])
+    assert (shop.windows(), shop.deleted_topics) == ([], [])
     assert shop.events[-1][1] == "TopicKept"
 
 
 async def test_a_namespace_goes_at_once_even_while_kafka_is_away_and_the_window_begins_later(shop: Shop) -> None:
     key = await shop.in_use()
-    shop.kafka.silent = True
-    del shop.kube.objects[Key("Namespace", "", "ns")]
+    shop.kafka.unreachable = True
+    shop.delete(Key("Namespace", "", "ns"))
     shop.delete(key)
     await shop.run()
-    assert key not in shop.kube.objects
-    shop.kafka.silent = False
+    assert not shop.exists(key)
+    shop.kafka.unreachable = False
     await shop.run(days=40)
     assert (shop.status(shop.windows()[0])["remaining"], shop.windows("ns")) == ("30d", [])
-    shop.kube.objects[Key("Namespace", "", "ns")] = {"kind": "Namespace", "metadata": {"name": "ns"}}
+    shop.kubernetes.put({"kind": "Namespace", "metadata": {"name": "ns"}})
     await shop.run()
     assert len(shop.windows("ns")) == 1
 
@@ -90,62 +91,60 @@ async def test_a_window_survives_the_removal_of_its_class_with_the_topic(shop: S
 
 async def test_a_compacted_topic_is_not_compacted_and_changes_by_hand_are_undone(shop: Shop) -> None:
     await shop.deleted(None, deletionWindow="1d", config={"cleanup.policy": "compact,delete"})
-    kept = dict(shop.kafka.configs["orders"])
+    kept = dict(shop.config)
     assert kept["min.compaction.lag.ms"] == str(2**63 - 1)
-    shop.kafka.configs["orders"]["retention.ms"] = "1"
+    shop.config["retention.ms"] = "1"
     shop.kafka.acls.clear()
     await shop.run()
-    assert (shop.kafka.configs["orders"], shop.kafka.acls) == (kept, {STOP})
+    assert (shop.config, shop.acls) == (kept, {STOP})
 
 
 async def test_a_ceiling_holds_in_the_window_and_after_a_restore(shop: Shop) -> None:
     key = await shop.in_use("personal")
-    before = dict(shop.kafka.configs["orders"])
+    before = dict(shop.config)
     shop.delete(key)
     await shop.run()
     (window,) = shop.windows()
-    assert (shop.kafka.configs["orders"], shop.kafka.acls) == (before, {STOP})
+    assert (shop.config, shop.acls) == (before, {STOP})
     assert "goes on deleting old records, because its class has atMost: 30d" in shop.message(window)
     await shop.run(days=5)
     shop.restore(window)
     await shop.run()
-    assert (shop.kafka.configs["orders"], shop.kafka.acls) == (before, set())
+    assert (shop.config, shop.acls) == (before, set())
 
 
 async def test_a_record_that_gets_in_starts_the_window_again(shop: Shop) -> None:
     window = await shop.deleted()
-    shop.kafka.ends[ORDERS] += 1
+    shop.kafka.produce(*ORDERS, ("key", "late"))
     await shop.run(days=30)
-    assert (shop.kafka.deleted, shop.status(window)["remaining"]) == ([], "30d")
+    assert (shop.deleted_topics, shop.status(window)["remaining"]) == ([], "30d")
 
 
 async def test_another_topic_of_the_same_name_is_neither_deleted_nor_stopped(shop: Shop) -> None:
     await shop.deleted()
-    shop.kafka.add_topic("orders")
+    shop.kafka.delete_topic("orders")
+    shop.kafka.create_topic("orders", replicas=1)
     await shop.run(days=1)
-    assert (shop.kafka.deleted, shop.kafka.acls, shop.kafka.configs["orders"], shop.windows()) == ([], set(), {}, [])
+    assert (shop.deleted_topics, shop.acls, shop.config, shop.windows()) == ([], set(), {}, [])
     assert shop.said()[-1] == shop.events[-1][1] == "TopicLost"
 
 
 async def test_nothing_is_deleted_while_the_audit_log_refuses_the_window(shop: Shop) -> None:
-    async def refuse(_: Any) -> None:
-        raise refusal("TOPIC_AUTHORIZATION_FAILED")
-
-    shop.journal.write = refuse  # type: ignore[method-assign,assignment]
+    shop.deny("Write", "Topic", audit.TOPIC)
     window = await shop.deleted()
     await shop.run(days=31)
     assert isinstance(shop.results[window], KafkaRefusedError)
-    assert (shop.kafka.deleted, shop.kafka.acls, shop.kafka.configs["orders"]["retention.ms"]) == ([], {STOP}, "-1")
+    assert (shop.deleted_topics, shop.acls, shop.config["retention.ms"]) == ([], {STOP}, "-1")
 
 
 async def test_deleting_the_deleted_topic_keeps_the_topic_and_deleting_its_copy_does_nothing(shop: Shop) -> None:
     window = await shop.deleted()
     shop.delete(shop.windows("ns")[0])
     await shop.run()
-    assert (len(shop.windows("ns")), shop.kafka.acls) == (1, {STOP})
+    assert (len(shop.windows("ns")), shop.acls) == (1, {STOP})
     shop.delete(window)
     await shop.run(days=31)
-    assert (shop.kafka.deleted, shop.kafka.acls, shop.days(), shop.windows("ns")) == ([], set(), 7, [])
+    assert (shop.deleted_topics, shop.acls, shop.days(), shop.windows("ns")) == ([], set(), 7, [])
     assert shop.said()[-1] == "WindowCancelled"
 
 
@@ -154,9 +153,9 @@ async def test_a_deleted_window_waits_for_the_end_of_read_only_to_give_the_topic
     with shop.read_only():
         shop.delete(window)
         await shop.run()
-        assert window in shop.kube.objects
+        assert shop.exists(window)
     await shop.run()
-    assert (window in shop.kube.objects, shop.kafka.acls, shop.days()) == (False, set(), 7)
+    assert (shop.exists(window), shop.acls, shop.days()) == (False, set(), 7)
 
 
 # Restores
@@ -164,20 +163,17 @@ async def test_a_deleted_window_waits_for_the_end_of_read_only_to_give_the_topic
 
 async def test_a_restore_brings_back_object_producers_settings_and_expired_offsets(shop: Shop) -> None:
     window = await shop.deleted(config={"max.message.bytes": "5000"})
-    shop.kafka.offsets["billing"][ORDERS] = 60  # consumers read on
+    shop.commit(60)  # consumers read on
     await shop.run(days=1)
     shop.now = shop.now.replace(day=30)
-    shop.kafka.offsets.clear()
+    shop.kafka.delete_group("billing", "expiry")
     key = shop.restore(window, annotations={RESTORE_ANNOTATION: window.name, RESTORED_BY: "ann"})
     await shop.run()
     assert (shop.condition(key), shop.status(key)["origin"]) == (("True", "Ready"), "Created")
-    assert (shop.kafka.acls, shop.kafka.offsets) == (set(), {"billing": {ORDERS: 60}})
-    assert "retention.bytes" not in shop.kafka.configs["orders"]
-    assert shop.kafka.configs["orders"]["max.message.bytes"] == "5000"
-    assert [(one.fact.value, one.detail.get("by")) for one in shop.journal.facts.values()][-1] == (
-        "TopicRestored",
-        "ann",
-    )
+    assert (shop.acls, shop.offsets) == (set(), {"billing": {ORDERS: 60}})
+    assert "retention.bytes" not in shop.config
+    assert shop.config["max.message.bytes"] == "5000"
+    assert [(one["fact"], one.get("by")) for one in shop.read_facts()][-1] == ("TopicRestored", "ann")
 
 
 async def test_a_restored_topic_loses_no_record_until_consumers_could_catch_up(shop: Shop) -> None:
@@ -210,7 +206,7 @@ async def test_a_consent_that_was_given_while_the_topic_was_in_its_window_delete
 
 async def test_a_class_stays_while_a_topic_in_its_window_needs_it(shop: Shop) -> None:
     window = await shop.deleted()
-    old = shop.kube.objects[CLUSTER]
+    old = shop.get(CLUSTER)
     view = ClusterView(windows=[shop.context.index.resource(window)])
     for classes, found in ((CLASSES[:1], 0), (CLASSES[1:], 1)):
         new = {**old, "spec": {**old["spec"], "retention": {"classes": list(classes)}}}
@@ -254,21 +250,18 @@ async def test_a_restored_topic_gets_a_new_window_which_the_old_annotation_does_
 
 
 async def test_offsets_of_a_group_with_members_are_named_as_missing(shop: Shop) -> None:
-    async def busy(*_: Any) -> None:
-        raise refusal("UNKNOWN_MEMBER_ID")
-
     window = await shop.deleted()
-    shop.kafka.offsets["billing"].clear()
-    shop.kafka.alter_group_offsets = busy  # type: ignore[method-assign,assignment]
+    shop.kafka.delete_group("billing", "expiry")
+    shop.kafka.join("billing", "orders")
     shop.restore(window)
     await shop.run()
     (missed,) = shop.status(window)["restored"]["missed"]
-    ((key, value),) = shop.journal.ledger.items()
+    ((key, value),) = shop.read_ledger().items()
     assert f"rewind it to snapshot:{key.removeprefix('snapshot:ns/')}" in missed
     assert json.loads(value) == {
         "group": "billing",
         "takenAt": "2026-11-24T00:00:00Z",
-        "topics": {"orders": "id-1"},
+        "topics": {"orders": shop.topic_id},
         "positions": {"orders": {"0": 40}},
     }
 
@@ -280,12 +273,12 @@ async def test_a_new_topic_of_the_same_name_gets_a_sentence_and_after_the_window
     assert "run kubectl sluice topic restore orders -n ns" in refused(shop, key).message
     assert "topicId" not in shop.status(key)
     await shop.run(days=30)
-    assert (shop.kafka.deleted, shop.status(key)["topicId"], shop.kafka.acls) == (["orders"], "id-2", set())
+    assert (shop.deleted_topics, shop.status(key)["topicId"], shop.acls) == (["orders"], shop.topic_id, set())
 
 
 async def test_admission_knows_the_windows_of_a_name(shop: Shop) -> None:
     key = await shop.in_use()
-    body = {name: said for name, said in shop.kube.objects[key].items() if name != "status"}
+    body = {name: said for name, said in shop.get(key).items() if name != "status"}
     shop.delete(key)
     await shop.run()
     unused: Any = None
@@ -299,19 +292,19 @@ async def test_a_restore_that_comes_too_late_gets_a_sentence_and_no_empty_topic(
     key = shop.put("Topic", "orders", {"replicas": 1}, annotations={RESTORE_ANNOTATION: window.name})
     await shop.run()
     assert "can't be restored" in refused(shop, key).message
-    assert shop.kafka.topics == {}
+    assert shop.topic_names == {"another"}
 
 
 async def test_a_window_from_an_old_backup_does_not_delete_a_topic_that_is_in_use_again(shop: Shop) -> None:
     window = await shop.deleted()
-    backup = {**shop.kube.objects[window], "status": {}}
+    backup = {**shop.get(window), "status": {}}
     shop.restore(window)
     await shop.run()
     await shop.run(days=8)
     shop.create(backup)
     await shop.run()
     await shop.run(days=31)
-    assert (shop.kafka.deleted, shop.kafka.acls, shop.days()) == ([], set(), 7)
+    assert (shop.deleted_topics, shop.acls, shop.days()) == ([], set(), 7)
 
 
 # Tenants
@@ -323,21 +316,21 @@ async def test_another_namespace_can_neither_restore_nor_delete_the_topic(shop: 
     await shop.run()
     assert "Only that namespace can restore it" in refused(shop, key).message
     shop.delete(key)
-    removal = {"deletionPolicy": "Delete", "allowRemovalOf": "id-1"}
+    removal = {"deletionPolicy": "Delete", "allowRemovalOf": shop.topic_id}
     shop.delete(shop.put("Topic", "orders", removal, namespace="other", finalizers=["sluice.dev/topic"]))
     await shop.run()
-    assert (shop.kafka.deleted, shop.kafka.acls, shop.windows()) == ([], {STOP}, [window])
+    assert (shop.deleted_topics, shop.acls, shop.windows()) == ([], {STOP}, [window])
 
 
 @pytest.mark.parametrize("together", [False, True], ids=["it waits", "it is deleted at the same time"])
 async def test_a_topic_of_another_namespace_that_wants_the_name_gets_nothing(shop: Shop, together: bool) -> None:
     key = await shop.in_use()
-    said = {"deletionPolicy": "Delete", "allowRemovalOf": "id-1"}
+    said = {"deletionPolicy": "Delete", "allowRemovalOf": shop.topic_id}
     other = shop.put("Topic", "orders", said, namespace="other", day=2, finalizers=["sluice.dev/topic"])
     for one in (key, other) if together else (key,):
         shop.delete(one)
     await shop.run()
-    assert (shop.kafka.deleted, shop.kafka.acls, len(shop.windows("ns"))) == ([], {STOP}, 1)
+    assert (shop.deleted_topics, shop.acls, len(shop.windows("ns"))) == ([], {STOP}, 1)
 
 
 async def test_an_older_topic_of_another_namespace_does_not_get_what_is_restored(shop: Shop) -> None:
@@ -348,7 +341,7 @@ async def test_an_older_topic_of_another_namespace_does_not_get_what_is_restored
     shop.woken.clear()
     await shop.run()
     assert window in shop.woken
-    assert (shop.status(key)["topicId"], refused(shop, other).reason) == ("id-1", Reason.CONFLICT)
+    assert (shop.status(key)["topicId"], refused(shop, other).reason) == (shop.topic_id, Reason.CONFLICT)
 
 
 async def test_a_topic_that_is_renamed_within_its_namespace_goes_on_without_a_window(shop: Shop) -> None:
@@ -364,14 +357,14 @@ async def test_a_deleted_topic_that_a_tenant_writes_decides_nothing(shop: Shop) 
     spec = {
         "clusterRef": {"name": CLUSTER.name, "namespace": CLUSTER.namespace},
         "topicName": "orders",
-        "topicId": "id-1",
+        "topicId": shop.topic_id,
         "deletedAt": "2020-01-01T00:00:00Z",
         "window": "0s",
         "former": {"namespace": "other", "name": "orders", "spec": {}},
     }
     shop.put("DeletedTopic", "forged", spec, namespace="other")
     await shop.run(days=1)
-    assert (shop.kafka.deleted, shop.kafka.acls, shop.windows("other")) == ([], set(), [])
+    assert (shop.deleted_topics, shop.acls, shop.windows("other")) == ([], set(), [])
 
 
 # At rest
@@ -380,17 +373,14 @@ async def test_a_deleted_topic_that_a_tenant_writes_decides_nothing(shop: Shop) 
 async def test_a_window_in_which_nothing_happens_writes_nothing(shop: Shop) -> None:
     await shop.deleted()
     await shop.run(days=0.01)
-    before = len(shop.kube.writes), shop.kafka.asked["alter_configs"], dict(shop.journal.ledger)
+    before = len(shop.writes), shop.asked["IncrementalAlterConfigs"], shop.read_ledger()
     await shop.run(days=0.1)
-    assert (len(shop.kube.writes), shop.kafka.asked["alter_configs"], shop.journal.ledger) == before
+    assert (len(shop.writes), shop.asked["IncrementalAlterConfigs"], shop.read_ledger()) == before
 
 
 async def test_a_group_that_kafka_stops_listing_is_not_set_back_to_its_saved_offsets(shop: Shop) -> None:
-    async def no_groups() -> dict[str, str]:
-        return {}
-
     await shop.deleted()
-    shop.kafka.offsets["billing"][ORDERS] = 60
-    shop.kafka.list_groups = no_groups  # type: ignore[method-assign]
+    shop.commit(60)
+    edit_replies(shop.kafka, "ListGroups", lambda reply, _: reply.groups.clear())
     await shop.run(days=1)
-    assert shop.kafka.offsets["billing"][ORDERS] == 60
+    assert shop.offsets["billing"][ORDERS] == 60
