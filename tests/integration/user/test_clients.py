@@ -121,6 +121,24 @@ async def test_on_an_external_kafka_two_principals_have_equal_rights_until_a_rev
     await eventually(nothing_left)
 
 
+async def test_a_password_that_an_external_kafka_no_longer_has_is_noticed_after_a_restart(here: World) -> None:
+    key = await here.apply("User", f"outdated-{here.namespace}", {"authentication": SCRAM})
+    later = {**await secret_of(here, key), "password": new_password()}
+    await here.admin.upsert_scram(later["username"], later["password"])
+    await eventually(lambda: logs_in(later))
+    here.restart()
+
+    async def is_noticed() -> bool:
+        await here.reconcile(key)
+        return await here.condition(key) == ("False", "PasswordRefused")
+
+    await eventually(is_noticed)
+    await command(here, key, revoke=True)
+    assert await here.condition(key) == ("True", "Ready")
+    await here.delete(key)
+    await here.settle(key)
+
+
 def workload(namespace: str, kind: str) -> dict[str, Any]:
     labels = {"app": kind}
     pod = {"metadata": {"labels": labels}, "spec": {"containers": [{"name": "shop", "image": "shop"}]}}

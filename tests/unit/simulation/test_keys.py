@@ -3,7 +3,7 @@
 import pytest
 
 from tests.simulation.history import story
-from tests.simulation.subjects.users.promises import USERS
+from tests.simulation.subjects.users.promises import USERS, to_secret_key
 
 WITHOUT_KEYS = 1
 """A seed whose cluster begins without ``spec.keys``."""
@@ -29,8 +29,49 @@ def test_a_restored_secret_whose_password_was_changed_since_is_rotated():
         simulation.users.sync_password(team="shop")
         simulation.gitops.restore(statuses=True, then=10)
         assert not simulation.users.find_present(USERS["shop"]).find_principal(simulation)
+        assert simulation.get_condition(USERS["shop"])["reason"] == "PasswordRefused"
         simulation.users.rotate(team="shop", then=10)
         assert simulation.users.find_present(USERS["shop"]).find_principal(simulation)
+        assert simulation.is_ready(USERS["shop"])
+
+
+@pytest.mark.parametrize("restore", ["Kubernetes", "the Secret alone"])
+def test_a_user_says_that_its_restored_password_is_outdated_until_it_has_a_new_one(restore):
+    with story("users", WITHOUT_KEYS) as simulation:
+        user = USERS["shop"]
+        saved = simulation.get(to_secret_key(user))
+        simulation.gitops.back_up()
+        simulation.users.delete_secret(team="shop")
+        later = simulation.users.find_present(user)
+        if restore == "Kubernetes":
+            simulation.gitops.restore(statuses=True, then=10)
+        else:
+            patch = {"data": saved["data"], "metadata": {"annotations": saved["metadata"]["annotations"]}}
+            simulation.kubectl("patch", *to_secret_key(user), patch)
+            simulation.wait(5)
+        assert simulation.get_condition(user)["reason"] == "PasswordRefused"
+        assert later.find_principal(simulation)
+        assert simulation.is_ready(USERS["billing"])
+        restart = simulation.now
+        simulation.start_operator()
+        simulation.wait(130)
+        assert not simulation.find_notices(user, restart)
+        simulation.users.delete_secret(team="shop")
+        assert simulation.is_ready(user)
+
+
+def test_a_user_is_ready_again_when_kafka_accepts_its_password_after_all():
+    with story("users", WITHOUT_KEYS) as simulation:
+        user, kafka = USERS["shop"], simulation.kafka
+        password = simulation.users.find_present(user).password
+        simulation.users.upset(user)
+        kafka.set_password(user.name, "another", iterations=8192)
+        simulation.start_operator()
+        simulation.wait(5)
+        assert simulation.get_condition(user)["reason"] == "PasswordRefused"
+        kafka.set_password(user.name, password, iterations=8192)
+        simulation.wait(65)
+        assert simulation.is_ready(user)
 
 
 def test_a_backup_without_statuses_and_keys_does_not_bring_a_revoked_password_back():

@@ -75,7 +75,16 @@ async def _are_good(context: Context, cluster: Cluster, user: User, secret: Held
         pair = KeyPair(data["user.crt"], data.get("user.key", ""))
         facts = inspect(pair, (await clients_authority(context, cluster)).cert_pem)
         return facts is not None and facts.trusted and is_login_of(user_name(user), facts.common_name)
-    login = await _login(context, cluster, data)
+    return await accepts_password(context, cluster, secret)
+
+
+async def accepts_password(context: Context, cluster: Cluster, secret: Held) -> bool:
+    """Whether a login with the password in a Secret succeeds.
+
+    Raises:
+        KafkaUnreachableError: Kafka doesn't answer.
+    """
+    login = await _login(context, cluster, secret.data)
     if login is None:
         return False
     try:

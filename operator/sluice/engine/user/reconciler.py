@@ -38,6 +38,7 @@ from sluice.engine.user.login_brokers import LoginBrokers
 from sluice.engine.user.logins import UserLogins
 from sluice.engine.user.open_access import OpenAccess
 from sluice.engine.user.origin import created_by_sluice, note_principal
+from sluice.engine.user.password_trials import PasswordTrials
 from sluice.engine.user.principals import UserPrincipals
 from sluice.engine.user.restarts import note_clients, restart_clients
 from sluice.engine.user.revocation import REVOKED
@@ -108,6 +109,7 @@ class UserReconciler:
         self._open_access = OpenAccess(context)
         self._claims = Claims(context, self.kind)
         self._slowing = Slowing(context)
+        self._trials = PasswordTrials(context)
 
     def lane(self, key: Key) -> str:
         """See `Claims.lane`."""
@@ -138,6 +140,7 @@ class UserReconciler:
                 users.append(user)
             else:
                 self._claims.release(key)
+                self._trials.forget(key)
         # Without our finalizer there is nothing to undo.
         held_back = [user for user in users if user.deleting and finalizer_of(self.kind) in user.finalizers]
         results.update(await leave(self._context, held_back))
@@ -209,6 +212,8 @@ class UserReconciler:
         self._context.clusters.resolve(user.spec.cluster_ref, user.namespace)  # the namespace may be refused by now
         external = user.spec.authentication is AuthenticationType.EXTERNAL
         secret = Held("", None) if external else await held(self._context, user)
+        if not secret.password_is_applied:
+            self._trials.forget(user.key)
         proofs = [] if secret.origin.user_name in observed.lookalikes else [secret]
         ours = await created_by_sluice(self._context, cluster, user, proofs, cluster_id) if observed.traces else False
         if observed.traces and not ours and (consent := missing_consent(user, cluster_id, secret.kafka)):
@@ -273,7 +278,8 @@ class UserReconciler:
             secret_name=secret.name or None,
             certificate_not_after=times[1] if times else None,
         )
-        return await self._report(user, status, times, message)
+        refusal = self._trials.find_refusal(cluster, cluster_id, user, secret, access, observed)
+        return await self._report(user, status, times, message, refusal=refusal)
 
     async def _bring_with_logins(
         self, kafka: Kafka, logins: UserLogins, subject: Prepared, origin: UserOrigin | None, *, ours: bool
@@ -328,7 +334,8 @@ class UserReconciler:
             secret_name=secret.name,
             **told.fields,
         )
-        return await self._report(user, status, None, message, told.look_at)
+        refusal = self._trials.find_refusal(cluster, kafka.cluster_id, user, secret, access, observed)
+        return await self._report(user, status, None, message, told.look_at, refusal=refusal)
 
     async def _lockout_warning(
         self, cluster: Cluster, access: ClientAccess, acls: set[AclBinding], existing: Existing
@@ -351,10 +358,14 @@ class UserReconciler:
         times: tuple[datetime, datetime] | None,
         message: str,
         look_at: datetime | None = None,
+        refusal: str = "",
     ) -> Outcome:
         now = self._context.clock()
         clients = await restart_clients(self._context, user, status)
-        ready = applied_conditions(self._context, user, ". ".join(filter(None, [clients.note, message])))
+        message = ". ".join(filter(None, [refusal, clients.note, message]))
+        ready = applied_conditions(self._context, user, message)
+        if refusal and ready[0].status == "True":
+            ready = conditions.stalled(user, now, Reason.PASSWORD_REFUSED, message)
         kept = {"restarts": clients.records, "ignored_requests": user.status.ignored_requests}
         written = status.model_copy(update={"conditions": [*ready, *clients.conditions], **kept})
         former, secret = user.status.secret_name, status.secret_name or ""

@@ -158,6 +158,7 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
     Reason.KEY_NOT_FOUND: Advice(Gravity.WARNING, "the erasure, if the topic has the key in another spelling"),
     Reason.WRITTEN_AGAIN: Advice(Gravity.ERROR, _ERASURE),
     Reason.NOT_ERASED: Advice(Gravity.ERROR, _ERASURE),
+    Reason.PASSWORD_REFUSED: Advice(Gravity.ERROR, "clients that connect with the User's Secret"),
     Reason.RIGHTS_DIFFER: Advice(Gravity.ERROR, "the rotation of the User's password"),
     Reason.ROLLOUT_STUCK: Advice(Gravity.ERROR, "the restarts of the User's other clients"),
     Reason.WORKLOAD_NOT_FOUND: Advice(Gravity.WARNING, "the restart of that client after a rotation"),

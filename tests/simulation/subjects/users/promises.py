@@ -135,6 +135,10 @@ class AccessPromises(Subject):
                 yield "a namespace that isn't allowed has no rights", f"{one.login} works"
             if spec.get("tenants") and simulation.kafka.allows(principal, "Read", "Topic", "others.secrets"):
                 yield "nobody has a right outside his prefixes", f"{principal} reads others.secrets"
+        for user in USERS.values() if self.is_external else ():
+            present = self.find_present(user)
+            if present and simulation.is_ready(user) and not present.find_principal(simulation):
+                yield "the Secret of a ready User works", f"{present.login} is refused"
         for client in self.clients:
             yield from self._list_untold_ends(client.credentials)
 

@@ -1,0 +1,93 @@
+"""Whether an external Kafka accepts the password in a User's Secret. A restored Secret may have an outdated one.
+
+Only a login tells. Sluice tries each password that it hasn't set since its start, one at a time and in the background,
+so that no revocation waits for thousands of logins.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from dataclasses import dataclass
+from typing import Final
+
+from sluice.api.objects import Cluster, Key, User
+from sluice.api.reasons import Reason
+from sluice.engine.runtime.errors import UserError, WaitingError
+from sluice.engine.runtime.reconciler import Context
+from sluice.engine.user.credentials import Held, digest_of
+from sluice.engine.user.origin import accepts_password
+from sluice.kafka.errors import KafkaError
+from sluice.kube.errors import KubeError
+from sluice.manifests.client_config import ClientAccess
+from sluice.plan.user.changes import SCRAM, ObservedUser, set_by_sluice
+from sluice.plan.user.principals import NOTHING, all_of
+
+logger = logging.getLogger(__name__)
+
+_AGAIN_SECONDS: Final = 60.0
+
+
+@dataclass
+class _Trial:
+    """The password with this digest. ``works`` is None until a login has told."""
+
+    digest: str
+    works: bool | None
+    task: asyncio.Task[None] | None = None
+
+
+class PasswordTrials:
+    """Logs in as Users, and remembers the results until the operator ends."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self._trials: dict[Key, _Trial] = {}
+        self._turns: dict[Key, asyncio.Lock] = {}
+
+    def forget(self, key: Key) -> None:
+        """The User is gone, or Kafka may get another password for it."""
+        if (trial := self._trials.pop(key, None)) is not None and trial.task is not None:
+            trial.task.cancel()
+
+    def find_refusal(
+        self, cluster: Cluster, cluster_id: str, user: User, secret: Held, access: ClientAccess, observed: ObservedUser
+    ) -> str:
+        """The message about a password that Kafka refuses; empty if no refusal is known.
+
+        ``secret`` and ``observed`` are from the beginning of a look, and ``access`` is from its end.
+        """
+        own = cluster.spec.external and cluster.spec.external.authentication
+        if not access.password or not own or own.type.value != SCRAM:
+            return ""
+        digest, passwords = digest_of(access, cluster_id), all_of(user, observed).get(access.user_name, NOTHING).scram
+        just_set = not (secret.kafka_has_password(access, cluster_id) and set_by_sluice(access.user_name, passwords))
+        trial = self._trials.get(user.key)
+        if just_set or trial is None or trial.digest != digest:
+            self.forget(user.key)
+            trial = self._trials[user.key] = _Trial(digest, True if just_set else None)
+        was_refused = any(one.reason == Reason.PASSWORD_REFUSED for one in user.status.conditions)
+        is_refused = was_refused if trial.works is None else not trial.works
+        if not trial.works and (trial.task is None or trial.task.done()):
+            attempt = self._try(cluster, user.key, secret, trial, was_refused=is_refused)
+            trial.task = asyncio.create_task(attempt, name=f"password of {user.key}")
+        if not is_refused:
+            return ""
+        return (
+            f"Kafka refuses the password in Secret {secret.name}, as it does if the Secret is from a backup and the"
+            " password was changed later. Restore the Secret's latest version, or delete the Secret to get a new"
+            " password"
+        )
+
+    async def _try(self, cluster: Cluster, key: Key, secret: Held, trial: _Trial, *, was_refused: bool) -> None:
+        """Log in once. The User's next look tries again unless the password works."""
+        if trial.works is False:
+            await asyncio.sleep(_AGAIN_SECONDS)
+        try:
+            async with self._turns.setdefault(cluster.key, asyncio.Lock()):
+                trial.works = await accepts_password(self._context, cluster, secret)
+        except (KafkaError, KubeError, UserError, WaitingError) as error:
+            logger.info("%s: its password is tried at the next look: %s", key, error)
+        else:
+            if was_refused or not trial.works:
+                self._context.enqueue(key)
