@@ -181,6 +181,7 @@ class ConditionType(StrEnum):
     OFFSETS_KEPT = "OffsetsKept"
     DELETED_WITH_OBJECT = "DeletedWithObject"
     CLIENTS_RESTARTED = "ClientsRestarted"
+    PRINCIPALS_MANAGED = "PrincipalsManaged"
     PLANNED = "Planned"
     SUSPENDED = "Suspended"
     COMPLETE = "Complete"

@@ -112,6 +112,7 @@ class Reason(StrEnum):
     NOT_NEEDED = "NotNeeded"
     CANNOT_SLOW = "CannotSlow"
     # User
+    PRINCIPAL_WITHOUT_USER = "PrincipalWithoutUser"
     PASSWORD_REFUSED = "PasswordRefused"  # noqa: S105 - it is no password
     RIGHTS_DIFFER = "RightsDiffer"
     UP_TO_DATE = "UpToDate"

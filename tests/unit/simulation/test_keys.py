@@ -3,10 +3,12 @@
 import pytest
 
 from tests.simulation.history import story
+from tests.simulation.subjects.cluster import CLUSTER
 from tests.simulation.subjects.users.promises import USERS, to_secret_key
 
 WITHOUT_KEYS = 1
 """A seed whose cluster begins without ``spec.keys``."""
+WITH_KEYS = 2
 
 
 def test_a_backup_from_before_an_external_cluster_had_keys_does_not_bring_a_revoked_password_back():
@@ -102,3 +104,25 @@ def test_a_restore_does_not_bring_back_the_revoked_password_of_a_user_that_await
         assert not leaked.list_principals(simulation)
         assert simulation.is_ready(USERS["shop"]) == (statuses and keys_in_backup)
         assert len([name for name in simulation.kafka.credentials if name.startswith("shop.app")]) == 1
+
+
+def test_a_principal_without_a_user_stays_named_and_measured_when_the_operator_restarts():
+    def count_series():
+        labels = dict(zip(("kind", "namespace", "name"), CLUSTER, strict=True))
+        labels |= {"type": "PrincipalsManaged", "status": "False", "reason": "PrincipalWithoutUser"}
+        registry = simulation.operator.parts.context.metrics.registry
+        return registry.get_sample_value("sluice_object_condition_failing", labels) or 0
+
+    with story("keys", WITH_KEYS) as simulation:
+        simulation.kubernetes.delete(*USERS["shop"], force=True)
+        simulation.faults.skip(time="15m")
+        assert "without a User for shop.app" in simulation.get_condition(CLUSTER)["message"]
+        restart = simulation.now
+        simulation.start_operator()
+        simulation.wait(38)
+        assert not simulation.find_notices(CLUSTER, restart)
+        assert count_series() == 1
+        simulation.gitops.apply_again(target="/".join(USERS["shop"]))
+        simulation.faults.skip(time="15m")
+        assert not simulation.get_condition(CLUSTER, "PrincipalsManaged")
+        assert count_series() == 0

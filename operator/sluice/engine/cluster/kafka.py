@@ -58,7 +58,7 @@ class RunningKafka:
 
     async def look_after(self, cluster: Cluster, objects: ClusterObjects, seen: Observation) -> KafkaView:
         """Ask Kafka, and bring it to the spec, one subject after the other, as far as it answers."""
-        view = KafkaView(seen.identity, seen.away)
+        view = KafkaView(seen.identity, seen.away, notes=self._orphans.recall_notes(cluster))
         if not any(member.node.broker and member.node.health is Health.READY for member in seen.view.members):
             self._disks.unknown(cluster.key)
             return view

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from datetime import datetime
 from typing import Final
 
@@ -52,7 +53,7 @@ def status_of(cluster: Cluster, report: Report, now: datetime) -> MessagingClust
         finalize=kafka.finalized or before.finalize,
         roll=view.roll_used(cluster.annotations.get(ROLL_ANNOTATION) or None, before.roll),
         rebalance=cluster.annotations.get(REBALANCE_ANNOTATION) or before.rebalance,
-        conditions=_conditions(cluster, report, now),
+        conditions=[*_conditions(cluster, report, now), *_principal_conditions(cluster, kafka.notes, now)],
     )
 
 
@@ -76,6 +77,12 @@ def _conditions(cluster: Cluster, report: Report, now: datetime) -> list[Conditi
         going = conditions.condition(ConditionType.RECONCILING, True, why, "; ".join(report.relocation()))
         return conditions.ready(cluster, now, message, own=[going])
     return conditions.ready(cluster, now, _with_notes(cluster, report, message))
+
+
+def _principal_conditions(cluster: Cluster, notes: Sequence[str], now: datetime) -> list[Condition]:
+    """The condition that a cluster has while principals lack a User, whether or not the cluster is ready."""
+    type_, reason = ConditionType.PRINCIPALS_MANAGED, Reason.PRINCIPAL_WITHOUT_USER
+    return conditions.settle(cluster, now, [conditions.condition(type_, False, reason, note) for note in notes])
 
 
 def _with_notes(cluster: Cluster, report: Report, message: str) -> str:

@@ -11,8 +11,9 @@ from collections.abc import Collection, Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import Any, Final
 
-from sluice.api.base import ClusterReference
+from sluice.api.base import ClusterReference, ConditionType
 from sluice.api.objects import Cluster, Key, Resource, User, clusters_of
+from sluice.api.reasons import Reason
 from sluice.api.user import UserSpec, UserStatus
 from sluice.engine.runtime.finalizers import namespace_stays
 from sluice.engine.runtime.kafka_id import kafka_id
@@ -33,7 +34,6 @@ logger = logging.getLogger(__name__)
 
 _EVERY: Final = timedelta(minutes=5)
 """The first look is as long after the start of operator or cluster: by then, Users that come back are known."""
-_EVENT: Final = "PrincipalWithoutUser"
 
 
 class Orphans:
@@ -64,7 +64,12 @@ class Orphans:
             except (KafkaRefusedError, KubeError) as error:
                 self._warn(cluster, f"Sluice can't remove what deleted Users have left, and tries again: {error}")
             self._next[cluster.key] = now + _EVERY
-        names = self._named.get(cluster.key)
+        return self.recall_notes(cluster)
+
+    def recall_notes(self, cluster: Cluster) -> list[str]:
+        """Notes from the last look. Until the first one, the status has those of an earlier operator."""
+        if (names := self._named.get(cluster.key)) is None and cluster.status.logins:
+            return [one.message for one in cluster.status.conditions if one.type == ConditionType.PRINCIPALS_MANAGED]
         return [orphans.note(names, cluster)] if names else []
 
     def _claimed(self, cluster: Cluster) -> set[str]:
@@ -122,7 +127,7 @@ class Orphans:
 
     def _warn(self, cluster: Cluster, message: str) -> None:
         logger.warning("%s: %s", cluster.key, message)
-        self._context.events.publish(cluster, "Warning", _EVENT, message)
+        self._context.events.publish(cluster, "Warning", Reason.PRINCIPAL_WITHOUT_USER, message)
 
 
 def _may_be_restored(cluster: Cluster, user: Mapping[str, Any]) -> bool:

@@ -158,6 +158,9 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
     Reason.KEY_NOT_FOUND: Advice(Gravity.WARNING, "the erasure, if the topic has the key in another spelling"),
     Reason.WRITTEN_AGAIN: Advice(Gravity.ERROR, _ERASURE),
     Reason.NOT_ERASED: Advice(Gravity.ERROR, _ERASURE),
+    Reason.PRINCIPAL_WITHOUT_USER: Advice(
+        Gravity.WARNING, "nothing, but neither revoke nor spec.tenants reach these principals"
+    ),
     Reason.PASSWORD_REFUSED: Advice(Gravity.ERROR, "clients that connect with the User's Secret"),
     Reason.RIGHTS_DIFFER: Advice(Gravity.ERROR, "the rotation of the User's password"),
     Reason.ROLLOUT_STUCK: Advice(Gravity.ERROR, "the restarts of the User's other clients"),
@@ -366,8 +369,8 @@ def _without_user(key: Key, ready: Body) -> Iterator[Finding]:
     """Principals that a cluster's condition names because they have no User."""
     _, found, rest = ready.get("message", "").partition(WITHOUT_USER)
     if found:
-        blocks = "nothing, but neither revoke nor spec.tenants reach these principals"
-        yield Finding(Gravity.WARNING, key, "PrincipalWithoutUser", found + rest, blocks, command(_DESCRIBE, key))
+        reason = Reason.PRINCIPAL_WITHOUT_USER
+        yield Finding(Gravity.WARNING, key, reason.value, found + rest, ADVICE[reason].blocks, command(_DESCRIBE, key))
 
 
 def _postponed(body: Body, key: Key, ready: Body) -> Iterator[Finding]:

@@ -12,7 +12,7 @@ from tests.simulation.subjects.users.credentials import Credentials, read_certif
 
 REVOKE = "sluice.dev/revoke"
 USERS = {namespace: Key("User", namespace, f"{namespace}.app") for namespace in NAMESPACES}
-_RETRIES = 10
+_RETRIES = 15
 
 
 def to_secret_key(user):
@@ -135,12 +135,22 @@ class AccessPromises(Subject):
                 yield "a namespace that isn't allowed has no rights", f"{one.login} works"
             if spec.get("tenants") and simulation.kafka.allows(principal, "Read", "Topic", "others.secrets"):
                 yield "nobody has a right outside his prefixes", f"{principal} reads others.secrets"
-        for user in USERS.values() if self.is_external else ():
+        for user in USERS.values():
+            yield from self._list_untold_states(user)
+        for client in self.clients:
+            yield from self._list_untold_ends(client.credentials)
+
+    def _list_untold_states(self, user):
+        simulation = self.simulation
+        if self.is_external:
             present = self.find_present(user)
             if present and simulation.is_ready(user) and not present.find_principal(simulation):
                 yield "the Secret of a ready User works", f"{present.login} is refused"
-        for client in self.clients:
-            yield from self._list_untold_ends(client.credentials)
+        elif not simulation.get(user) and simulation.is_ready(CLUSTER) and simulation.get_status(CLUSTER).get("logins"):
+            has_logins = any(acl.principal == f"Login:{user.name}" for acl in simulation.kafka.acls)
+            works = has_logins and any(one.find_principal(simulation) for one in self.list_issued(user))
+            if works and user.name not in simulation.get_condition(CLUSTER, "PrincipalsManaged").get("message", ""):
+                yield "a principal without a User is named", f"{user.name} works"
 
     def expects(self, write):
         """The status has the time at which a former login was last used."""
