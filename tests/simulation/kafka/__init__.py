@@ -75,8 +75,9 @@ Other kinds are group config, broker config, replicas, feature, voter, broker an
 - ``produced_bytes_per_second``: each Produce is told to pause for its size. ``verifies_transactions``: false as before
   Kafka 3.6. ``lost_markers``: how many of the next transactions end in none of their partitions (KAFKA-20734).
 - ``compares_epochs``: a Fetch that names its last leader epoch learns where the log diverges; else that is ignored.
+- ``partition.stop_compaction(node)``: from then on, a Fetch from that broker also gets what the others have compacted.
 
-Not modelled: other replicas that lag or diverge, metadata that lags, the effect of quotas, tiered
+Not modelled: replicas that lag or diverge otherwise, metadata that lags, the effect of quotas, tiered
 storage, topics that are created on first use, a batch that is sent twice, the records of Kafka's internal topics,
 synonyms in DescribeConfigs, acknowledgements in share groups, and the connections of ``sluice.kafka.controller`` and
 ``sluice.kafka.handshake``.

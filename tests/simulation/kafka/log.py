@@ -2,6 +2,7 @@
 
 import struct
 from bisect import bisect_left
+from copy import copy
 from dataclasses import dataclass
 from itertools import pairwise
 from operator import attrgetter
@@ -45,6 +46,8 @@ class Partition:
         self.start = 0
         self.end = 0
         self.batches = []
+        self.uncompacted = {}
+        """The batches of the replicas whose cleaner has stopped, by broker."""
         self.producers = {}
         self.aborted = []
         self.segment_starts = [0]
@@ -80,9 +83,17 @@ class Partition:
             if self.start <= record.offset < end
         ]
 
-    def index_of(self, offset):
-        """The place in ``batches`` of the first one that ends at or after an offset."""
-        return bisect_left(self.batches, offset, key=_LAST)
+    def list_batches(self, node):
+        """The batches of a broker's replica."""
+        return self.uncompacted.get(node, self.batches)
+
+    def index_of(self, offset, node=None):
+        """The place in ``batches``, or in a broker's, of the first one that ends at or after an offset."""
+        return bisect_left(self.list_batches(node), offset, key=_LAST)
+
+    def stop_compaction(self, node):
+        """Have a broker's replica keep what it has and gets, until it is deleted from ``uncompacted``."""
+        self.uncompacted[node] = [copy(batch) for batch in self.list_batches(node)]
 
     def list_segments(self):
         """The batches of each segment that has any, the oldest first."""
@@ -217,6 +228,8 @@ class Partition:
         if not kafka.rolls_every_batch and self._is_due_to_roll(batch, now_ms):
             self.roll()
         self.batches.append(batch)
+        for batches in self.uncompacted.values():
+            batches.append(copy(batch))
         self.end = batch.last + 1
 
     def _is_due_to_roll(self, batch, now):

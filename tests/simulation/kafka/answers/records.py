@@ -101,7 +101,7 @@ def fetch(kafka, request, call):
                 return reply
             end = reply.last_stable_offset if request.isolation_level else partition.end
             room = min(wanted.partition_max_bytes, request.max_bytes - taken)
-            reply.records, until = _read_batches(partition, offset, end, room, at_least_one=not taken)
+            reply.records, until = _read_batches(partition, call.node, offset, end, room, at_least_one=not taken)
             taken += len(reply.records)
             if request.isolation_level:
                 reply.aborted_transactions = [
@@ -118,10 +118,10 @@ def fetch(kafka, request, call):
     return Reply(throttle_time_ms=0, error_code=0, responses=topics)
 
 
-def _read_batches(partition, offset, end, room, *, at_least_one):
+def _read_batches(partition, node, offset, end, room, *, at_least_one):
     """Bytes of the log, which may end within a batch, and the offset behind the last batch that they touch."""
     parts, size, until = [], 0, offset
-    for batch in islice(partition.batches, partition.index_of(offset), None):
+    for batch in islice(partition.list_batches(node), partition.index_of(offset, node), None):
         if batch.base >= end or offset >= end or (parts and size >= room):
             break
         if not parts and not partition.topic.kafka.rolls_every_batch:

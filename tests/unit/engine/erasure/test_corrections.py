@@ -6,47 +6,48 @@ from datetime import timedelta
 
 import pytest
 
-from tests.unit.engine.erasure.fakes import TOPIC, Scene
-from tests.unit.engine.kafka_fakes import CLUSTER
+from tests.unit.engine.erasure.erasure_world import TOPIC, ErasureWorld
+from tests.unit.engine.world import CLUSTER
 
 DAY = 86_400_000
 FIRST = "2026-11-25T02:06:00Z"
 GROUP = {"topics": [TOPIC], "deadLetters": {"topic": "customers-dlq"}}
 DELETED = {
     "topicName": TOPIC,
-    "topicId": "id-1",
     "deletedAt": "2026-11-24T00:00:00Z",
     "former": {"namespace": "ns", "name": TOPIC, "spec": {}},
 }
 
 
 @pytest.fixture
-async def scene(monkeypatch):
+async def world():
     config = {"retention.ms": str(DAY), "segment.ms": "3600000"}
-    return await Scene(monkeypatch, config, deletionPolicy="Delete", deletionWindow="30d").filled()
+    return await ErasureWorld(config, deletionPolicy="Delete", deletionWindow="30d").fill()
 
 
-async def dates_after_looks(scene, key):
+async def dates_after_looks(world, key):
     for _ in range(3):
-        await scene.settle(key)
-    return [one["result"].get("goneBy") for one in scene.certificates()]
+        await world.settle(key)
+    return [one["result"].get("goneBy") for one in world.list_certificates()]
 
 
-async def test_a_window_withdraws_the_date_and_its_end_gives_a_new_one(scene):
-    key = scene.erase()
-    assert await dates_after_looks(scene, key) == [FIRST]
-    assert "deletion window would keep the key for 30d more" in scene.message(key)
-    scene.woken.clear()
-    window = scene.put("DeletedTopic", "gone", DELETED | {"window": "30d"}, namespace=CLUSTER.namespace)
-    assert key in scene.woken
-    scene.kafka.configs[TOPIC]["retention.ms"] = "-1"
-    assert await dates_after_looks(scene, key) == [FIRST, None]
-    assert (scene.phase(key), scene.condition(key, "Stalled")[0]) == ("Expiring", "True")
-    assert "DeletedTopic kafka/gone keeps the topic for its deletion window" in scene.message(key)
-    scene.now += timedelta(days=3)
-    scene.delete(window)
-    scene.kafka.configs[TOPIC]["retention.ms"] = str(DAY)
-    assert await dates_after_looks(scene, key) == [FIRST, None, "2026-11-27T00:06:00Z"]
+async def test_a_window_withdraws_the_date_and_its_end_gives_a_new_one(world):
+    key = world.erase()
+    assert await dates_after_looks(world, key) == [FIRST]
+    assert "deletion window would keep the key for 30d more" in world.message(key)
+    world.woken.clear()
+    window = world.put(
+        "DeletedTopic", "gone", DELETED | {"topicId": world.log.id, "window": "30d"}, namespace=CLUSTER.namespace
+    )
+    assert key in world.woken
+    world.kafka.set_config(TOPIC, {"retention.ms": "-1"})
+    assert await dates_after_looks(world, key) == [FIRST, None]
+    assert (world.phase(key), world.condition(key, "Stalled")[0]) == ("Expiring", "True")
+    assert "DeletedTopic kafka/gone keeps the topic for its deletion window" in world.message(key)
+    world.now += timedelta(days=3)
+    world.delete(window)
+    world.kafka.set_config(TOPIC, {"retention.ms": str(DAY)})
+    assert await dates_after_looks(world, key) == [FIRST, None, "2026-11-27T00:06:00Z"]
 
 
 @pytest.mark.parametrize(
@@ -59,28 +60,30 @@ async def test_a_window_withdraws_the_date_and_its_end_gives_a_new_one(scene):
         ({"retention.ms": "3600000"}, []),
     ],
 )
-async def test_the_date_follows_settings_that_keep_more(scene, change, later):
-    key = scene.erase()
-    await scene.settle(key)
-    scene.now += timedelta(hours=1)
-    scene.kafka.configs[TOPIC] |= change
-    assert await dates_after_looks(scene, key) == [FIRST, *later]
+async def test_the_date_follows_settings_that_keep_more(world, change, later):
+    key = world.erase()
+    await world.settle(key)
+    world.now += timedelta(hours=1)
+    world.kafka.set_config(TOPIC, change)
+    assert await dates_after_looks(world, key) == [FIRST, *later]
 
 
-async def test_a_topic_that_was_retained_with_its_floor_gets_a_date(scene):
+async def test_a_topic_that_was_retained_with_its_floor_gets_a_date(world):
     floor = {"class": "payments", "atLeast": "1h", "keep": "1d", "leftAt": "2026-11-24T00:00:00Z"}
-    scene.put("DeletedTopic", "kept", DELETED | {"floors": [floor]}, namespace=CLUSTER.namespace)
-    key = scene.erase(namespace=CLUSTER.namespace)
-    assert await dates_after_looks(scene, key) == [FIRST]
-    assert "had retention class payments" in scene.message(key)
+    world.put(
+        "DeletedTopic", "kept", DELETED | {"topicId": world.log.id, "floors": [floor]}, namespace=CLUSTER.namespace
+    )
+    key = world.erase(namespace=CLUSTER.namespace)
+    assert await dates_after_looks(world, key) == [FIRST]
+    assert "had retention class payments" in world.message(key)
 
 
-async def test_dead_letter_topics_of_groups_are_copies_also_if_they_come_later_or_the_group_goes(scene):
-    group = scene.put("ConsumerGroup", "billing", GROUP)
-    key = scene.erase()
-    await scene.settle(key)
-    scene.delete(group)
-    scene.put("ConsumerGroup", "mail", GROUP | {"deadLetters": {"topic": "mail-dlq"}})
-    await dates_after_looks(scene, key)
-    listed = [sorted(copy["where"] for copy in one["copies"]) for one in scene.certificates()]
+async def test_dead_letter_topics_of_groups_are_copies_also_if_they_come_later_or_the_group_goes(world):
+    group = world.put("ConsumerGroup", "billing", GROUP)
+    key = world.erase()
+    await world.settle(key)
+    world.delete(group)
+    world.put("ConsumerGroup", "mail", GROUP | {"deadLetters": {"topic": "mail-dlq"}})
+    await dates_after_looks(world, key)
+    listed = [sorted(copy["where"] for copy in one["copies"]) for one in world.list_certificates()]
     assert listed == [["topic customers-dlq"], ["topic customers-dlq", "topic mail-dlq"]]

@@ -11,9 +11,7 @@ from sluice.engine.erasure.records import search
 from sluice.plan.erasure.readings import MOST_OFFSETS, Reading, Span
 from sluice.worker.records.compression import CODEC_NAMES
 from sluice.worker.records.records import Record, content_of, write_batch
-from tests.unit.engine.world import (
-    NOW,
-)
+from tests.unit.engine.world import NOW
 
 
 def batch(pairs: list[tuple[bytes | None, bytes | None]], codec: int = 0) -> memoryview:
