@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any
 
 import pytest
 
 from sluice.engine.group import start_by_time
 from sluice.engine.group.start_by_time import starts_by_time
-from sluice.plan.kafka_types import OffsetAndTime, TopicPartition
 from sluice.plan.start_by_time import DISORDER_MS, TimeStart
 from tests.unit.engine.replay.planning.test_range_end import PLACE, Log
 
@@ -18,24 +16,12 @@ NOW = 400 * DAY
 
 
 class Partition(Log):
-    """A partition that also tells offsets by time."""
-
     def __init__(self, *entries: Sequence[int] | None) -> None:
-        super().__init__(*entries)
-        markers = set(range(self.end)) - {offset for offset, _ in self.records}
-        self.times = sorted([*self.records, *((offset, NOW) for offset in markers)])
-
-    async def earliest_offsets(self, places: Sequence[TopicPartition], _: Any) -> dict[TopicPartition, int]:
-        return dict.fromkeys(places, 0)
-
-    async def offsets_for_times(self, since: dict[TopicPartition, int], _: Any) -> dict[TopicPartition, OffsetAndTime]:
-        (asked,) = since.values()
-        found = next((offset for offset, time in self.times if time >= asked), None)
-        return {PLACE: OffsetAndTime(found, None)}
+        super().__init__(*entries, now=NOW)
 
     async def start(self, since_ms: int) -> TimeStart:
-        admin: Any = self
-        return (await starts_by_time(admin, since_ms, {PLACE: self.end}, {}))[PLACE]
+        admin = await self.admin()
+        return (await starts_by_time(admin, since_ms, {PLACE: self.end}, await admin.describe_topics()))[PLACE]
 
 
 @pytest.fixture(params=[1024 * 1024, 1], ids=["one look", "a search"])

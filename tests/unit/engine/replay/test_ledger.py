@@ -3,34 +3,20 @@
 from __future__ import annotations
 
 import itertools
-from collections.abc import Sequence
 from datetime import UTC, datetime
-from types import SimpleNamespace
 from typing import Any
-from uuid import UUID
 
 import pytest
-from kafka.protocol.consumer import FetchResponse
 
 from sluice.api.replay_plan import PartitionRange, ReplayPlan
 from sluice.engine.runtime.errors import NotLeaderError
-from sluice.journal import single_requests
-from sluice.journal.internal_topic import InternalTopic
 from sluice.journal.ledger import TOPIC, Ledger, LedgerEntry, LedgerState
 from sluice.kafka.errors import KafkaRefusedError
-from sluice.plan.kafka_types import (
-    Broker,
-    ClusterDescription,
-    ConfigValue,
-    NewTopic,
-    PartitionDescription,
-    TopicDescription,
-    TopicPartition,
-)
-from sluice.worker.records.records import Record, content_of, write_batch
+from sluice.worker.protocol.cluster import ReplayCluster
+from tests.unit.engine.world import ADDRESS, World, edit_replies
 
 KEY = "ns/job/v1/h/planned:run"
-TOPIC_ID = "AAAAAAAAAAAAAAAAAAAAAQ"
+COMPACTED = {"cleanup.policy": "compact"}
 
 
 def entry(state: LedgerState, uid: str = "uid") -> LedgerEntry:
@@ -45,77 +31,30 @@ def entry(state: LedgerState, uid: str = "uid") -> LedgerEntry:
     return LedgerEntry(KEY, state, uid, plan, 5, "2026")
 
 
-class Admin:
-    """A cluster whose ledger topic has some configuration, or isn't there (None)."""
-
-    settings = None
-
-    def __init__(self, config: dict[str, str] | None, brokers: int = 3, end: int = 0, copies: int = 3) -> None:
-        self.config = config
-        self.end = end
-        self.brokers = brokers
-        self.replicas = tuple(range(copies))
-        self.made: list[NewTopic] = []
-
-    async def version_of(self, _: Any) -> int:
-        return 17
-
-    async def describe_topics(self, names: list[str]) -> dict[str, TopicDescription]:
-        if self.config is None:
-            return {}
-        partition = PartitionDescription(0, 0, 0, self.replicas, self.replicas)
-        return {TOPIC: TopicDescription(TOPIC, TOPIC_ID, (partition,))}
-
-    async def describe_topic_configs(self, keys: dict[str, Any]) -> dict[str, dict[str, ConfigValue]]:
-        return {TOPIC: {key: ConfigValue(value, overridden=True) for key, value in (self.config or {}).items()}}
-
-    async def describe_cluster(self) -> Any:
-        return ClusterDescription("c", 0, tuple(Broker(number, "host", 9092) for number in range(self.brokers)))
-
-    async def reassign(self, moves: dict[TopicPartition, Sequence[int]]) -> dict[TopicPartition, None]:
-        (self.replicas,) = map(tuple, moves.values())
-        return dict.fromkeys(moves)
-
-    async def alter_topic_configs(self, changes: dict[str, dict[str, str]]) -> dict[str, None]:
-        self.config = {**(self.config or {}), **changes[TOPIC]}
-        return {TOPIC: None}
-
-    async def earliest_offsets(self, places: Sequence[TopicPartition], topics: Any) -> dict[TopicPartition, int]:
-        return dict.fromkeys(places, 0)
-
-    async def stable_offsets(self, places: Sequence[TopicPartition], topics: Any) -> dict[TopicPartition, int]:
-        return dict.fromkeys(places, self.end)
-
-    async def create_topics(self, topics: list[NewTopic]) -> dict[str, None]:
-        self.made += topics
-        self.config = dict(topics[0].config)
-        return {TOPIC: None}
+@pytest.fixture
+def world() -> World:
+    return World(lambda _: None)
 
 
-def ledger(admin: Admin, fence: Any = lambda: None) -> Ledger:
-    client: Any = admin
-    return Ledger(client, fence)
+async def open_ledger(world: World, fence: Any = lambda: None) -> Ledger:
+    return Ledger(await world.admin(), fence)
 
 
-async def read_of(monkeypatch: pytest.MonkeyPatch, *entries: LedgerEntry) -> LedgerEntry | None:
-    """What is read when the entries stand in the topic in this order."""
-
-    async def scan(self):
-        for one in entries:
-            yield one.record_key.encode(), one.to_json().encode()
-
-    monkeypatch.setattr(InternalTopic, "records", scan)
-    return await ledger(Admin({})).read(KEY)
+async def read_after(world: World, *entries: LedgerEntry) -> LedgerEntry | None:
+    """What is read when the entries have been added to the topic in this order."""
+    if TOPIC not in world.kafka.topics:
+        world.kafka.create_topic(TOPIC)
+    for one in entries:
+        world.kafka.produce(TOPIC, 0, (one.record_key, one.to_json()))
+    return await (await open_ledger(world)).read(KEY)
 
 
 @pytest.mark.parametrize("order", list(itertools.permutations(LedgerState)))
-async def test_an_entry_that_comes_late_takes_nothing_back(
-    monkeypatch: pytest.MonkeyPatch, order: tuple[LedgerState, ...]
-) -> None:
+async def test_an_entry_that_comes_late_takes_nothing_back(world: World, order: tuple[LedgerState, ...]) -> None:
     written: list[LedgerEntry] = []
     for state in order:
         written.append(entry(state))
-        found = await read_of(monkeypatch, *written)
+        found = await read_after(world, written[-1])
         assert found is not None
         assert found.state is max((e.state for e in written), key=list(LedgerState).index)
 
@@ -124,106 +63,89 @@ async def test_each_state_stands_under_a_key_of_its_own_so_that_compaction_keeps
     assert len({entry(state).record_key for state in LedgerState}) == len(LedgerState)
 
 
-async def test_others_entries_are_none_of_ours(monkeypatch: pytest.MonkeyPatch) -> None:
-    assert await read_of(monkeypatch) is None
+async def test_others_entries_are_none_of_ours(world: World) -> None:
+    assert await read_after(world) is None
     other = LedgerEntry("run", LedgerState.COMPLETED, "uid", entry(LedgerState.PLANNED).plan, 5, "2026")
-    assert await read_of(monkeypatch, other) is None
+    assert await read_after(world, other) is None
 
 
-async def test_what_somebody_else_wrote_hides_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_what_somebody_else_wrote_hides_nothing(world: World) -> None:
     kept = entry(LedgerState.PLANNED)
 
-    async def scan(self):
-        there = [(b"\xff", b"\xff"), (None, b"x"), (kept.record_key.encode(), kept.to_json().encode())]
-        for one in there:
-            yield one
-
-    monkeypatch.setattr(InternalTopic, "records", scan)
-    assert await ledger(Admin({})).read(KEY) == kept
-    assert kept.record_key in await ledger(Admin({})).values(lambda *_: True)
+    world.kafka.create_topic(TOPIC)
+    world.kafka.produce(TOPIC, 0, (b"\xff", b"\xff"), (None, b"x"))
+    assert await read_after(world, kept) == kept
+    assert kept.record_key in await (await open_ledger(world)).values(lambda *_: True)
 
 
-async def test_the_last_of_a_state_counts(monkeypatch: pytest.MonkeyPatch) -> None:
-    found = await read_of(monkeypatch, entry(LedgerState.PLANNED, "one"), entry(LedgerState.PLANNED, "two"))
+async def test_the_last_of_a_state_counts(world: World) -> None:
+    found = await read_after(world, entry(LedgerState.PLANNED, "one"), entry(LedgerState.PLANNED, "two"))
     assert found is not None
     assert found.uid == "two"
 
 
-def connect(monkeypatch: pytest.MonkeyPatch, send: Any, did: list[str]) -> None:
-    """Have the topic's leader answer by ``send``; ``did`` is told what becomes of the connection."""
-
-    async def broker(*_: Any) -> Any:
-        did.append("connected")
-        return SimpleNamespace(throttled=0.0, throttle=lambda _: None, api_versions={0: (0, 13), 1: (0, 17)}, send=send)
-
-    async def nothing(*_: Any) -> None:
-        pass
-
-    cluster = SimpleNamespace(
-        start=nothing, load=nothing, leader=lambda _: 0, broker=broker, close=lambda: did.append("closed")
-    )
-    monkeypatch.setattr(single_requests, "ReplayCluster", lambda *_: cluster)
-
-
-async def test_a_new_leader_that_has_not_caught_up_hides_no_entry(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_new_leader_that_has_not_caught_up_hides_no_entry(world: World) -> None:
     """Its high watermark lags behind at first: it answers as if the topic ended before what was acknowledged."""
+
+    def lag_once(reply: Any, _: int) -> None:
+        vars(reply.responses[0].partitions[0]).update(high_watermark=0, last_stable_offset=0, records=b"")
+        del world.kafka.answer
+
     done = entry(LedgerState.COMPLETED)
-    written = write_batch([Record(0, 0, content_of(done.record_key.encode(), done.to_json().encode()))])
-    answers = iter([b"", bytes(written)])
-
-    async def send(_api: int, version: int, *_: Any) -> memoryview:
-        topic = FetchResponse.FetchableTopicResponse
-        part = topic.PartitionData(partition_index=0, high_watermark=0, records=next(answers))
-        response = FetchResponse(responses=[topic(topic_id=UUID(int=1), partitions=[part])])
-        return memoryview(bytearray(response.encode(version=version)))
-
-    connect(monkeypatch, send, [])
-    assert await ledger(Admin({"cleanup.policy": "compact"}, end=1)).read(KEY) == done
+    edit_replies(world.kafka, "Fetch", lag_once)
+    assert await read_after(world, done) == done
+    assert "answer" not in vars(world.kafka)
 
 
-async def test_nothing_is_sent_once_another_operator_leads(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_nothing_is_sent_once_another_operator_leads(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
     """Connecting takes its time; the Lease may be lost in it."""
-    did: list[str] = []
+    connections, connect = [], ReplayCluster.broker
 
-    def send(*_: Any) -> Any:
-        did.append("sent")
-        raise AssertionError("it must not be sent")
+    async def note_connection(*said: Any) -> Any:
+        connections.append(await connect(*said))
+        return connections[-1]
 
     def fence() -> None:
-        if "connected" in did:
+        if connections:
             raise NotLeaderError
 
-    connect(monkeypatch, send, did)
+    monkeypatch.setattr(ReplayCluster, "broker", note_connection)
+    (partition,) = world.kafka.create_topic(TOPIC, config=COMPACTED | {"min.insync.replicas": 2}).partitions
     with pytest.raises(NotLeaderError):
-        await ledger(Admin({"cleanup.policy": "compact"}), fence).write(entry(LedgerState.PLANNED))
-    assert did == ["connected", "closed"]
+        await (await open_ledger(world, fence)).write(entry(LedgerState.PLANNED))
+    assert ([one.closed for one in connections], partition.end) == ([True], 0)
 
 
 @pytest.mark.parametrize("policy", ["delete", "compact,delete", ""])
-async def test_a_topic_that_forgets_is_no_ledger(policy: str) -> None:
+async def test_a_topic_that_forgets_is_no_ledger(world: World, policy: str) -> None:
+    world.kafka.create_topic(TOPIC, config={"cleanup.policy": policy})
     with pytest.raises(KafkaRefusedError, match=r"cleanup\.policy"):
-        await ledger(Admin({"cleanup.policy": policy})).write(entry(LedgerState.PLANNED))
+        await (await open_ledger(world)).write(entry(LedgerState.PLANNED))
 
 
 @pytest.mark.parametrize(("brokers", "copies", "in_sync"), [(1, 1, "1"), (2, 2, "1"), (3, 3, "2"), (9, 3, "2")])
 async def test_what_was_acknowledged_survives_a_broker_and_needs_not_all(
-    brokers: int, copies: int, in_sync: str
+    world: World, brokers: int, copies: int, in_sync: str
 ) -> None:
-    admin = Admin(None, brokers)
-    await ledger(admin)._topic.ensure()
-    (made,) = admin.made
-    config = dict(made.config)
-    assert (made.partitions, made.replicas, config["min.insync.replicas"]) == (1, copies, in_sync)
+    kafka = world.add_kafka(ADDRESS, brokers=brokers)
+    await (await open_ledger(world))._topic.ensure()
+    (partition,), config = kafka.topics[TOPIC].partitions, kafka.topics[TOPIC].config
+    assert (len(partition.replicas), config["min.insync.replicas"]) == (copies, in_sync)
     assert (config["cleanup.policy"], config["unclean.leader.election.enable"]) == ("compact", "false")
 
 
-async def test_what_one_broker_kept_alone_is_copied_when_there_are_more() -> None:
-    admin = Admin({"min.insync.replicas": "1"}, brokers=1, copies=1)
-    kept = ledger(admin)._topic
+async def test_what_one_broker_kept_alone_is_copied_when_there_are_more(world: World) -> None:
+    kafka = world.add_kafka(ADDRESS, brokers=1)
+    kafka.copies_slowly = True
+    topic = kafka.create_topic(TOPIC, config={"min.insync.replicas": "1"})
+    (partition,), kept = topic.partitions, (await open_ledger(world))._topic
     await kept.ensure()
-    assert admin.replicas == (0,)
-    admin.brokers = 5
+    assert partition.replicas == [0]
+    for node in range(1, 5):
+        kafka.start_broker(node)
+    for _ in range(2):
+        await kept.ensure()
+        assert (len(partition.replicas), topic.config) == (3, {"min.insync.replicas": "1"}), "first they catch up"
+    kafka.finish_reassignments()
     await kept.ensure()
-    assert (len(admin.replicas), admin.config) == (3, {"min.insync.replicas": "1"}), "first they catch up"
-    await kept.ensure()
-    assert admin.config == {"min.insync.replicas": "2"}
+    assert topic.config == {"min.insync.replicas": "2"}

@@ -2,68 +2,59 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
 from datetime import UTC, datetime
 from typing import Any
 
 import pytest
 
-from sluice.api.reasons import Reason
 from sluice.api.replay import ReplayJobSpec
 from sluice.engine.replay.planning.observation import _looked_through, _open_transactions
-from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.kafka_types import (
-    OffsetAndTime,
-    PartitionDescription,
-    ProducerState,
-    TopicDescription,
     TopicPartition,
     TransactionDescription,
 )
 from sluice.plan.replay.planning.observed import OpenTransaction
 from sluice.plan.replay.planning.range import Asked
+from tests.simulation.kafka import NewRecord
+from tests.unit.engine.world import World
 
 FIRST, SECOND = TopicPartition("orders", 0), TopicPartition("orders", 1)
-KNOWN = TransactionDescription("payments", 7, 1000, 60_000, frozenset({FIRST}))
 
 
-class Admin:
-    """A cluster in which producer 7 has something open in two partitions, and one of them is in its transaction."""
-
-    def __init__(self, refusal: KafkaRefusedError | None = None) -> None:
-        self._refusal = refusal
-
-    async def describe_producers(self, places: Sequence[TopicPartition]) -> dict[TopicPartition, list[ProducerState]]:
-        done = ProducerState(8, 0, 5, 0, None)
-        return {place: [ProducerState(7, 0, 5, 0, 40 + place.partition), done] for place in places}
-
-    async def open_transactions(self, producers: Collection[int]) -> list[TransactionDescription]:
-        assert producers == {7}
-        if self._refusal is not None:
-            raise self._refusal
-        return [KNOWN]
-
-    async def earliest_offsets(self, places: Sequence[TopicPartition]) -> dict[TopicPartition, int]:
-        return dict.fromkeys(places, 100)
-
-    async def latest_offsets(self, places: Sequence[TopicPartition]) -> dict[TopicPartition, int]:
-        return dict.fromkeys(places, 900)
-
-    async def offsets_for_times(self, times: Mapping[TopicPartition, int]) -> dict[TopicPartition, OffsetAndTime]:
-        return {place: OffsetAndTime(700 if place.partition == 0 else None, None) for place in times}
+@pytest.fixture
+def world() -> World:
+    made = World(lambda _: None)
+    made.kafka.create_topic("orders", 2)
+    return made
 
 
-async def test_what_is_open_in_a_partition_is_told_from_what_hangs_there() -> None:
-    admin: Any = Admin()
-    assert await _open_transactions(admin, [FIRST, SECOND]) == (
-        OpenTransaction(0, 7, 40, 5, KNOWN),
-        OpenTransaction(1, 7, 41, 5, None),
+def leave_transactions_open(kafka: Any) -> None:
+    """Producer 7 has something open in two partitions, and only the first is in its transaction; 8 has nothing open."""
+    kafka.next_producer_id = 7
+    hanging, done = kafka.begin("payments"), kafka.begin("done")
+    for place in (FIRST, SECOND):
+        kafka.produce(*place, *["v"] * (39 + place.partition), transaction=done)
+    kafka.commit(done)
+    kafka.produce(*SECOND, "v", transaction=hanging)
+    kafka.lost_markers = 1
+    kafka.commit(hanging)
+    kafka.produce(*FIRST, "v", transaction=kafka.begin("payments"))
+
+
+async def test_what_is_open_in_a_partition_is_told_from_what_hangs_there(world: World) -> None:
+    leave_transactions_open(world.kafka)
+    now = world.kafka.now_ms()
+    known = TransactionDescription("payments", 7, now, 60_000, frozenset({FIRST}))
+    assert await _open_transactions(await world.admin(), [FIRST, SECOND]) == (
+        OpenTransaction(0, 7, 40, now, known),
+        OpenTransaction(1, 7, 41, now, None),
     )
 
 
-async def test_who_may_not_see_transactions_is_told_of_their_producers() -> None:
-    admin: Any = Admin(KafkaRefusedError(Reason.KAFKA_REFUSED, "no right"))
-    assert [found.known for found in await _open_transactions(admin, [FIRST])] == [None]
+async def test_who_may_not_see_transactions_is_told_of_their_producers(world: World) -> None:
+    leave_transactions_open(world.kafka)
+    world.kafka.refuses["DescribeTransactions"] = "TRANSACTIONAL_ID_AUTHORIZATION_FAILED"
+    assert [found.known for found in await _open_transactions(await world.admin(), [FIRST])] == [None]
 
 
 @pytest.mark.parametrize(
@@ -76,13 +67,16 @@ async def test_who_may_not_see_transactions_is_told_of_their_producers() -> None
     ],
 )
 async def test_of_the_target_only_what_workers_will_remember_is_counted(
-    asked: dict[str, Any], expected: dict[int, int]
+    world: World, asked: dict[str, Any], expected: dict[int, int]
 ) -> None:
     """A range that begins by time needs only what is as late there; an id counts whenever it was written."""
     names = {"clusterRef": {"name": "demo"}, "source": {"topic": "source"}, "target": {"topic": "orders"}}
     spec = ReplayJobSpec.model_validate({**names, **asked})
-    target = TopicDescription("orders", "id", tuple(PartitionDescription(n, 0, 0, (0,), (0,)) for n in range(2)))
+    for place, late in ((FIRST, 200), (SECOND, 0)):
+        world.kafka.produce(*place, *[NewRecord(timestamp=0)] * (900 - late), *["v"] * late)
+        world.kafka.delete_records(*place, 100)
+    admin = await world.admin()
+    target = (await admin.describe_topics())["orders"]
     since = Asked(from_time=datetime(2026, 1, 1, tzinfo=UTC))
-    admin: Any = Admin()
     wanted = {TopicPartition("source", number): since for number in range(3)}
     assert await _looked_through(admin, spec, target, wanted) == expected
