@@ -4,7 +4,7 @@ import json
 from datetime import datetime
 from typing import NamedTuple
 
-from sluice.api.objects import Key
+from sluice.api.objects import Key, key_of
 from tests.simulation.subject import Subject, action
 from tests.simulation.subjects.cluster import CLUSTER_REF
 from tests.simulation.subjects.topics import CUSTOMERS, NAMES, to_topic_key
@@ -124,14 +124,25 @@ class Erasures(Subject):
 
     def check_calm(self):
         simulation = self.simulation
+        if unexplained := self._list_unexplained():
+            # A fault or a jump of the clock may have spoiled a try. The next one comes when its age has doubled.
+            created = min(datetime.fromisoformat(body["metadata"]["creationTimestamp"]) for body in unexplained)
+            simulation.wait(15)
+            simulation.skip(simulation.now - created.timestamp(), looks=1)
+            simulation.wait(90)
+        for body in self._list_unexplained():
+            simulation.violate("an erasure ends, or names what it waits for", f"{key_of(body)}: {body['status']}")
         for body in simulation.kubernetes.peek_all("Erasure"):
-            name, uid = body["metadata"]["name"], body["metadata"]["uid"]
-            ready = simulation.get_condition(Key("Erasure", "shop", name))
-            is_at_work = (body.get("status") or {}).get("phase") in ("Searching", "Compacting")
-            if is_at_work and "ahead of the clock" not in ready["message"]:
-                simulation.violate("an erasure ends, or names what it waits for", f"{name}: {ready['message']}")
-            if (entry := self._certificates.get(uid)) and "goneBy" in entry["result"]:
-                self._check_date(entry, self._requests[name])
+            if (entry := self._certificates.get(body["metadata"]["uid"])) and "goneBy" in entry["result"]:
+                self._check_date(entry, self._requests[body["metadata"]["name"]])
+
+    def _list_unexplained(self):
+        return [
+            body
+            for body in self.simulation.kubernetes.peek_all("Erasure")
+            if (body.get("status") or {}).get("phase") in ("Searching", "Compacting")
+            and "ahead of the clock" not in self.simulation.get_condition(key_of(body))["message"]
+        ]
 
     def _check_date(self, entry, request):
         """The last certificate counts. One that was written after its date says that the date was missed."""
