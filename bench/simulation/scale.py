@@ -11,24 +11,22 @@ import multiprocessing
 import random
 import re
 import time
-import types
-from collections.abc import Awaitable, Callable, Coroutine, Generator, Iterator
+from collections.abc import Awaitable, Callable
 from concurrent.futures import ProcessPoolExecutor
-from contextlib import contextmanager
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Final
-from unittest.mock import patch
 
+from bench.step_timer import OperatorStepTimer
 from sluice.api.objects import Key
 from sluice.engine.replay.reconciler import ReplayJobReconciler
 from sluice.engine.runtime.garbage_collection import THRESHOLDS, ShortCollections, settle
 from sluice.journal.ledger import TOPIC, LedgerEntry, LedgerState
 from sluice.kafka.admin.client import KafkaAdmin
-from tests.simulation.kafka import Kafka, Network, NewRecord, network
+from tests.simulation.kafka import Kafka, Network, NewRecord
 from tests.simulation.kubernetes import ApiServer
-from tests.unit.engine.engine_fakes import make_context
+from tests.unit.engine.world import make_context
 
 TOPICS: Final = 100
 PARTITIONS: Final = 100
@@ -46,8 +44,7 @@ class ReplayOperator:
         self.server = ApiServer(lambda: datetime.now(UTC))
         self.network = Network()
         self.network.add(_ADDRESS, self.kafka)
-        self._context = make_context(self.server.client())
-        self._context.clusters._make = KafkaAdmin
+        self._context = make_context(self.server, KafkaAdmin)
         self._context.clock = lambda: datetime.now(UTC)
         self._reconciler = ReplayJobReconciler(self._context)
         self._put("MessagingCluster", "demo", {"external": {"bootstrapServers": [_ADDRESS]}})
@@ -78,52 +75,6 @@ class ReplayOperator:
         body = {"kind": kind, "metadata": {"namespace": "shop", "name": name}, "spec": spec}
         self._context.index.put(self.server.put(body))
         return Key(kind, "shop", name)
-
-
-class OperatorStepTimer:
-    """Measures the CPU time of each step of the event loop, without the time in which the doubles answer."""
-
-    def __init__(self) -> None:
-        self.longest_seconds = 0.0
-        self._in_doubles = 0.0
-
-    @contextmanager
-    def measuring(self) -> Iterator[None]:
-        """Time the steps that begin inside."""
-        run = asyncio.Handle._run
-        request: Any = ApiServer.request
-
-        def run_timed(handle: asyncio.Handle) -> None:
-            begun, self._in_doubles = time.thread_time(), 0.0
-            run(handle)
-            self.longest_seconds = max(self.longest_seconds, time.thread_time() - begun - self._in_doubles)
-
-        with (
-            patch.object(asyncio.Handle, "_run", run_timed),
-            patch.object(ApiServer, "request", lambda *args, **named: self._exclude_steps(request(*args, **named))),
-            patch.object(Kafka, "answer", self._exclude(Kafka.answer)),
-            patch.object(network, "encode_response", self._exclude(vars(network)["encode_response"])),
-        ):
-            yield
-
-    def _exclude(self, call: Callable[..., Any]) -> Callable[..., Any]:
-        def call_untimed(*args: Any) -> Any:
-            begun = time.thread_time()
-            try:
-                return call(*args)
-            finally:
-                self._in_doubles += time.thread_time() - begun
-
-        return call_untimed
-
-    @types.coroutine
-    def _exclude_steps(self, coroutine: Coroutine[Any, Any, Any]) -> Generator[Any, None, Any]:
-        send = self._exclude(coroutine.send)
-        try:
-            while True:
-                yield send(None)
-        except StopIteration as end:
-            return end.value
 
 
 async def measure_stall(operator: ReplayOperator) -> float:

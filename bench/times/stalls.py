@@ -7,44 +7,41 @@ from __future__ import annotations
 
 import asyncio
 import gc
-import time
-from collections.abc import Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import AbstractAsyncContextManager, ExitStack, asynccontextmanager
 
+from bench.step_timer import OperatorStepTimer
+from sluice.engine.runtime.garbage_collection import THRESHOLDS, ShortCollections, settle
 from tests.unit.engine.runtime import test_stalls
+from tests.unit.patches import UNTIL_TEST_ENDS
+
+Story = Callable[[AbstractAsyncContextManager[None]], Awaitable[None]]
 
 
-class StepTimer:
-    """Measures the CPU time of each step of the event loop inside an ``async with``."""
-
-    def __init__(self) -> None:
-        self.longest_seconds = 0.0
-        self._untimed = asyncio.Handle._run
-
-    async def __aenter__(self) -> None:
-        def timed(handle: asyncio.Handle) -> None:
-            begun = time.thread_time()
-            self._untimed(handle)
-            self.longest_seconds = max(self.longest_seconds, time.thread_time() - begun)
-
-        # The doubles' memory isn't the operator's, and its garbage collector has none of it to go through.
-        gc.collect()
-        gc.freeze()
-        asyncio.Handle._run = timed  # type: ignore[method-assign,assignment]
+@asynccontextmanager
+async def _time_steps(timer: OperatorStepTimer) -> AsyncIterator[None]:
+    """Time the steps inside, with the operator's settings of the garbage collector."""
+    with ExitStack() as stack:
+        settle()  # the doubles' memory isn't the operator's
+        stack.callback(gc.unfreeze)
+        stack.callback(gc.set_threshold, *gc.get_threshold())
+        gc.set_threshold(*THRESHOLDS)
+        gc.callbacks.append(collections := ShortCollections())
+        stack.callback(gc.callbacks.remove, collections)
+        stack.enter_context(timer.measuring())
         await asyncio.sleep(0)  # the block begins a step of its own
-
-    async def __aexit__(self, *_: object) -> None:
+        yield
         await asyncio.sleep(0)
-        asyncio.Handle._run = self._untimed  # type: ignore[method-assign]
-        gc.unfreeze()
 
 
-def stories() -> dict[str, Callable[[StepTimer], Awaitable[None]]]:
+def stories() -> dict[str, Story]:
     """The stories by name."""
     return {name.removeprefix("test_"): story for name, story in vars(test_stalls).items() if name.startswith("test_")}
 
 
-async def longest_step_ms(story: Callable[[StepTimer], Awaitable[None]]) -> float:
+async def longest_step_ms(story: Story) -> float:
     """Play a story once."""
-    timer = StepTimer()
-    await story(timer)
+    timer = OperatorStepTimer()
+    with UNTIL_TEST_ENDS:
+        await story(_time_steps(timer))
     return round(timer.longest_seconds * 1000, 1)

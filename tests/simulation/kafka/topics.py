@@ -74,7 +74,7 @@ class TopicActs:
             raise RefusalError("INVALID_TOPIC", f"Topic name is invalid: '{name}'")
         if name in self.topics:
             raise RefusalError("TOPIC_ALREADY_EXISTS", f"Topic '{name}' already exists.")
-        for other in self.topics:
+        for other in self.topics if "." in name or "_" in name else ():
             if other.replace(".", "_") == name.replace(".", "_"):
                 raise RefusalError("INVALID_TOPIC", f"Topic '{name}' collides with existing topic: {other}")
         config = self._validate_config({key: v if v is None else str(v) for key, v in (config or {}).items()})

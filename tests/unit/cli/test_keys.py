@@ -11,7 +11,7 @@ from sluice.api.objects import parse
 from sluice.cli import keys_request
 from sluice.cli.keys_request import outcome, request
 from sluice.plan.times import stamp
-from tests.unit.engine.user.login_fakes import LoginsWorld
+from tests.unit.engine.user.logins_world import LoginsWorld
 
 
 async def revoke(world: LoginsWorld) -> int:

@@ -15,7 +15,7 @@ from sluice.kube.pki import end_of, make_authority
 from sluice.manifests.labels import of_cluster
 from sluice.manifests.metadata import encode
 from tests.simulation.kubernetes import ApiServer
-from tests.unit.engine.user.login_fakes import LoginsWorld
+from tests.unit.engine.user.logins_world import LoginsWorld
 from tests.unit.engine.world import CLUSTER, make_context
 
 DEMO = Key("MessagingCluster", "ns", "demo")

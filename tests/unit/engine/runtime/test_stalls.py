@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import nullcontext
-from unittest.mock import AsyncMock
 
 import kopf
 import pytest
@@ -12,10 +11,9 @@ import pytest
 from sluice.engine.runtime.loop import Workers
 from sluice.engine.runtime.resync import Resync
 from sluice.handlers.admission import judged
-from sluice.kube.client import Listing
-from sluice.plan.kafka_types import AclBinding
-from tests.unit.engine.engine_fakes import until
-from tests.unit.engine.scale_fakes import Town
+from tests.simulation.kafka import Acl
+from tests.unit.engine.runtime.crowded_world import CrowdedWorld
+from tests.unit.engine.world import spy_on, until
 
 NAMES = [f"t{number}" for number in range(10_000)]
 TOPIC = {"partitions": 1, "replicas": 1}
@@ -28,122 +26,119 @@ def timed():
 
 
 async def test_half_of_ten_thousand_topics_are_deleted_at_once(timed) -> None:
-    town = Town()
-    keys = town.people("Topic", NAMES, TOPIC)
-    town.workers.lead(True)
+    world = CrowdedWorld()
+    keys = world.put_many("Topic", NAMES, TOPIC)
+    world.workers.lead(True)
     for key in keys[:5_000]:
-        town.delete(key)
+        world.delete(key)
     async with timed:
-        await town.look()
-    assert town.successes("Topic") >= 5_000
+        await world.look()
+    assert world.successes("Topic") >= 5_000
 
 
 async def test_half_of_ten_thousand_topics_are_deleted_with_their_records(timed) -> None:
-    town = Town()
-    keys = town.topics(NAMES, {**TOPIC, "deletionPolicy": "Delete"})
-    town.workers.lead(True)
+    world = CrowdedWorld()
+    keys = world.put_topics(NAMES, {**TOPIC, "deletionPolicy": "Delete"})
+    world.workers.lead(True)
     for key in keys[:5_000]:
-        town.delete(key)
+        world.delete(key)
     async with timed:
-        await town.look()
-    assert len(town.kafka.topics) == 5_000
+        await world.look()
+    assert len(world.topic_names) == 5_000
 
 
 async def test_two_thousand_users_are_looked_at_when_a_node_becomes_ready(timed) -> None:
-    town = Town()
-    keys = town.people("User", [f"u{number}" for number in range(2_000)], {"authentication": "SCRAM-SHA-512"})
-    town.kafka.acls = {
-        AclBinding("Topic", f"t{number}", "Literal", f"User:{key.name}", "*", operation, "Allow")
+    world = CrowdedWorld()
+    keys = world.put_many("User", [f"u{number}" for number in range(2_000)], {"authentication": "SCRAM-SHA-512"})
+    world.kafka.acls = [
+        Acl("Topic", f"t{number}", "Literal", f"User:{key.name}", "*", operation, "Allow")
         for key in keys
         for number in range(4)
         for operation in ("Read", "Describe")
-    }
-    town.workers.lead(True)
-    town.restarted()
+    ]
+    world.workers.lead(True)
+    world.add_ready_node()
     async with timed:
-        await town.look()
-    assert town.workers.reconciled >= 2_000
+        await world.look()
+    assert world.workers.reconciled >= 2_000
 
 
 async def test_a_thousand_groups_are_deleted_at_once(timed) -> None:
-    town = Town()
-    keys = town.people("ConsumerGroup", NAMES, {"topics": ["orders"]})
-    town.workers.lead(True)
+    world = CrowdedWorld()
+    keys = world.put_many("ConsumerGroup", NAMES, {"topics": ["orders"]})
+    world.workers.lead(True)
     for key in keys[:1_000]:
-        town.delete(key)
+        world.delete(key)
     async with timed:
-        await town.look()
-    assert town.successes("ConsumerGroup") >= 1_000
+        await world.look()
+    assert world.successes("ConsumerGroup") >= 1_000
 
 
 async def test_whoever_uses_a_cluster_is_to_be_looked_at_again(timed) -> None:
-    town = Town()
-    town.people("Topic", NAMES, TOPIC)
-    town.workers.lead(True)
+    world = CrowdedWorld()
+    world.put_many("Topic", NAMES, TOPIC)
+    world.workers.lead(True)
     async with timed:
-        town.restarted()
-        assert town.workers.queued < len(NAMES), "they are queued over many steps"
-        await until(lambda: town.workers.queued == len(NAMES))
+        world.add_ready_node()
+        assert world.workers.queued < len(NAMES), "they are queued over many steps"
+        await until(lambda: world.workers.queued == len(NAMES))
 
 
 async def test_a_hundred_topics_are_admitted_beside_ten_thousand(timed) -> None:
-    town = Town()
-    keys = town.people("Topic", NAMES, TOPIC)
-    town.put("Topic", "a.b", TOPIC)
-    judged(town.edge, town.kube.objects[keys[0]], None)
+    world = CrowdedWorld()
+    keys = world.put_many("Topic", NAMES, TOPIC)
+    world.put("Topic", "a.b", TOPIC)
+    judged(world.edge, world.get(keys[0]), None)
+    bodies = [world.get(key) for key in keys[:100]]
     async with timed:
-        for key in keys[:100]:
-            judged(town.edge, town.kube.objects[key], None)
-    colliding = town.kube.objects[town.put("Topic", "c", {**TOPIC, "topicName": "a_b"})]
+        for body in bodies:
+            judged(world.edge, body, None)
+    colliding = world.get(world.put("Topic", "c", {**TOPIC, "topicName": "a_b"}))
     with pytest.raises(kopf.AdmissionError, match="collides"):
-        judged(town.edge, colliding, None)
+        judged(world.edge, colliding, None)
 
 
 async def test_a_new_leader_begins_with_all_topics(timed) -> None:
-    town = Town()
-    town.people("Topic", NAMES, TOPIC)
+    world = CrowdedWorld()
+    world.put_many("Topic", NAMES, TOPIC)
     async with timed:
-        Workers.lead(town.workers, True)
-        assert town.workers.queued < len(NAMES), "they are queued over many steps"
-        await until(lambda: town.workers.queued == len(NAMES))
+        Workers.lead(world.workers, True)
+        assert world.workers.queued < len(NAMES), "they are queued over many steps"
+        await until(lambda: world.workers.queued == len(NAMES))
 
 
 async def test_ten_thousand_topics_are_scanned_for_changes_by_others(timed) -> None:
-    town = Town()
-    keys = town.topics(NAMES, TOPIC)
-    town.workers.lead(True)
-    town.scan(keys[0])
+    world = CrowdedWorld()
+    keys = world.put_topics(NAMES, TOPIC)
+    world.workers.lead(True)
+    world.scan(keys[0])
+    fingerprints = spy_on(await world.admin(), "topics_fingerprint")
+    descriptions = spy_on(await world.admin(), "each_topic")
     async with timed:
-        await town.look()
-    assert town.kafka.asked["fingerprint"] == 1
-    assert town.kafka.asked["topics"] >= 50
+        await world.look()
+    assert fingerprints.await_count == 1
+    assert descriptions.await_count >= 50
 
 
 async def test_a_scan_comes_while_ten_thousand_topics_wait_for_their_deletion(timed) -> None:
-    town = Town()
-    keys = town.topics(NAMES, TOPIC)
+    world = CrowdedWorld()
+    keys = world.put_topics(NAMES, TOPIC)
     for key in keys[1:]:
-        town.delete(key)
-    town.workers.lead(True)
-    town.scan(keys[0])
+        world.delete(key)
+    world.workers.lead(True)
+    world.scan(keys[0])
+    fingerprints = spy_on(await world.admin(), "topics_fingerprint")
     async with timed:
-        await town.look()
-    assert town.kafka.asked["fingerprint"] == 1
+        await world.look()
+    assert fingerprints.await_count == 1
 
 
 async def test_a_resync_finds_ten_thousand_changes_that_no_event_has_told_yet(timed) -> None:
-    town = Town()
-    keys = town.topics(NAMES, TOPIC)
-    town.workers.lead(True)
-    changed = [
-        town.kube.put({**town.kube.objects[key], "spec": {**town.kube.objects[key]["spec"], "partitions": 2}})
-        for key in keys
-    ]
-    kube = AsyncMock()
-    kube.listing.side_effect = lambda _, kind, *__, **___: Listing(
-        changed if kind == "Topic" else [], town.kube.version
-    )
-    resync = Resync(kube, town.context.index, town.workers, namespaces=(), interval=600)
+    world = CrowdedWorld()
+    world.put_topics(NAMES, TOPIC)
+    world.workers.lead(True)
+    world.change_all_unheard("Topic", {"partitions": 2})
+    resync = Resync(world.context.kube, world.context.index, world.workers, namespaces=(), interval=600)
     steps = 0
     async with timed:
         running = asyncio.create_task(resync.once())
@@ -151,5 +146,5 @@ async def test_a_resync_finds_ten_thousand_changes_that_no_event_has_told_yet(ti
             steps += 1
             await asyncio.sleep(0)
         await running
-    assert {body["spec"]["partitions"] for body in town.context.index.list("Topic")} == {2}
+    assert {body["spec"]["partitions"] for body in world.context.index.list("Topic")} == {2}
     assert steps > 50, "they are taken in over many steps"

@@ -15,7 +15,7 @@ from sluice.engine.runtime.errors import UserError
 from sluice.engine.user import login_brokers
 from sluice.manifests.metadata import encode
 from sluice.plan.kafka_types import AclBinding
-from tests.unit.engine.user.login_fakes import SCRAM, LoginsWorld, Secret
+from tests.unit.engine.user.logins_world import SCRAM, LoginsWorld, Secret
 from tests.unit.engine.user.test_principals import SPEC, External
 from tests.unit.engine.world import KilledError, delay_acls
 

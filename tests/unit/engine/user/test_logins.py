@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.reconciler import Outcome
 from sluice.manifests.metadata import encode
-from tests.unit.engine.user.login_fakes import SCRAM, LoginsWorld, Secret
+from tests.unit.engine.user.logins_world import SCRAM, LoginsWorld, Secret
 from tests.unit.engine.world import KilledError
 
 both_ways = pytest.mark.parametrize("way", ["TLS", SCRAM])

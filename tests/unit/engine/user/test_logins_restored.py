@@ -6,7 +6,7 @@ import pytest
 
 from sluice.engine.runtime.errors import WaitingError
 from sluice.manifests import labels
-from tests.unit.engine.user.login_fakes import SCRAM, LoginsWorld
+from tests.unit.engine.user.logins_world import SCRAM, LoginsWorld
 
 both_ways = pytest.mark.parametrize("way", ["TLS", SCRAM])
 

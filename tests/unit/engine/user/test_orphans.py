@@ -13,7 +13,7 @@ from sluice.engine.user.orphans import Orphans
 from sluice.manifests.metadata import encode
 from sluice.plan.doctor.objects import of_object
 from sluice.plan.user.token_acls import holder_acl
-from tests.unit.engine.user.login_fakes import SCRAM, LoginsWorld
+from tests.unit.engine.user.logins_world import SCRAM, LoginsWorld
 from tests.unit.engine.world import CLUSTER
 
 

@@ -11,7 +11,7 @@ import pytest
 from sluice.api.objects import Key
 from sluice.kube.pki import make_authority
 from sluice.manifests.metadata import encode
-from tests.unit.engine.user.login_fakes import SCRAM, START, LoginsWorld
+from tests.unit.engine.user.logins_world import SCRAM, START, LoginsWorld
 from tests.unit.engine.user.test_logins import dies
 from tests.unit.engine.world import CLUSTER, refuse_writes
 
