@@ -19,7 +19,7 @@ async def test_both_principals_are_slowed_and_released(*, paused: bool) -> None:
     group = world.put("ConsumerGroup", "g", {"topics": ["bills"], "backpressure": wanted})
     limit = {"name": "billing", "namespace": "ns", "bytesPerSecond": 4000, "measuredBytesPerSecond": 8000}
     state = {"users": [limit], "cause": "Lag", "until": stamp(world.context.clock() + timedelta(minutes=10))}
-    world.context.index.put(world.kube.put(world.kube.objects[group] | {"status": {"backpressure": state}}))
+    world.merge(group, {"status": {"backpressure": state}})
     await world.look()
     second = await world.asks()
 
@@ -29,9 +29,7 @@ async def test_both_principals_are_slowed_and_released(*, paused: bool) -> None:
     assert first["username"] != second["username"]
     assert rates() == [4000, 4000]
     if paused:
-        body = world.kube.objects[world.key]
-        body["metadata"]["annotations"]["sluice.dev/paused"] = "true"
-        world.context.index.put(world.kube.put(body))
+        world.ask("paused", "true")
     else:
         world.delete(group)
     await world.settle(world.key)
