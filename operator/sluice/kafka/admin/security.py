@@ -18,6 +18,7 @@ from kafka.protocol.admin import (
 )
 from kafka.protocol.admin.client_quotas import AlterClientQuotasRequest, DescribeClientQuotasRequest
 
+from sluice.concurrent_tasks import paced
 from sluice.kafka.admin.requests import Channel
 from sluice.kafka.errors import check, code_name, error_of
 from sluice.kafka.request_batching import RequestBatcher
@@ -79,7 +80,8 @@ class SecurityAdmin(Channel):
         )
         response = await self.read(request, "ACLs", node=node)
         check(response.error_code, "ACLs", response.error_message)
-        return {_binding(resource, acl) for resource in response.resources for acl in resource.acls}
+        bindings = (_binding(resource, acl) for resource in response.resources for acl in resource.acls)
+        return {binding async for binding in paced(bindings, at_once=2_000)}
 
     async def create_acls(self, bindings: Sequence[AclBinding]) -> None:
         """Make ACLs; those that exist already are no error."""
