@@ -1,5 +1,7 @@
 """What teams, the cluster's owner and other controllers do to Users."""
 
+import math
+
 from sluice.api.objects import Key
 from tests.simulation.subject import action
 from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF, NAMESPACES
@@ -76,7 +78,9 @@ class Users(AccessPromises):
             self.forget_revocations(USERS[team])
         if "keys" in self.cluster_spec:
             for user, time in self._early_requests.items():
-                if not any("no effect" in one.text for one in simulation.find_notices(user, time)):
+                if not any(
+                    "no effect" in one.text and REVOKE in one.text for one in simulation.find_notices(user, time)
+                ):
                     self.upset(user)  # The operator can't know that the request came first.
             self._early_requests.clear()
 
@@ -124,7 +128,8 @@ class Users(AccessPromises):
             self.upset(user)
             self.requests[value] = ending
         else:
-            self._early_requests[user] = simulation.now
+            # An answer doesn't tell which of two requests it is about.
+            self._early_requests[user] = math.inf if REVOKE in self._list_annotations(user) else simulation.now
         simulation.annotate(user, {REVOKE: value})
 
     @action(0.5, team=NAMESPACES)
