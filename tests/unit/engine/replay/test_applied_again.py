@@ -121,7 +121,7 @@ async def test_a_first_try_that_moved_nothing_is_planned_anew(here: Stage) -> No
     await here.reconcile()
 
     here.kafka.refuses["InitProducerId"] = "TRANSACTIONAL_ID_AUTHORIZATION_FAILED"
-    assert "a right is missing" in str(await here.error())
+    assert "lacks rights on this transactional id" in str(await here.error())
     del here.kafka.refuses["InitProducerId"]
     assert "Started" in here.facts()
     await delete(here)
