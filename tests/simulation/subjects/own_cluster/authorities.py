@@ -14,6 +14,7 @@ from tests.simulation.subjects.users.credentials import encode_values, read_secr
 from tests.simulation.subjects.users.promises import USERS, to_secret_key
 
 _SECRETS = {"ca": "cluster-ca", "clients-ca": "clients-ca"}
+_PUBLISHED = Key("Secret", CLUSTER.namespace, f"{CLUSTER.name}-ca-cert")
 _TRUSTSTORES = ("cluster-ca.pem", "clients-ca.pem")
 
 
@@ -100,10 +101,14 @@ class Authorities(Subject):
             return
         if any(_write_pem(self._root[0]) in files[name] for files in loaded for name in _TRUSTSTORES):
             simulation.violate("brokers don't trust the CAs above their own", "a broker trusts the company's root")
-        is_trusted = any(read_secret(self._first)["ca.crt"] in files["cluster-ca.pem"] for files in loaded)
+        first = read_secret(self._first)["ca.crt"]
+        is_trusted = any(first in files["cluster-ca.pem"] for files in loaded)
         if self._dropped and is_trusted:
             simulation.violate("a CA that was replaced after a leak stays untrusted", "a broker trusts the first CA")
-        self._dropped = self._leaked and not is_trusted and len(loaded) == len(simulation.kafka.brokers)
+        # After a restore, brokers have later files than Kubernetes until they restart.
+        is_published = first in read_secret(simulation.get(_PUBLISHED)).get("ca.crt", first)
+        is_gone = not (is_trusted or is_published) and len(loaded) == len(simulation.kafka.brokers)
+        self._dropped = self._leaked and (self._dropped or is_gone)
         for user in USERS.values():
             self._check_trust(user)
 
