@@ -171,7 +171,7 @@ class Positions(Subject):
                 self._watched[name] = Watched(body["metadata"]["uid"], set() if self._was_restored else set(self._ends))
             watched, spec = self._watched[name], body["spec"]
             self._check_commits(name, watched, spec, changes)
-            self._check_resets(name, watched, spec, new_resets)
+            self._check_resets(name, watched, new_resets)
             self._check_offsets(name, watched, spec)
             self._check_safety_nets(name, watched, spec, changes)
             watched.duties = {key: duty for key, duty in watched.duties.items() if not duty.is_done()}
@@ -242,19 +242,22 @@ class Positions(Subject):
                     details = f"group {name} has never read {gone} of {log.place}"
                     self.simulation.violate("Sluice deletes no record that is kept for a group", details)
 
-    def _check_resets(self, name, watched, spec, resets):
+    def _check_resets(self, name, watched, resets):
         """Members that skip the first records of a new partition."""
-        if watched.known is None or _get_start(spec) == "Client":
+        if watched.known is None:
             return
         for reset in resets:
             log = self._find(reset.place)
-            if log is None or log.topic.id != reset.topic_id or log.topic.name not in spec["topics"]:
+            if log is None or log.topic.id != reset.topic_id:
                 continue
             if _identify(log) in watched.known or reset.before is not None or reset.after <= log.start:
                 continue
             told = self._await_warning(name, log.topic.name, 0)
 
             def is_done(log=log, told=told):
+                spec = self.simulation.get(to_group_key(name))["spec"]  # it may change before Sluice can notice
+                if _get_start(spec) == "Client" or log.topic.name not in spec["topics"]:
+                    return True
                 offset = self.simulation.consumers.get_offsets(name).get(log.place, 0)
                 return told() or self._find(log.place) is not log or (self.is_idle(name) and offset <= log.start)
 
