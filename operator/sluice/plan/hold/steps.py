@@ -15,6 +15,7 @@ from sluice.api.retention_hold import HeldTopic
 from sluice.api.topic import CLEANUP_POLICY
 from sluice.plan.hold.rules import TRIAL, on_cluster, on_topic
 from sluice.plan.kafka_types import AclBinding, ConfigValue, TopicDescription
+from sluice.plan.topic.lifetime import policies_in
 
 
 @dataclass(frozen=True)
@@ -164,7 +165,8 @@ def _updated(
 
     A topic that was created again gets its own policy back, not that of the deleted one. Only holds that were there
     before keep the former id, by which they report the loss. So does a topic whose rules are gone (``is_lifted``): the
-    status may be from a backup, and older than a release and a new policy.
+    status may be from a backup, and older than a release and a new policy. Without rules, such a policy can't be told
+    from a mistake during the hold: if the remembered one deletes what the new one keeps, the topic gets neither.
     """
     policy, topic_id = config[CLEANUP_POLICY], topic.id or None
     held_topic = HeldTopic(
@@ -173,6 +175,8 @@ def _updated(
     if known is None:
         return held_topic
     before = known if (known.topic_id == topic_id and not is_lifted) or is_emptied(config) else held_topic
+    if not (before.denied or is_emptied(config)) and policies_in(before.cleanup_policy) - policies_in(policy.value):
+        before = before.model_copy(update={"cleanup_policy": "", "overridden": True})
     return before.model_copy(update={"topic_id": known.topic_id if own else topic_id})
 
 
