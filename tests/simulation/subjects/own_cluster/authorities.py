@@ -119,7 +119,8 @@ class Authorities(Subject):
             simulation.violate("no key of a CA leaves its namespace", f"ca.crt of {secret} has one")
         had, self._trusting[user] = self._trusting.get(user), None
         if all(nodes.is_signed(trusted, nodes.find_keystore(node)) for node in nodes.loaded):
-            self._trusting[user] = trusted
+            # Until the cluster has status.keys, a CA takes over by restarts, as it does without spec.keys.
+            self._trusting[user] = trusted if _has_keys(self) else None
         elif had == trusted and _has_keys(self) and simulation.get_status(user).get("secretName"):
             name = f"{secret.namespace}/{secret.name}"
             if not any(f"{name} " in one.text or f"{name}," in one.text for one in simulation.find_notices(CLUSTER)):
