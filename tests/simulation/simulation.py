@@ -25,7 +25,8 @@ from tests.simulation.kubernetes.values import copy_value, merge_patch
 OPERATOR_PRINCIPAL = "User:sluice"
 _CONTEXT = {"name": "simulation", "context": {"namespace": "default"}}
 _RESTART_SECONDS = 5
-_CALM_ROUNDS = 4
+_CALM_ROUNDS = 6
+"""Timers end one after the other, and the status of a watched topic is written every hour: that takes a round each."""
 _build_commands = cache(get_command)
 """Typer builds all commands at each call, which takes longer than most of them run."""
 
