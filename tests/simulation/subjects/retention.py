@@ -196,7 +196,9 @@ class Retention(Subject):
         """The Topic is pruned, maybe just after the ConsumerGroup."""
         simulation, group = self.simulation, self.simulation.kafka.groups.get(GROUP)
         is_known = group and simulation.is_ready(GROUP_KEY) and simulation.is_ready(to_topic_key(name))
-        self.offsets[name] = {place for place in group.offsets if place[0] == name} if is_known else set()
+        # Offsets are saved only for a topic that is to stay. A held one may get its window much later.
+        stays = any(simulation.get_status(to_topic_key(name)).get(field) for field in ("deletionWindow", "floors"))
+        self.offsets[name] = {place for place in group.offsets if place[0] == name} if is_known and stays else set()
         if with_group:
             simulation.delete(GROUP_KEY)
             simulation.wait(0.2)
