@@ -20,3 +20,12 @@ def test_a_class_is_refused_if_the_topic_is_to_be_compacted_before_its_keep():
         simulation.edit(CUSTOMERS, {"retention": {"class": "week"}})
         simulation.wait(5)
         assert simulation.is_ready(CUSTOMERS)
+
+
+def test_a_shorter_retention_that_kafka_refuses_is_not_reported_as_done():
+    with story("retention", 1) as simulation:
+        simulation.kafka.topics["customers"].config["max.compaction.lag.ms"] = "604800000"
+        simulation.retention.choose_class(name="customers", class_="payments", policy="compact,delete")
+        simulation.retention.consent_as_advised(name="customers")
+        assert simulation.get_condition(CUSTOMERS)["reason"] == "KafkaRefused"
+        assert "RetentionShortened" not in [one.reason for one in simulation.notices]

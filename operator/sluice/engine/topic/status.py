@@ -25,7 +25,7 @@ from sluice.plan.problem import Problem
 from sluice.plan.topic.changes import TopicPlan, kafka_name
 from sluice.plan.topic.config import managed_keys
 from sluice.plan.topic.origin import consent, origin_of, protection
-from sluice.plan.topic.retention_change import applied, applied_generation, ceiling_raised, floor_lowered
+from sluice.plan.topic.retention_change import applied, applied_generation, ceiling_raised, floor_lowered, is_waiting
 
 REASSIGNMENT_SECONDS: Final = 5.0
 """Interval between checks of a running reassignment."""
@@ -111,7 +111,8 @@ def with_error(plan: TopicPlan, error: Exception | None) -> TopicPlan:
         return dataclasses.replace(plan, refused=plan.refused | RETENTION_KEYS)
     problem = Problem(error.reason, error.message)
     refused, ignored = plan.refused | error.refused, plan.ignored | error.ignored
-    return dataclasses.replace(plan, problem=problem, refused=refused, ignored=ignored)
+    cuts = () if is_waiting(error.refused) else plan.cuts  # Kafka takes a retention as a whole or not at all
+    return dataclasses.replace(plan, problem=problem, refused=refused, ignored=ignored, cuts=cuts)
 
 
 async def forget(context: Context, keys: Sequence[Key]) -> dict[Key, Exception]:
