@@ -93,3 +93,15 @@ def test_the_refusal_of_more_partitions_names_the_groups_that_read_the_topic():
         simulation.topics.grow(name=CUSTOMERS, partitions=3)
         message = simulation.get_condition(to_topic_key(CUSTOMERS))["message"]
         assert "of a new partition (ConsumerGroup billing/shipping reads this topic)." in message
+
+
+def test_offsets_that_expire_again_before_the_next_scan_are_reported_again():
+    with story("positions", 8398) as simulation:
+        simulation.positions.keep_orders_for(name=SHIPPING)
+        simulation.consumers.apply(name=INVOICES, start="Earliest")
+        simulation.faults.skip(time="2d")
+        simulation.consumers.start(name=SHIPPING, reset="earliest", commits="15s")
+        simulation.positions.write_to_one_partition(name=ORDERS, partition=0)
+        simulation.faults.skip(time="40d")
+        notices = simulation.find_notices(to_group_key(INVOICES))
+        assert [one.reason for one in notices if one.type == "Warning"].count("OffsetsLost") == 2

@@ -115,12 +115,14 @@ class Observer:
         started = await starts.commit(unstarted, committed.found, protected.begun(lacking), known)
         errors |= {key: answer for key, answer in started.items() if isinstance(answer, Exception)}
         moved = [
-            group_id(group)
+            group
             for group in unstarted
             if group.key not in errors and started[group.key] != committed.found[group_id(group)]
         ]
+        for group in moved:
+            self._protection.note_start(group.key)
         if moved:
-            await known.read(admin, (), moved, now.timestamp())  # a first commit creates the group
+            await known.read(admin, (), [*map(group_id, moved)], now.timestamp())  # a first commit creates the group
             now = self._context.clock()  # the commits may have taken long, and the other groups have moved on
             committed = await offsets.read(admin, groups)
             errors = _errors(groups, known, committed) | errors

@@ -99,6 +99,10 @@ class Protection:
         if snapshot is not None:
             self._newest[key] = snapshot
 
+    def note_start(self, key: Key) -> None:
+        """Note that a group has got start positions: its next loss is news, even if no scan comes in between."""
+        self._told.pop(key, None)
+
     def forget(self, key: Key) -> None:
         """Drop what is known of a group that is no longer scanned."""
         self._newest.pop(key, None)
