@@ -126,3 +126,15 @@ def test_a_principal_without_a_user_stays_named_and_measured_when_the_operator_r
         simulation.faults.skip(time="15m")
         assert not simulation.get_condition(CLUSTER, "PrincipalsManaged")
         assert count_series() == 0
+
+
+def test_a_password_that_was_revoked_while_its_namespace_was_not_allowed_is_not_taken_from_the_secret():
+    with story("keys", WITH_KEYS) as simulation:
+        leaked = simulation.users.find_present(USERS["shop"])
+        simulation.users.allow(allowed="billing", tenants=False)
+        simulation.users.revoke(team="shop")
+        simulation.users.delete_secret(team="shop")
+        simulation.users.allow(allowed="shop billing", tenants=False)
+        simulation.users.sync_password(team="shop")
+        assert not leaked.list_principals(simulation)
+        assert simulation.get_condition(USERS["shop"])["reason"] == "Conflict"

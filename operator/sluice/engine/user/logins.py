@@ -212,7 +212,7 @@ class UserLogins:
         """Keep the login in the Secret; Kafka gets whatever it lacks of it."""
         login, name = issued.login, user_name(self.user)
         access, times = await access_of(self.context, self.cluster, self.user, self.secret, login)
-        await self._check_password(access, revoked=found.revoked)
+        await self._check_password(access, revoked=bool(found.revoked or issued.revoke or self.user.status.revoke))
         passwords = self.observed.scram if login == name else self.observed.logins.get(login, {})
         known = set_by_sluice(login, passwords) and self.secret.kafka_has_password(access, self.cluster_id)
         unknown = bool(access.password) and not known
