@@ -249,7 +249,7 @@ class Assignment:
         return cls.from_json(data.decode(errors="replace"))
 
 
-def requires_keys(text: str) -> bool:
+def has_compacted_targets(text: str) -> bool:
     """Whether the JSON of a plan, of any release, has `Assignment.compacted`."""
     return '"compacted":[' in text
 

@@ -34,7 +34,7 @@ from sluice.manifests.replay_job import (
 )
 from sluice.plan.replay.progress import Workers, worker_state
 from sluice.plan.replay.repartition import shard_count
-from sluice.worker.assignment import requires_keys
+from sluice.worker.assignment import has_compacted_targets
 
 _CHECK_EVERY: Final = timedelta(seconds=10)
 """Kubelets take up to a minute or more to bring a changed ConfigMap to a running worker."""
@@ -148,7 +148,7 @@ class ReplayWorkers:
                 )
                 return False
             await self._place(job, plan.epoch, assignment)
-        elif known is not None and requires_keys(text) != requires_keys(assignment):
+        elif known is not None and has_compacted_targets(text) != has_compacted_targets(assignment):
             # The workers are of an earlier release, or the target's own policy was changed.
             for version, kind, body in (("batch/v1", "Job", found), ("v1", "ConfigMap", known)):
                 await kube.delete(version, kind, job.namespace, body["metadata"]["name"], uid=body["metadata"]["uid"])

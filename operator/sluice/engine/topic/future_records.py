@@ -14,7 +14,7 @@ from sluice.kafka.admin.offsets import NEWEST
 from sluice.kafka.partition_ends import by_topic
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.topic.changes import TopicPlan
-from sluice.plan.topic.future_records import harmless_until, judge, tiered_ceiling, to_search
+from sluice.plan.topic.future_records import harmless_until, judge_future_records, tiered_ceiling, to_search
 from sluice.plan.topic.retention_watch import Verdict
 
 
@@ -51,5 +51,5 @@ async def broken_ceilings(
         records = newest.found.get(name, {}).items()
         ahead = {place: one.offset for place, one in records if (one.timestamp_ms or 0) > harmless}
         if ahead:
-            verdicts[topic.key] = judge(retention, ahead)
+            verdicts[topic.key] = judge_future_records(retention, ahead)
     return verdicts

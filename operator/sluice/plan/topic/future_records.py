@@ -52,7 +52,7 @@ def harmless_until(retention: AppliedRetention, now: datetime) -> int:
     return int(now.timestamp() * 1000) + milliseconds(retention.at_most or "0s") - retention.longest_ms
 
 
-def judge(retention: AppliedRetention, ahead: Mapping[TopicPartition, int | None]) -> Verdict:
+def judge_future_records(retention: AppliedRetention, ahead: Mapping[TopicPartition, int | None]) -> Verdict:
     """The condition of a topic with such records; ``ahead`` has the offset of the latest in each partition.
 
     Kafka goes by the latest timestamp in a segment, also if that record is before the partition's start.

@@ -37,7 +37,7 @@ class WithSecrets:
         self.kubernetes.put({**self.kubernetes.peek("Secret", "ns", name), "data": encode(data)})
 
 
-class Rig(WithSecrets):
+class ClusterWithFixedKeys(WithSecrets):
     """Three nodes, which run with the files that they were started with."""
 
     def __init__(self) -> None:

@@ -12,7 +12,7 @@ from sluice.kube import pki
 from sluice.kube.pki import KeyPair
 from sluice.manifests.metadata import decode
 from sluice.plan.certificates import why_renew
-from tests.unit.engine.cluster.keys_fakes import Rig
+from tests.unit.engine.cluster.keys_fakes import ClusterWithFixedKeys
 from tests.unit.engine.world import NOW, list_events
 
 WANTED, ISSUER = "demo-clients-ca", "demo-clients-issuer"
@@ -22,7 +22,7 @@ RUBBISH = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"
 class Clients:
     """Two clients of one User: ``quick`` takes each new certificate at once, ``slow`` keeps the one it began with."""
 
-    def __init__(self, rig: Rig) -> None:
+    def __init__(self, rig: ClusterWithFixedKeys) -> None:
         self.rig = rig
         self.quick = self.slow = KeyPair("", "")
         self.renew()
@@ -46,25 +46,25 @@ class Clients:
 
 
 @pytest.fixture
-async def rig() -> Rig:
-    made = Rig()
+async def rig() -> ClusterWithFixedKeys:
+    made = ClusterWithFixedKeys()
     await made.settle()
     return made
 
 
 @pytest.fixture
-def clients(rig: Rig) -> Clients:
+def clients(rig: ClusterWithFixedKeys) -> Clients:
     return Clients(rig)
 
 
-def trusted_by_all(rig: Rig) -> set[str]:
+def trusted_by_all(rig: ClusterWithFixedKeys) -> set[str]:
     [found] = {decode(files)["clients-ca.pem"] for files in rig.runs.values()}
     return set(pki.certificates_in(found))
 
 
 @pytest.mark.parametrize("deleted", [False, True])
 async def test_users_get_to_another_authority_and_no_client_is_ever_refused(
-    rig: Rig, clients: Clients, deleted: bool
+    rig: ClusterWithFixedKeys, clients: Clients, deleted: bool
 ) -> None:
     former = rig.secret(WANTED)["ca.crt"]
     if deleted:
@@ -90,7 +90,7 @@ async def test_users_get_to_another_authority_and_no_client_is_ever_refused(
     assert list(rig.secret(ISSUER)) == ["ca.crt", "ca.key"]
 
 
-async def test_users_are_looked_at_when_another_authority_signs_and_not_before(rig: Rig) -> None:
+async def test_users_are_looked_at_when_another_authority_signs_and_not_before(rig: ClusterWithFixedKeys) -> None:
     woken: list[Key] = []
     rig.context.enqueue = woken.append
     meta = {"namespace": "ns", "name": "alice", "uid": "a", "resourceVersion": "1"}
@@ -108,14 +108,14 @@ async def test_users_are_looked_at_when_another_authority_signs_and_not_before(r
     assert "the last on 2027-11-24" in told["note"]
 
 
-async def test_an_authority_whose_secret_somebody_deletes_comes_back(rig: Rig) -> None:
+async def test_an_authority_whose_secret_somebody_deletes_comes_back(rig: ClusterWithFixedKeys) -> None:
     before = rig.secret(WANTED)
     rig.delete(WANTED)
     assert not await rig.restart_one()
     assert rig.secret(WANTED) == before
 
 
-async def test_who_signs_is_found_again_if_its_secret_is_deleted(rig: Rig, clients: Clients) -> None:
+async def test_who_signs_is_found_again_if_its_secret_is_deleted(rig: ClusterWithFixedKeys, clients: Clients) -> None:
     rig.replace(pki.make_authority("another", NOW), WANTED)
     while await rig.restart_one():
         if rig.secret(ISSUER):
@@ -127,7 +127,7 @@ async def test_who_signs_is_found_again_if_its_secret_is_deleted(rig: Rig, clien
     assert clients.refused() == []
 
 
-async def test_an_authority_that_has_leaked_is_dropped_at_once(rig: Rig, clients: Clients) -> None:
+async def test_an_authority_that_has_leaked_is_dropped_at_once(rig: ClusterWithFixedKeys, clients: Clients) -> None:
     new = pki.make_authority("another", NOW)
     rig.replace(new, WANTED)
     assert await rig.restart_one()
@@ -138,7 +138,7 @@ async def test_an_authority_that_has_leaked_is_dropped_at_once(rig: Rig, clients
     assert clients.refused() == ["0 refuses slow", "1 refuses slow", "2 refuses slow"]
 
 
-async def test_users_keep_their_authority_while_the_new_one_can_not_sign(rig: Rig) -> None:
+async def test_users_keep_their_authority_while_the_new_one_can_not_sign(rig: ClusterWithFixedKeys) -> None:
     one, other = (pki.make_authority("another", NOW) for _ in range(2))
     before = rig.secret(ISSUER)
     for pair, why in (

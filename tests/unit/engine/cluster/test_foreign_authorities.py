@@ -20,7 +20,7 @@ from sluice.manifests import labels
 from sluice.manifests.metadata import decode, encode
 from tests.support import company_pki
 from tests.support.company_pki import authority, leaf
-from tests.unit.engine.cluster.keys_fakes import CLUSTER, Rig
+from tests.unit.engine.cluster.keys_fakes import CLUSTER, ClusterWithFixedKeys
 from tests.unit.engine.cluster.reloading_fakes import Reloading
 
 CAS = {Subject.CA: "demo-cluster-ca", Subject.CLIENTS_CA: "demo-clients-ca", Subject.QUORUM_CA: "demo-quorum-ca"}
@@ -40,7 +40,7 @@ async def with_keys(overlap="10s"):
 
 
 async def without_keys():
-    cluster = Rig()
+    cluster = ClusterWithFixedKeys()
     cluster.now = company_pki.NOW
     await cluster.settle()
     return cluster

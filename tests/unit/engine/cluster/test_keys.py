@@ -10,20 +10,22 @@ from sluice.engine.runtime.errors import UserError
 from sluice.kube import pki
 from sluice.kube.pki import KeyPair
 from sluice.manifests.metadata import decode
-from tests.unit.engine.cluster.keys_fakes import Rig
+from tests.unit.engine.cluster.keys_fakes import ClusterWithFixedKeys
 from tests.unit.engine.world import NOW
 
 
 @pytest.fixture
-async def rig() -> Rig:
-    made = Rig()
+async def rig() -> ClusterWithFixedKeys:
+    made = ClusterWithFixedKeys()
     await made.settle()
     assert made.strangers() == []
     return made
 
 
 @pytest.mark.parametrize("deleted", [False, True])
-async def test_nodes_get_to_another_authority_one_by_one_and_none_is_ever_a_stranger(rig: Rig, deleted: bool) -> None:
+async def test_nodes_get_to_another_authority_one_by_one_and_none_is_ever_a_stranger(
+    rig: ClusterWithFixedKeys, deleted: bool
+) -> None:
     former = rig.secret("demo-cluster-ca")["ca.crt"]
     if deleted:
         rig.delete("demo-cluster-ca", "demo-node-certificates", "demo-operator", "demo-ca-cert")
@@ -40,7 +42,7 @@ async def test_nodes_get_to_another_authority_one_by_one_and_none_is_ever_a_stra
     assert rig.secret("demo-ca-cert")["ca.crt"] == authority
 
 
-async def test_who_wants_to_give_clients_time_gives_them_both_first(rig: Rig) -> None:
+async def test_who_wants_to_give_clients_time_gives_them_both_first(rig: ClusterWithFixedKeys) -> None:
     former, new = rig.secret("demo-cluster-ca"), pki.make_authority("another", NOW)
     rig.replace(KeyPair(former["ca.crt"] + new.cert_pem, former["ca.key"]))
     assert not await rig.restart_one(), "nothing goes on by itself"
@@ -52,7 +54,7 @@ async def test_who_wants_to_give_clients_time_gives_them_both_first(rig: Rig) ->
     assert all(pair and (facts := pki.inspect(pair, new.cert_pem)) and facts.trusted for pair in own)
 
 
-async def test_nodes_whose_certificates_have_ended_get_new_ones_at_once(rig: Rig) -> None:
+async def test_nodes_whose_certificates_have_ended_get_new_ones_at_once(rig: ClusterWithFixedKeys) -> None:
     rig.now += timedelta(days=400)
     rig.replace(pki.make_authority("another", rig.now))
     for _ in range(3):
@@ -61,7 +63,7 @@ async def test_nodes_whose_certificates_have_ended_get_new_ones_at_once(rig: Rig
     assert not await rig.restart_one()
 
 
-async def test_nothing_is_begun_with_an_authority_that_cannot_sign(rig: Rig) -> None:
+async def test_nothing_is_begun_with_an_authority_that_cannot_sign(rig: ClusterWithFixedKeys) -> None:
     one, other = (pki.make_authority("another", NOW) for _ in range(2))
     rig.replace(KeyPair(one.cert_pem, other.key_pem))
     before = rig.secret("demo-operator")

@@ -26,7 +26,7 @@ from sluice.kube.pki import KeyPair
 from sluice.manifests.metadata import decode, encode
 from sluice.plan.cluster.identity import Identity
 from sluice.plan.cluster.keys.rotations import without_effect
-from tests.unit.engine.cluster.keys_fakes import CLUSTER, Rig
+from tests.unit.engine.cluster.keys_fakes import CLUSTER, ClusterWithFixedKeys
 from tests.unit.engine.cluster.reloading_fakes import Reloading
 from tests.unit.engine.world import NOW, KilledError
 
@@ -339,7 +339,7 @@ def signed_again(authority: KeyPair, serial: int) -> str:
 
 
 async def test_a_secret_of_somebody_else_does_not_make_a_cluster_without_spec_keys_reload() -> None:
-    rig = Rig()
+    rig = ClusterWithFixedKeys()
     rig.kubernetes.put({"kind": "Secret", "metadata": {"namespace": "ns", "name": "demo-cluster-issuer"}})
     objects = ClusterObjects(rig.context.kube, CLUSTER)
     await objects.load()

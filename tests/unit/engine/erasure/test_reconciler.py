@@ -39,7 +39,7 @@ def die_at(world: ErasureWorld, moment: int) -> None:
     world.effect = effect
 
 
-async def killed(world: ErasureWorld, key: Key, moment: int) -> bool:
+async def kill_operator_at(world: ErasureWorld, key: Key, moment: int) -> bool:
     """Whether the operator came as far as that moment; another one has taken over then."""
     die_at(world, moment)
     try:
@@ -97,7 +97,7 @@ async def test_the_operator_may_die_before_and_after_each_change() -> None:
     for moment in itertools.count():
         world = await ErasureWorld(LAGGED).fill()
         key = world.erase(allowEarlyCompaction=True)
-        if not await killed(world, key, moment):
+        if not await kill_operator_at(world, key, moment):
             break
         assert world.phase(key) != "ValuesErased" or (world.count_values(), world.config) == (0, LAGGED), moment
         for minutes in (moment // 2 % 2 * 10, 15):  # after a long outage the segment is closed by the next try
@@ -113,7 +113,7 @@ async def test_an_erasure_that_is_deleted_at_any_moment_leaves_neither_settings_
     for moment in itertools.count(1):  # before the finalizer, the Secret goes as the Erasure's dependent
         world = await ErasureWorld(LAGGED).fill()
         key = world.erase(allowEarlyCompaction=True)
-        if not await killed(world, key, moment):
+        if not await kill_operator_at(world, key, moment):
             break
         world.delete(key)
         if world.exists(key):
