@@ -66,6 +66,7 @@ class Positions(Subject):
         self._changes_read = 0
         self._resets_read = dict.fromkeys(GROUPS, 0)
         self._was_restored = False
+        self._operator, self._restarted_at = None, 0.0
 
     def prepare(self):
         kafka = self.simulation.kafka
@@ -160,6 +161,8 @@ class Positions(Subject):
 
     def check(self):
         simulation = self.simulation
+        if simulation.operator is not self._operator or not simulation.operator.alive:
+            self._operator, self._restarted_at = simulation.operator, simulation.now
         changes, self._changes_read = simulation.kafka.journal[self._changes_read :], len(simulation.kafka.journal)
         for name in filter(simulation.consumers.applications.get, GROUPS):
             resets = simulation.consumers.applications[name].resets
@@ -306,8 +309,14 @@ class Positions(Subject):
         if taken.get("status") == "False" and not self._was_restored:
             since = datetime.fromisoformat(taken["lastTransitionTime"]).timestamp()
             told = self._await_warning(name, SNAPSHOTS, since - 60)
-            if simulation.operator.writes_left is None and simulation.now - since < 60:
-                self._demand(watched, "snapshots don't fail without an Event", taken["message"], told)
+
+            def is_done():
+                """A killed operator may owe an Event. The next one sends it if the trouble lasts."""
+                has_ended = simulation.get_condition(key, "SnapshotsTaken").get("status") != "False"
+                return told() or (has_ended and self._restarted_at >= since)
+
+            if simulation.now - since < 60:
+                self._demand(watched, "snapshots don't fail without an Event", taken["message"], is_done)
 
     def _demand(self, watched, promise, details, is_done):
         if (promise, details) not in watched.duties and not is_done():

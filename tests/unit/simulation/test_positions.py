@@ -105,3 +105,54 @@ def test_offsets_that_expire_again_before_the_next_scan_are_reported_again():
         simulation.faults.skip(time="40d")
         notices = simulation.find_notices(to_group_key(INVOICES))
         assert [one.reason for one in notices if one.type == "Warning"].count("OffsetsLost") == 2
+
+
+def test_offsets_that_expire_before_a_snapshot_has_them_are_reported():
+    with story("positions", 9640) as simulation:
+        simulation.positions.declare(name=SHIPPING, start="Latest", every="1h", then=0.01)
+        simulation.consumers.start(name=SHIPPING, commits="60s", client="java")
+        simulation.topics.produce(name=ORDERS, age="undated", keys=True)
+        simulation.consumers.stop(name=SHIPPING, then=35)
+        simulation.positions.take_right(topic=ORDERS)
+        simulation.faults.skip(time="8d")
+        simulation.positions.give_rights_back(then=90)
+        assert "its newest snapshot doesn't have them" in list_warnings(simulation, SHIPPING)["OffsetsLost"]
+
+
+@pytest.mark.parametrize("start", ["Latest", "Client"])
+def test_a_restore_names_the_topic_whose_offsets_are_newer_than_the_snapshot(start):
+    with story("positions", 1) as simulation:
+        simulation.consumers.start(name=SHIPPING, reset="earliest")
+        simulation.topics.produce(name=ORDERS, age="now", keys=True, then=20)
+        simulation.positions.declare(name=SHIPPING, start=start, every="1h")
+        simulation.topics.produce(name=CUSTOMERS, age="now", keys=True, then=35)
+        simulation.faults.stop_operator()
+        simulation.consumers.stop(name=SHIPPING)
+        simulation.faults.skip(time="8d")
+        simulation.faults.mend(then=90)
+        warnings = list_warnings(simulation, SHIPPING)
+        assert "Offsets in topic customers stay lost: the snapshot doesn't" in warnings["OffsetsRestored"]
+        assert "OffsetsLost" not in warnings
+
+
+@pytest.mark.parametrize("writes", range(1, 7))
+def test_a_killed_operator_still_tells_of_a_former_topic_that_only_a_snapshot_knows(writes):
+    with story("positions", 1) as simulation:
+        simulation.positions.declare(name=SHIPPING, start="Latest", every="1h")
+        simulation.gitops.prune(target="ConsumerGroup/billing/shipping")
+        simulation.positions.create_topic_again(name=ORDERS, then=70)
+        simulation.faults.kill_operator_after(writes=writes, then=0)
+        simulation.gitops.apply_again(target="ConsumerGroup/billing/shipping", then=35)
+        assert simulation.consumers.get_offsets(SHIPPING)[ORDERS, 0] == 0
+        notices = simulation.get_status(to_group_key(SHIPPING))["notices"]
+        assert [one["reason"] for one in notices] == ["TopicRecreated"]
+
+
+def test_a_new_operator_tells_again_of_snapshots_that_still_fail():
+    with story("positions", 1) as simulation:
+        simulation.positions.take_right(topic="sluice-group-snapshots")
+        simulation.positions.declare(name=INVOICES, start="Earliest", every="1m", then=35)
+        simulation.faults.stop_operator()
+        simulation.faults.mend(then=35)
+        notices = simulation.find_notices(to_group_key(INVOICES))
+        assert [one.reason for one in notices if one.type == "Warning"] == ["KafkaRefused"] * 2

@@ -64,7 +64,9 @@ async def _check(context: Context, scan: Scan, observed: Observed, watched: floa
         await tell(Reason.POSITION_OUT_OF_RANGE, _describe(strays), loss=notices.is_loss(strays, scan.ends))
     begun = with_recreated(begun_before(group, scan.cluster, scan.cluster_id, scan.topics), finding)
     recreated = notices.created_again(group.spec, scan.topics, begun)
-    if await tell(Reason.TOPIC_RECREATED, recreated) and recreated and group.spec.snapshots is not None:
+    is_news = await tell(Reason.TOPIC_RECREATED, recreated)
+    is_news |= all(one.message != recreated for one in group.status.notices)  # told with the start position
+    if is_news and recreated and group.spec.snapshots is not None:
         finding = finding or Finding(len(observed.committed))
         observed = replace(observed, finding=replace(finding, message=finding.message or recreated))
     members = observed.membership is not None and not observed.membership.empty

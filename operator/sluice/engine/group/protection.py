@@ -131,19 +131,28 @@ class Protection:
             result.findings[group.key] = Finding(len(committed), self._context.clock() if absent else None)
             if (snapshot := newest.get(group.key)) is not None:
                 losses[group.key] = loss_since(snapshot, group.spec.topics, committed, scan.known.topics)
-            elif group.key not in result.errors and not _matches_newest(scan, group):
+            elif group.key in result.errors:
+                continue
+            elif _matches_newest(scan, group):
+                losses[group.key] = Loss({}, {})
+            else:
                 unprotected.append(group)
         bereft = [(group, names) for group in unprotected if (names := _vanished(scan, group))]
         told = zip(bereft, await each(bereft, lambda pair: self._tell_unprotected(*pair)), strict=True)
         result.errors |= {group.key: error for (group, _), error in told if error is not None}
-        struck = [g for g in scheduled if (loss := losses.get(g.key)) and (loss.positions or loss.recreated)]
+        struck = [
+            group
+            for group in scheduled
+            if (loss := losses.get(group.key))
+            and (loss.positions or loss.recreated or _list_unsaved(scan, group, loss))
+        ]
         emptied = any(losses[group.key].positions and not scan.committed[group_id(group)] for group in struck)
         retention = await _retention(scan.admin) if emptied else None
 
         async def mend(group: ConsumerGroup) -> None:
             key = group.key
             result.findings[key] = await self._mend(
-                scan, group, newest[key], losses[key], result.findings[key], retention
+                scan, group, newest.get(key), losses[key], result.findings[key], retention
             )
 
         errors = zip(struck, await each(struck, mend), strict=True)
@@ -192,7 +201,7 @@ class Protection:
         self,
         scan: Unstarted,
         group: ConsumerGroup,
-        snapshot: Snapshot,
+        snapshot: Snapshot | None,
         loss: Loss,
         finding: Finding,
         retention: timedelta | None,
@@ -200,7 +209,11 @@ class Protection:
         name, now = group_id(group), self._context.clock()
         if loss.recreated:
             finding = replace(finding, recreated=loss.recreated, outdated=True)
-        if not loss.positions:
+        unsaved = _list_unsaved(scan, group, loss)
+        if snapshot is None or not loss.positions:
+            if unsaved:
+                finding = replace(finding, message=protection.not_in_snapshot(unsaved))
+                await self._tell(group, Reason.OFFSETS_LOST, finding.message)
             return finding
         active_at = _active_at(group, scan.cluster_id, snapshot)
         if active_at and retention and is_deleted(scan.committed[name], active_at, retention, now):
@@ -209,8 +222,8 @@ class Protection:
             return replace(finding, message=message, outdated=True)
         hidden = sorted(scan.known.topic_errors.keys() & protected_topics(snapshot, (), scan.committed[name]))
         overdue = group.spec.snapshots is not None and protection.is_overdue(snapshot, group.spec.snapshots, now)
-        message = protection.restored(snapshot, loss.positions, hidden, now)
-        notice = new_notice(Reason.OFFSETS_RESTORED, message, now, loss=overdue or bool(hidden))
+        message = protection.restored(snapshot, loss.positions, hidden, unsaved, now)
+        notice = new_notice(Reason.OFFSETS_RESTORED, message, now, loss=overdue or bool(hidden or unsaved))
         if (why := await self._restore(scan, group, snapshot, loss.positions, notice)) is not None:
             message = protection.not_restored(snapshot, loss.positions, why)
             await self._tell(group, Reason.OFFSETS_LOST, message)
@@ -276,6 +289,20 @@ def _vanished(scan: Unstarted, group: ConsumerGroup) -> list[str]:
     return vanished_topics(group.spec.topics, scan.begun[group.key], scan.committed[group_id(group)], scan.known.topics)
 
 
+def _list_unsaved(scan: Unstarted, group: ConsumerGroup, loss: Loss) -> list[str]:
+    """Topics whose offsets have vanished before a snapshot had them, unless that is old news."""
+    saved = {place.topic for place in loss.positions}
+    status = recorded(group, scan.cluster_id)
+    if not protection.is_untold(group.spec, status, can_commit=_can_commit(scan, group)):
+        return []
+    return [name for name in _vanished(scan, group) if name not in saved]
+
+
+def _can_commit(scan: Unstarted, group: ConsumerGroup) -> bool:
+    membership = scan.known.memberships.get(group_id(group))
+    return not scan.read_only and (membership is None or membership.empty)
+
+
 def _matches_newest(scan: Unstarted, group: ConsumerGroup) -> bool:
     """Whether the group has offsets in the same partitions as its newest snapshot."""
     status = recorded(group, scan.cluster_id)
@@ -284,11 +311,10 @@ def _matches_newest(scan: Unstarted, group: ConsumerGroup) -> bool:
 
 def _restorable(scan: Unstarted, group: ConsumerGroup, snapshot: Snapshot) -> bool:
     """Whether offsets are about to be restored. A snapshot from memory may lack a Rewind, so it is read again then."""
-    name = group_id(group)
-    membership = scan.known.memberships.get(name)
-    if scan.read_only or (membership is not None and not membership.empty):
-        return False
-    return bool(loss_since(snapshot, group.spec.topics, scan.committed[name], scan.known.topics).positions)
+    committed = scan.committed[group_id(group)]
+    return _can_commit(scan, group) and bool(
+        loss_since(snapshot, group.spec.topics, committed, scan.known.topics).positions
+    )
 
 
 def _active_at(group: ConsumerGroup, cluster_id: str, snapshot: Snapshot) -> datetime | None:

@@ -68,6 +68,8 @@ class SnapshotStep:
         """Ids of the Kafkas in which only Sluice may write to the topic."""
         self._idle: dict[Key, Positions] = {}
         """Offsets that groups without members had in the last scan."""
+        self._told: dict[Key, str] = {}
+        """Reasons of lasting troubles that have had their Event. A killed operator may have written only the status."""
 
     def wants(self, group: ConsumerGroup) -> bool:
         """See `Step.wants`."""
@@ -77,6 +79,7 @@ class SnapshotStep:
         """Forget the group. Its snapshots stay in Kafka."""
         self._protection.forget(key)
         self._idle.pop(key, None)
+        self._told.pop(key, None)
         self._context.metrics.group_last_snapshot.forget(key)
 
     async def run(self, scan: Scan) -> Reports:
@@ -109,8 +112,12 @@ class SnapshotStep:
 
     def _tell_trouble(self, work: _Work) -> None:
         group, trouble = work.observed.group, work.trouble
+        if trouble is None:
+            self._told.pop(group.key, None)
+            return
         former = condition_of(group, ConditionType.SNAPSHOTS_TAKEN)
-        if trouble is not None and (former is None or (former.status, former.reason) != ("False", trouble.reason)):
+        if former is None or former.status != "False" or self._told.get(group.key) != trouble.reason:
+            self._told[group.key] = trouble.reason
             self._context.events.publish(group, "Warning", trouble.reason, trouble.message)
 
     def _note_idle(self, work: _Work) -> None:

@@ -18,7 +18,7 @@ from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError
-from sluice.plan.group.notices import new_notice, started_again, started_at_first_record
+from sluice.plan.group.notices import created_again, new_notice, started_again, started_at_first_record
 from sluice.plan.group.share_groups import wrong_type
 from sluice.plan.group.start_positions import (
     Begun,
@@ -99,6 +99,10 @@ class GroupStarts:
             return committed
         if changed := (await confirm(self._context, [group])).get(group.key):
             raise changed
+        # Before the commit: after it, nothing reads the snapshot that may be the only one to know the former topic.
+        if recreated := created_again(group.spec, self._topics, begun):
+            notice = new_notice(Reason.TOPIC_RECREATED, recreated, self._context.clock(), loss=False)
+            await tell_once(self._context, group, notice)
         again = started_again(group.spec, self._topics, begun, {**dict.fromkeys(kept, 0), **committed})
         if message := ". Also, ".join(filter(None, [started_at_first_record(kept) if kept else None, again])):
             notice = new_notice(Reason.NO_OFFSET, message, self._context.clock(), loss=False)

@@ -8,6 +8,7 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from sluice.api.duration import milliseconds
+from sluice.api.group import ConsumerGroupSpec, StartFrom
 from sluice.api.group_snapshots import SnapshotSchedule, SnapshotsStatus
 from sluice.plan.group.snapshot import Positions, Rewound, Snapshot, places_of
 from sluice.plan.group.start_positions import Begun, partitions_of
@@ -124,10 +125,23 @@ def vanished_topics(names: Iterable[str], begun: Begun, committed: Positions, to
     ]
 
 
-def restored(snapshot: Snapshot, lost: Positions, hidden: Sequence[str], now: datetime) -> str:
-    """The message about offsets that are committed again; ``hidden``: topics that Sluice may not describe."""
+def is_untold(spec: ConsumerGroupSpec, status: SnapshotsStatus | None, *, can_commit: bool) -> bool:
+    """Whether to tell of vanished offsets that the newest snapshot lacks.
+
+    Snapshots also lack them after a loss that was told, for as long as the group gets no new offsets.
+    """
+    gets_start = can_commit and spec.start_position.from_ is not StartFrom.CLIENT
+    return gets_start or status is None or status.last_loss is None
+
+
+def restored(snapshot: Snapshot, lost: Positions, hidden: Sequence[str], unsaved: Sequence[str], now: datetime) -> str:
+    """The message about offsets that are committed again.
+
+    ``hidden``: topics that Sluice may not describe. ``unsaved``: those whose lost offsets aren't in the snapshot.
+    """
     age = in_words(now - datetime.fromisoformat(snapshot.taken_at))
     left_out = f". Offsets in {named('topic', hidden)} stay lost: Kafka refuses to describe them" if hidden else ""
+    left_out += f". Offsets in {named('topic', unsaved)} stay lost: the snapshot doesn't have them" if unsaved else ""
     return (
         f"offsets in {places_of(sorted(lost))} have expired or were deleted: Sluice restores them from snapshot"
         f" {snapshot.name}{' and the Rewinds that followed it' if snapshot.rewound else ''}. The snapshot is {age} old,"
@@ -150,6 +164,14 @@ def deleted(snapshot: Snapshot, active_at: datetime, retention: timedelta) -> st
         f"somebody deleted the offsets of group {snapshot.group}. They can't have expired: the group was in use after"
         f" {stamp(active_at)}, and Kafka keeps offsets for {in_words(retention)}. The group starts like a new group."
         f" To get its offsets back, rewind it to snapshot:{snapshot.name}"
+    )
+
+
+def not_in_snapshot(names: Sequence[str]) -> str:
+    """The message about vanished offsets that the newest snapshot lacks."""
+    return (
+        f"the group's offsets in {named('topic', names)} have expired or were deleted, and its newest snapshot doesn't"
+        " have them. So it starts there like a new group. If its consumers had come to another place, rewind the group"
     )
 
 
