@@ -61,6 +61,7 @@ class Lag(Subject):
         self._partitions, self._timestamps = (0,), "now"
         self._transaction, self._credit = None, 0.0
         self._moments, self._setting = [], None
+        self._was_restored = False
 
     def prepare(self):
         kafka = self.simulation.kafka
@@ -245,6 +246,9 @@ class Lag(Subject):
 
     # Checks
 
+    def notice_restore(self, backup_time, with_statuses):
+        self._was_restored = True
+
     def check(self):
         if self._moments and self._moments[-1].time == self.simulation.now:
             self._check_reports()
@@ -295,6 +299,8 @@ class Lag(Subject):
 
     def check_calm(self):
         simulation = self.simulation
+        if self._was_restored and simulation.get_condition(TRACKER).get("reason") == "Conflict":
+            return  # the backup lacks the User's password, so nothing tells that the principal is Sluice's
         if self._get_quota() is not None and simulation.get(TRACKER) is not None:
             message = simulation.get_condition(TRACKER, "Slowed").get("message")
             simulation.violate("in the end no producer is slowed", f"{self._get_quota()}: {message}")

@@ -1,6 +1,7 @@
 """Consumers that only seem to be too slow, or stuck."""
 
 from tests.simulation.history import story
+from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF
 from tests.simulation.subjects.lag import ANALYTICS, GROUP, TRACKER
 
 
@@ -23,3 +24,30 @@ def test_consumers_that_start_inside_an_open_transaction_are_not_blamed():
         simulation.lag.watch(time="7m")
         assert simulation.get_condition(GROUP, "Stuck")["reason"] == "OpenTransaction"
         assert not [one for one in simulation.find_notices(TRACKER) if one.reason == "Slowed"]
+
+
+def test_a_slowed_user_that_is_newer_than_the_backup_has_its_limit_until_its_principal_is_removed():
+    with story("lag", 1) as simulation:
+        simulation.gitops.prune(target="User/billing/tracker")
+        simulation.gitops.back_up()
+        simulation.gitops.apply_again(target="User/billing/tracker")
+        simulation.lag.set_objective(limit="records", start="Earliest")
+        simulation.lag.watch(time="7m")
+        simulation.gitops.restore(statuses=False)
+        simulation.gitops.apply_again(target="User/billing/tracker")
+        message = simulation.get_condition(TRACKER)["message"]
+        assert "Only Users in namespace kafka can take a principal over" in message
+        assert "adoptExisting" not in message
+        assert "producer_byte_rate" in simulation.kafka.quotas[TRACKER.name]
+
+        simulation.gitops.prune(target="User/billing/tracker")
+        adopter = TRACKER._replace(namespace=CLUSTER.namespace)
+        simulation.apply(
+            *adopter, {"clusterRef": CLUSTER_REF, "authentication": "SCRAM-SHA-512", "adoptExisting": True}
+        )
+        simulation.wait(5)
+        simulation.delete(adopter)
+        simulation.wait(5)
+        simulation.gitops.apply_again(target="User/billing/tracker")
+        assert simulation.is_ready(TRACKER)
+        assert not simulation.kafka.quotas.get(TRACKER.name)

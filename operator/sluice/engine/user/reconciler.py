@@ -65,7 +65,7 @@ from sluice.plan.user.changes import (
     user_name,
 )
 from sluice.plan.user.open_access import Existing
-from sluice.plan.user.origin import missing_consent, recorded_origin
+from sluice.plan.user.origin import advise_on_conflict, missing_consent, recorded_origin
 from sluice.plan.user.principals import left_unmanaged, rotates_by_principals
 from sluice.plan.user.rotation import not_done, without_logins
 
@@ -220,8 +220,8 @@ class UserReconciler:
             raise UserError(
                 Reason.CONFLICT,
                 f"{principal(name)} has {' and '.join(observed.traces)} in Kafka that Sluice didn't make, so somebody"
-                f" else may be using it: make a User with another userName, or set {consent} to take it over (its"
-                f" password {'stays' if external else 'is replaced'}, its ACLs and quotas become what the spec says)",
+                " else may be using it: make a User with another userName, or"
+                f" {advise_on_conflict(user, cluster, consent)}",
             )
         origin = recorded_origin(user, cluster, cluster_id, found=bool(observed.traces) and not ours)
         user = await self._slowing.limited(admin, user, cluster, cluster_id)

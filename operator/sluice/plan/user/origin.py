@@ -6,7 +6,7 @@ import enum
 from dataclasses import dataclass
 
 from sluice.api.objects import Cluster, User
-from sluice.api.user import UserOrigin
+from sluice.api.user import AuthenticationType, UserOrigin
 from sluice.plan.status_origin import is_about
 from sluice.plan.user.changes import user_name
 from sluice.plan.user.login_names import is_login_of
@@ -63,6 +63,17 @@ def missing_consent(user: User, cluster_id: str, of_secret: str | None) -> str |
     counts_here = (spec.adopt_in or user.status.cluster_id or of_secret) in (None, cluster_id)
     missing = [] if spec.adopt_existing else ["spec.adoptExisting: true"]
     return " and ".join(missing if counts_here else [*missing, f"spec.adoptIn: {cluster_id}"]) or None
+
+
+def advise_on_conflict(user: User, cluster: Cluster, consent: str) -> str:
+    """The way to get a principal that Sluice didn't create; ``consent``: see `missing_consent`."""
+    if user.namespace != cluster.namespace:
+        return (
+            "have the cluster's administrator remove the principal, if nobody else uses it. Only Users in namespace"
+            f" {cluster.namespace} can take a principal over"
+        )
+    password = "stays" if user.spec.authentication is AuthenticationType.EXTERNAL else "is replaced"
+    return f"set {consent} to take it over (its password {password}, its ACLs and quotas become what the spec says)"
 
 
 def origin_by_secret(user: User, cluster: Cluster, cluster_id: str, secret: SecretOrigin) -> Origin:
