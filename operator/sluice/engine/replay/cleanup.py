@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import logging
-from datetime import datetime, timedelta
-from typing import Final
+from datetime import datetime
 
 from sluice.api.base import API_VERSION, Condition, ConditionType
 from sluice.api.objects import Key, ReplayJob, cluster_key
@@ -32,23 +31,21 @@ from sluice.plan.replay.worker_logins import generation_of
 
 logger = logging.getLogger(__name__)
 
-_UNSEEN: Final = frozenset({Reason.PAUSED.value, Reason.INVALID_SPEC.value})
-
 
 def how_it_ended(job: ReplayJob, now: datetime) -> list[Condition]:
     """``Ready`` of a replay that has ended, if it has lost that; else nothing.
 
-    An operator of the first release, which doesn't look at replays that are paused or whose spec it can't read, says so
-    in its place.
+    A cleanup that fails says so in its place. So does an operator of the first release, of replays that are paused or
+    whose spec it can't read.
     """
     by_type = {c.type: c for c in job.status.conditions}
-    ready = by_type.get(ConditionType.READY.value)
-    if ready is None or ready.reason not in _UNSEEN:
+    ready, failed = by_type.get(ConditionType.READY.value), by_type.get(ConditionType.FAILED.value)
+    end = failed or by_type.get(ConditionType.COMPLETE.value) or by_type.get(ConditionType.PLANNED.value)  # (dry run)
+    if ready is None or end is None or ready.reason == end.reason or (job.paused and ready.reason == Reason.PAUSED):
         return []
-    if (end := by_type.get(ConditionType.FAILED.value)) is not None:
+    if failed is not None:
         return conditions.stalled(job, now, Reason(end.reason), end.message)
-    end = by_type.get(ConditionType.COMPLETE.value) or by_type.get(ConditionType.PLANNED.value)  # (of a dry run)
-    return [] if end is None else conditions.ready(job, now, end.message, reason=Reason(end.reason))
+    return conditions.ready(job, now, end.message, reason=Reason(end.reason))
 
 
 class ReplayEnd:
@@ -91,19 +88,16 @@ class ReplayEnd:
 
         Until then it has ended, whatever of its spec is changed.
         """
-        if not job.paused:
-            if new_conditions := how_it_ended(job, self._context.clock()):
-                await conditions.write_conditions(self._context, job, new_conditions)
-            else:
-                await conditions.write_seen(self._context, job)
-        ttl, ended = job.spec.ttl_seconds_after_finished, job.status.completion_time
-        if ttl is None or ended is None or job.paused:
+        now, ttl, ended = self._context.clock(), job.spec.ttl_seconds_after_finished, job.status.completion_time
+        left = None if ttl is None or ended is None or job.paused else ttl - (now - ended).total_seconds()
+        if left is not None and left <= 0:
+            await self._context.kube.delete(API_VERSION, job.key.kind, job.namespace, job.name, uid=job.uid)
             return Outcome()
-        left = (ended + timedelta(seconds=ttl) - self._context.clock()).total_seconds()
-        if left > 0:
-            return Outcome(requeue_after=left)
-        await self._context.kube.delete(API_VERSION, job.key.kind, job.namespace, job.name, uid=job.uid)
-        return Outcome()
+        if new_conditions := how_it_ended(job, now):
+            await conditions.write_conditions(self._context, job, new_conditions)
+        elif not job.paused:
+            await conditions.write_seen(self._context, job)
+        return Outcome(requeue_after=left)
 
     async def _stop_workers(self, job: ReplayJob) -> None:
         await remove(self._context.kube, objects_of(job))
