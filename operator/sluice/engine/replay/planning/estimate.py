@@ -107,7 +107,7 @@ async def expected(
     try:
         trial_result = await _judged(Trial(rules_by_topic, _few(specimens), full, _ways(job, plan)))
     except TimeoutError:  # the plan is there all the same
-        logger.error("%s: some records of it can't be judged: no answer within %g s", job.key, _SECONDS)
+        logger.warning("%s: the trial run for its estimate took more than %g s", job.key, _SECONDS)
         return None, (
             f"there is no estimate, since the trial run on some of the records took more than {_SECONDS:g} s. {_SLOW}"
         )

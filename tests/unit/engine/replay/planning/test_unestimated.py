@@ -37,13 +37,16 @@ def judged_by(monkeypatch: pytest.MonkeyPatch, folder: Path, script: str) -> Non
     monkeypatch.setattr(sys, "executable", str(program))
 
 
-async def test_that_judging_records_took_too_long(here: Stage, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+async def test_that_judging_records_took_too_long(
+    here: Stage, monkeypatch: pytest.MonkeyPatch, tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
     judged_by(monkeypatch, tmp_path, "import signal; signal.pause()")
     monkeypatch.setattr(estimate, "_SECONDS", 0.1)
     assert (
         "the trial run on some of the records took more than 0.1 s. The operator may be short of CPU"
         in await warning(here)
     )
+    assert [one.levelname for one in caplog.records if one.name == estimate.__name__] == ["WARNING"]
 
 
 async def test_that_judging_records_failed_and_nothing_of_what_is_in_them(
