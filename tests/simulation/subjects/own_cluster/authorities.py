@@ -120,7 +120,9 @@ class Authorities(Subject):
         had, self._trusting[user] = self._trusting.get(user), None
         if all(nodes.is_signed(trusted, nodes.find_keystore(node)) for node in nodes.loaded):
             # Until the cluster has status.keys, a CA takes over by restarts, as it does without spec.keys.
-            self._trusting[user] = trusted if _has_keys(self) else None
+            # Sluice names Secrets when the new CA begins to sign: too early for one that somebody puts back later.
+            in_time = had == trusted or all(nodes.is_signed(trusted, one) for one in nodes.list_next_keystores())
+            self._trusting[user] = trusted if _has_keys(self) and in_time else None
         elif had == trusted and _has_keys(self) and simulation.get_status(user).get("secretName"):
             name = f"{secret.namespace}/{secret.name}"
             if not any(f"{name} " in one.text or f"{name}," in one.text for one in simulation.find_notices(CLUSTER)):

@@ -113,6 +113,11 @@ class PlayedNodes:
         """A broker's own key and certificate. Listeners with a certificate of their own aren't played."""
         return _find_keystore(self.loaded[node])
 
+    def list_next_keystores(self):
+        """The keystores in the Secrets of the brokers' pods, which brokers may not have loaded yet."""
+        brokers = [pod for pod in self._list("Pod") if "sluice.dev/broker" in pod["metadata"]["labels"]]
+        return [_find_keystore(files) for files in map(self._read_files, brokers) if files]
+
     def _list(self, kind):
         bodies = self._server.peek_all(kind, self._namespace)
         return [body for body in bodies if body["metadata"].get("labels", {}).get(_CLUSTER) == self._name]
