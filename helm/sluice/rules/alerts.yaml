@@ -252,6 +252,18 @@ groups:
             lifetime, so something prevents that: the condition Ready of the {{ $labels.kind }} says what. Sluice renews
             CAs only if spec.keys gives them a lifetime: replace others yourself.
           runbook_url: docs/runbooks/SluiceCertificateExpiring.md
+      - alert: SluicePrincipalWithoutUser
+        expr: |
+          max by (kind, namespace, name) (sluice_object_condition_failing{type="PrincipalsManaged"})
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "MessagingCluster {{ $labels.namespace }}/{{ $labels.name }} has principals without a User"
+          description: >-
+            For 30 minutes, Kafka has had valid credentials whose User is gone, so Sluice can't rotate or revoke them.
+            The cluster's condition PrincipalsManaged names the principals.
+          runbook_url: docs/runbooks/SluicePrincipalWithoutUser.md
       - alert: SluiceConsumerGroupBehind
         expr: |
           max by (namespace, cluster, cluster_namespace, group, topic) (sluice_consumer_group_lag_seconds) > 300

@@ -14,7 +14,6 @@ from sluice.api.reasons import Reason
 from sluice.api.storage_status import BrokerStorage, Room
 from sluice.plan.cluster.disk_forecast import warning
 from sluice.plan.doctor.finding import Finding, Gravity, moment
-from sluice.plan.user.orphans import WITHOUT_USER
 from sluice.plan.user.restarts import TROUBLE
 
 Body = Mapping[str, Any]
@@ -222,9 +221,10 @@ def of_object(body: Body, now: datetime) -> Iterator[Finding]:
     for promise in filter(None, map(conditions.get, ("KeptUntilConsumed", "FloorKept", "CeilingKept", "OffsetsKept"))):
         if promise["reason"] not in (Reason.KEPT, ready["reason"]):
             yield from _unready(key, promise, now)
+    if (principals := conditions.get("PrincipalsManaged")) is not None:
+        yield from _unready(key, principals, now)
     if key.kind == "MessagingCluster" and ready["status"] == "True":
         yield from _postponed(body, key, ready)
-        yield from _without_user(key, ready)
         yield from _relocated(body, key, ready, conditions.get("Reconciling"), now)
     yield from _filling(body, key)
     yield from _safeguards(key, conditions, now)
@@ -363,14 +363,6 @@ def _filling(body: Body, key: Key) -> Iterator[Finding]:
                 "nothing yet; a broker whose disk is full stops",
                 command("kubectl -n {namespace} edit {plural}.sluice.dev {name}", key),
             )
-
-
-def _without_user(key: Key, ready: Body) -> Iterator[Finding]:
-    """Principals that a cluster's condition names because they have no User."""
-    _, found, rest = ready.get("message", "").partition(WITHOUT_USER)
-    if found:
-        reason = Reason.PRINCIPAL_WITHOUT_USER
-        yield Finding(Gravity.WARNING, key, reason.value, found + rest, ADVICE[reason].blocks, command(_DESCRIBE, key))
 
 
 def _postponed(body: Body, key: Key, ready: Body) -> Iterator[Finding]:

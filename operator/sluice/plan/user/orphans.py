@@ -4,15 +4,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterable
-from typing import Final
 
 from sluice.api.objects import Cluster
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.text import some
 from sluice.plan.user.login_names import logins_in
 from sluice.plan.user.token_acls import subjects_in
-
-WITHOUT_USER: Final = "Kafka has credentials and rights without a User"
 
 
 def without_user(acls: Iterable[AclBinding], claimed: Collection[str]) -> dict[str, list[str]]:
@@ -34,7 +31,7 @@ def namespace_of(subject: str) -> str | None:
 def note(names: Collection[str], cluster: Cluster) -> str:
     """The message about such principals, with the remedy."""
     return (
-        f"{WITHOUT_USER} for {some(sorted(names))}. Apply each User again. To remove"
+        f"Kafka has credentials and rights without a User for {some(sorted(names))}. Apply each User again. To remove"
         f" a principal instead, create a User with its name and adoptExisting: true in namespace {cluster.namespace},"
         " and delete that User when it is ready"
     )

@@ -705,6 +705,18 @@ tests:
           - {labels: '{alertname="SluiceConsumerGroupUnprotected", name="refused"}', value: 1}
           - {labels: '{alertname="SluiceConsumerGroupUnprotected", name="blind"}', value: 1}
           - {labels: '{alertname="SluiceConsumerGroupStuck", name="stuck"}', value: 1}
+  - name: 'a principal that stays without a User alarms, and one whose User is soon applied again does not'
+    interval: 1m
+    input_series:
+      - series: 'sluice_object_condition_failing{kind="MessagingCluster",namespace="demo",name="left",type="PrincipalsManaged",status="False",reason="PrincipalWithoutUser"}'
+        values: '1x40'
+      - series: 'sluice_object_condition_failing{kind="MessagingCluster",namespace="demo",name="restored",type="PrincipalsManaged",status="False",reason="PrincipalWithoutUser"}'
+        values: '_x15 1x10 stale'
+    promql_expr_test:
+      - expr: count by (name) (last_over_time(ALERTS{alertname="SluicePrincipalWithoutUser", alertstate="firing"}[35m]))
+        eval_time: 35m
+        exp_samples:
+          - {labels: '{name="left"}', value: 1}
   - name: 'promises of retention that are at risk or broken alarm, and one that can not be checked does not'
     interval: 1m
     input_series:

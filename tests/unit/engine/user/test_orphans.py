@@ -11,7 +11,6 @@ from sluice.api.objects import parse
 from sluice.engine.user.credentials import DELETED_USER
 from sluice.engine.user.orphans import Orphans
 from sluice.manifests.metadata import encode
-from sluice.plan.doctor.objects import of_object
 from sluice.plan.user.token_acls import holder_acl
 from tests.unit.engine.user.logins_world import SCRAM, LoginsWorld
 from tests.unit.engine.world import CLUSTER
@@ -81,9 +80,6 @@ async def test_logins_of_a_user_that_is_merely_missing_stay_and_are_named():
     world.delete(world.key, force=True)
     (note,) = await world.sweep(3)
     assert "without a User for billing" in note
-    ready = {"type": "Ready", "status": "True", "reason": "Ready", "message": f"3 nodes run. {note}"}
-    findings = of_object({**world.get(CLUSTER), "status": {"conditions": [ready]}}, world.now)
-    assert [finding.what for finding in findings] == [note]
     assert world.lets_in(first)
     assert [reason for _, reason, _ in world.events] == ["PrincipalWithoutUser"]
 
