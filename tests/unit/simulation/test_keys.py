@@ -1,7 +1,10 @@
 """Stories of Users and CAs, which drawn histories may tell too."""
 
+from datetime import UTC, datetime
+
 import pytest
 
+from sluice.plan.doctor.objects import of_object
 from tests.simulation.history import story
 from tests.simulation.subjects.cluster import CLUSTER
 from tests.simulation.subjects.users.promises import USERS, to_secret_key
@@ -122,6 +125,8 @@ def test_a_principal_without_a_user_stays_named_and_measured_when_the_operator_r
         simulation.wait(38)
         assert not simulation.find_notices(CLUSTER, restart)
         assert count_series() == 1
+        (finding,) = of_object(simulation.get(CLUSTER), datetime.fromtimestamp(simulation.now, UTC))
+        assert finding.what == simulation.get_condition(CLUSTER, "PrincipalsManaged")["message"]
         simulation.gitops.apply_again(target="/".join(USERS["shop"]))
         simulation.faults.skip(time="15m")
         assert not simulation.get_condition(CLUSTER, "PrincipalsManaged")
@@ -138,3 +143,25 @@ def test_a_password_that_was_revoked_while_its_namespace_was_not_allowed_is_not_
         simulation.users.sync_password(team="shop")
         assert not leaked.list_principals(simulation)
         assert simulation.get_condition(USERS["shop"])["reason"] == "Conflict"
+
+
+@pytest.mark.parametrize("secret_deleted", [True, False])
+@pytest.mark.parametrize("keys_at_first", [True, False])
+def test_a_revocation_from_a_time_when_the_namespace_was_not_allowed_outlasts_a_restore(keys_at_first, secret_deleted):
+    with story("keys", WITH_KEYS if keys_at_first else WITHOUT_KEYS) as simulation:
+        leaked = simulation.users.find_present(USERS["shop"])
+        simulation.users.allow(allowed="billing", tenants=False)
+        simulation.users.set_keys(policy="on request")
+        simulation.faults.skip(time="15m")
+        assert simulation.get_status(CLUSTER)["logins"]
+        simulation.gitops.back_up()
+        simulation.users.revoke(team="shop")
+        if secret_deleted:
+            simulation.users.delete_secret(team="shop")
+        simulation.users.allow(allowed="shop billing", tenants=False, then=10)
+        assert simulation.get_status(USERS["shop"])["revoke"]
+        simulation.users.allow(allowed="billing", tenants=False, then=10)
+        simulation.gitops.restore(statuses=True, then=10)
+        simulation.users.allow(allowed="shop billing", tenants=False, then=10)
+        assert simulation.is_ready(USERS["shop"])
+        assert not leaked.list_principals(simulation)

@@ -114,9 +114,10 @@ def forced(user: User, found: Found) -> Replacement | None:
     due = revocation_due(user)
     if due and begun and begun.cause is Cause.REVOCATION and (issued is None or issued.login != begun.name):
         return build_replacement(user, Cause.REVOCATION, due)
-    if issued is None and not found.ours:
+    revoke = _new(request_of(user, REVOKE_ANNOTATION), user.status.revoke, issued.revoke if issued else None)
+    if issued is None and not found.ours and not (revoke and user.status.secret_name):  # a backup may have that Secret
         return Replacement(Cause.FIRST, "the User is new")
-    if revoke := _new(request_of(user, REVOKE_ANNOTATION), user.status.revoke, issued.revoke if issued else None):
+    if revoke:
         return build_replacement(user, Cause.REVOCATION, revoke)
     if issued is None:
         return repair(user, "the Secret was deleted, or had no login of this User")
