@@ -2,9 +2,13 @@
 
 from unittest.mock import AsyncMock, patch
 
+import pytest
+
 from sluice.kafka.admin.client import KafkaAdmin
 from tests.simulation.history import story
-from tests.simulation.subjects.topics import ORDERS
+from tests.simulation.subjects.topics import CUSTOMERS, ORDERS, to_topic_key
+
+DAY = 86_400
 
 
 def test_records_that_a_broker_does_not_return_may_be_of_any_age():
@@ -32,3 +36,41 @@ def test_a_watched_hold_from_a_backup_does_not_bring_back_a_policy_that_was_repl
         retention.configure(name=ORDERS, config="compacted")
         retention.consent_as_advised(name=ORDERS)
         assert topic.config["cleanup.policy"] == "compact"
+
+
+def test_a_topic_is_not_shortened_by_the_policy_that_a_hold_from_a_backup_remembers():
+    with story("retention", 1) as simulation:
+        retention, topic = simulation.retention, simulation.kafka.topics[CUSTOMERS]
+        retention.choose_class(name=CUSTOMERS, class_="standard", policy="compact")
+        retention.hold(name=CUSTOMERS, days=None)
+        simulation.gitops.back_up()
+        retention.release(hold="case-0")
+        retention.configure(name=CUSTOMERS, config="for ever")
+        retention.consent_as_advised(name=CUSTOMERS)
+        assert topic.config["cleanup.policy"] == "delete"
+
+        simulation.gitops.restore(statuses=True, then=70)
+        assert topic.number("retention.ms") == -1
+        assert simulation.get_condition(to_topic_key(CUSTOMERS))["reason"] == "ShorterRetentionRefused"
+
+
+@pytest.mark.parametrize("times", [1, 2])
+def test_a_window_from_a_backup_starts_again_though_its_restore_left_no_trace_on_the_topic(times):
+    with story("retention", 1) as simulation:
+        retention = simulation.retention
+        # The topic has all that a window sets, so a restore has nothing to undo.
+        retention.configure(name=ORDERS, config="for ever")
+        retention.allow_deletion(name=ORDERS, window="3d")
+        simulation.delete(to_topic_key(ORDERS))
+        simulation.kafka.add_acl("*", "Write", "Topic", ORDERS, permission="Deny")
+        simulation.wait(5)
+        for _ in range(times):
+            simulation.gitops.back_up()
+            retention.restore(name=ORDERS)
+            simulation.skip(4 * DAY)
+            simulation.gitops.restore(statuses=True, then=70)
+            assert ORDERS in simulation.kafka.topics
+        assert len([one for one in simulation.notices if one.reason == "WindowRestarted"]) == times
+
+        simulation.skip(4 * DAY)
+        assert ORDERS not in simulation.kafka.topics

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from datetime import datetime, timedelta
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
@@ -92,6 +92,14 @@ class AuditService:
                         f" {TOPIC}: {why}"
                     )
                     self._warn(about, cluster, Reason.NOT_RECORDED, message)
+
+    async def read(self, admin: KafkaAdmin, facts: Iterable[Fact]) -> list[dict[str, Any]]:
+        """The entries of some kinds, oldest first. They include what happened after a backup of Kubernetes.
+
+        Raises:
+            KafkaError: the log can't be read now.
+        """
+        return await Audit(admin, self._context.fence).of_kinds(facts)
 
     async def check(self, cluster: Cluster, admin: KafkaAdmin) -> None:
         """Repair a cluster's log and report its losses, once an hour. The next entry may be months away."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Mapping
+from typing import Any, Final
 
 from sluice.api.objects import Cluster, DeletedTopic
 from sluice.engine.runtime.reconciler import Context
@@ -18,6 +19,8 @@ from sluice.plan.group.snapshot import Positions, Snapshot
 from sluice.plan.kafka_types import SHARE
 from sluice.plan.times import stamp
 from sluice.plan.window.offsets import expired, newer_snapshots, not_restored, recent_snapshots, snapshot_prefix
+
+_UNDOINGS: Final = (Fact.TOPIC_RESTORED, Fact.WINDOW_CANCELLED)
 
 
 class Journal:
@@ -34,6 +37,7 @@ class Journal:
         self._read_for: set[str] = set()
         """Names of the windows whose snapshots ``_values`` has."""
         self._committed: Mapping[str, Positions] | None = None
+        self._undoings: list[dict[str, Any]] | None = None
 
     async def tell(self, window: DeletedTopic, fact: Fact, message: str, by: str | None = None) -> None:
         """Write a fact to the audit log.
@@ -48,9 +52,22 @@ class Journal:
             "message": message,
             **({"by": by} if by else {}),
         }
-        entry = AuditEntry(fact, detail, job=f"{spec.former.namespace}/{spec.former.name}")
+        # A backup can bring a window back, which then starts and ends once more.
+        start = stamp(window.status.stopped_at) if fact in _UNDOINGS and window.status.stopped_at else ""
+        entry = AuditEntry(fact, detail, start, job=f"{spec.former.namespace}/{spec.former.name}")
         stays = f"topic {spec.topic_name} stays as it is"
         await self._context.audit.write(window, self._cluster, self._admin, [entry], stays)
+
+    async def read_undoings(self) -> list[dict[str, Any]]:
+        """The audit log's entries on windows that were restored or cancelled.
+
+        Raises:
+            KafkaError: they can't be read now.
+        """
+        async with self._reading:
+            if self._undoings is None:
+                self._undoings = await self._context.audit.read(self._admin, _UNDOINGS)
+        return self._undoings
 
     async def keep_offsets(self, window: DeletedTopic) -> tuple[int, list[str]]:
         """Save the offsets of the topic's groups, and commit again those that have expired.

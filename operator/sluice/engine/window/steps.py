@@ -97,8 +97,7 @@ class Look:
         await hold(self.context, window)
         is_new = window.status.until is None
         if keeping.is_undone(window, config, rules, self.now):  # before the repair, which removes the evidence
-            window = await self._write(window, window.status.model_copy(update={"stopped_at": self.now}))
-            self.context.events.publish(window, "Warning", "WindowRestarted", text.undone(window))
+            window = await self._restart(window, "Kafka no longer had its ACL or its settings")
             is_new = True
         own = self.overrides.own(self.cluster.key, found, config)
         window = await self._write_noted(window, keeping.remembered(window, config, own, rules, self.now))
@@ -130,6 +129,11 @@ class Look:
         if saving:
             self.saved_at[window.uid] = self.now
         return Outcome(CHECK_SECONDS) if due else next_look(until, self.now)
+
+    async def _restart(self, window: DeletedTopic, why: str) -> DeletedTopic:
+        window = await self._write(window, window.status.model_copy(update={"stopped_at": self.now}))
+        self.context.events.publish(window, "Warning", "WindowRestarted", text.undone(window, why))
+        return window
 
     async def _write_noted(self, window: DeletedTopic, status: DeletedTopicStatus) -> DeletedTopic:
         """Write a status, and first the annotation by which a backup has it, too."""
@@ -163,6 +167,9 @@ class Look:
     # Its end
 
     async def _delete(self, window: DeletedTopic) -> Outcome:
+        if backups.was_undone(window, await self.journal.read_undoings()):
+            await self._restart(window, "the audit log says that the deletion was undone")
+            return Outcome(1.0)
         await fresh(self.context, window)
         if self._claimant(window) is not None or self._holder(window) is not None:
             return Outcome(0.0)  # it has come during this look

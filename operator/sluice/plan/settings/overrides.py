@@ -14,10 +14,11 @@ from typing import Any, Final
 from sluice.api.former_setting import FormerSetting
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
-from sluice.api.topic import CLEANUP_POLICY, RETENTION_MS
+from sluice.api.topic import CLEANUP_POLICY, RETENTION_KEYS, RETENTION_MS
 from sluice.plan.erasure.settings import LOWERED, lowered_topics
-from sluice.plan.hold.held_topics import FIND_HOLD, LOCKED, UNKNOWN_HOLD, held_topics
+from sluice.plan.hold.held_topics import FIND_HOLD, LOCKED, UNKNOWN_HOLD, Held, held_topics
 from sluice.plan.kafka_types import ConfigValue, TopicDescription
+from sluice.plan.topic.lifetime import MIN_LAG
 from sluice.plan.window.windows import Windows, is_open, own_retention
 
 Body = Mapping[str, Any]
@@ -61,7 +62,7 @@ class Overrides:
         if (held := self.holds.find(cluster, name, topic_id)) is not None:
             why = f"{held.by} keeps its records. Sluice applies the change when the topic's last hold ends"
             former = {CLEANUP_POLICY: held.policy} if held.policy else {}
-            overrides.append(Override(held.by, former, LOCKED, Reason.HELD, why))
+            overrides.append(Override(held.by, former, _find_locked(held, config), Reason.HELD, why))
         # The latest window is on top: it may have opened while consumers caught up after an earlier one.
         for window in reversed(self.windows.of(cluster, name, topic_id)):
             if window.spec.topic_id not in ("", topic_id):
@@ -98,6 +99,17 @@ def own_settings(config: Config, overrides: Iterable[Override]) -> dict[str, Con
 def keys_of(kind: str, overrides: Iterable[Override]) -> set[str]:
     """The keys that objects of a kind will put back."""
     return {key for one in overrides if one.owner is not None and one.owner.kind == kind for key in one.former}
+
+
+def _find_locked(held: Held, config: Config) -> tuple[str, ...]:
+    """The keys that wait for a hold.
+
+    A hold from a backup may remember another policy than the one that is in force. Until the hold has emptied that one,
+    it is open which of them the topic gets back, and so what any limit deletes.
+    """
+    in_force = config[CLEANUP_POLICY].value if CLEANUP_POLICY in config else None
+    is_open_question = in_force and held.policy is not None and in_force != held.policy.value
+    return (*LOCKED, *sorted(RETENTION_KEYS), MIN_LAG) if is_open_question else LOCKED
 
 
 def _by_name(settings: Iterable[FormerSetting]) -> Config:

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import dataclasses
 import json
-from typing import Final
+from collections.abc import Iterable, Mapping
+from typing import Any, Final
 
 from pydantic import ValidationError
 
 from sluice.api.deleted_topic import BEFORE_WINDOW, DeletedTopicStatus
 from sluice.api.objects import DeletedTopic
 from sluice.api.topic import RETENTION_MS
+from sluice.plan.times import stamp
 from sluice.plan.window.keeping import Config, Rules, is_lifted, stop_rule
 from sluice.plan.window.windows import own_retention
 
@@ -52,3 +54,12 @@ def recalled(window: DeletedTopic, config: Config, rules: Rules) -> DeletedTopic
         "restored": restored,
     }
     return status.model_copy(update=known)
+
+
+def was_undone(window: DeletedTopic, undoings: Iterable[Mapping[str, Any]]) -> bool:
+    """Whether one of these entries of the audit log has ended the window since its countdown began.
+
+    Then the DeletedTopic is from a backup. Kafka doesn't show that if the window had changed nothing there.
+    """
+    start = window.status.stopped_at
+    return start is not None and any(one["uid"] == window.uid and one["at"] >= stamp(start) for one in undoings)

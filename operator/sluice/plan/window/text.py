@@ -50,12 +50,11 @@ def in_window(window: DeletedTopic, until: datetime, unstopped: str) -> str:
     )
 
 
-def undone(window: DeletedTopic) -> str:
+def undone(window: DeletedTopic, why: str) -> str:
     """The message for a window that starts again."""
     return (
-        f"the deletion window of topic {window.spec.topic_name} starts again, because Kafka no longer had its ACL or"
-        " its settings. If Kubernetes was restored from a backup, the topic may be in use. To undo the deletion:"
-        f" {how_to_restore(window)}"
+        f"the deletion window of topic {window.spec.topic_name} starts again, because {why}. If Kubernetes was"
+        f" restored from a backup, the topic may be in use. To undo the deletion: {how_to_restore(window)}"
     )
 
 
