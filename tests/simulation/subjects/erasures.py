@@ -36,6 +36,7 @@ class Erasures(Subject):
         self._certificates = {}
         self._read_ids = set()
         self._calm_since = None
+        self._restored_refusals = set()
 
     def prepare(self):
         self.simulation.kafka.rolls_every_batch = self.simulation.seed % 2 == 0
@@ -91,6 +92,11 @@ class Erasures(Subject):
         there = self._list_values(request.topic) if topic and topic.id == request.topic_id else {}
         return [record for place, record in request.values.items() if place in there]
 
+    def notice_restore(self, backup_time, with_statuses):
+        """A status from a backup has the refusal of that time, until Sluice has a new answer."""
+        keys = [key_of(body) for body in self.simulation.kubernetes.peek_all("Erasure")]
+        self._restored_refusals = {(key, self.simulation.get_condition(key).get("message")) for key in keys}
+
     def check(self):
         self._check_refusals()
         audit = self.simulation.kafka.topics.get(_AUDIT)
@@ -109,7 +115,8 @@ class Erasures(Subject):
         # A refusal may be reported a moment after its fault has ended.
         self._calm_since = max(simulation.now, since or simulation.now + 5) if simulation.faults.is_calm() else None
         for one in simulation.find_notices(since=since) if since and self._calm_since else ():
-            if one.key and one.key.kind == "Erasure" and one.reason == "KafkaRefused":
+            is_restored = one.source == "condition" and (one.key, one.text) in self._restored_refusals
+            if one.key and one.key.kind == "Erasure" and one.reason == "KafkaRefused" and not is_restored:
                 simulation.violate("an erasure isn't stuck on a request that Kafka refuses", f"{one.key}: {one.text}")
 
     def _check_certificate(self, entry, request):

@@ -11,6 +11,9 @@ _DEFAULTS = {_POLICY: "delete", _RETENTION: "604800000"}
 _FLOOR = "no record goes before its floor ends"
 _CONSENT = "no record goes early without a consent to that very value"
 
+_REQUEST_SECONDS = 0.1
+"""The manual: Sluice doesn't see first records that are written while its request is on the way."""
+
 
 class Keeping(NamedTuple):
     """For how long a topic keeps records, and whether compaction may remove them earlier."""
@@ -164,7 +167,7 @@ class KeptRecords(Subject):
     def _had_records(self, name, time):
         topic = self.simulation.kafka.topics.get(name)
         records = (one for partition in topic.partitions for one in partition.records()) if topic else ()
-        return self._lost_at.get(name, 0) >= time or any(one.appended < time for one in records)
+        return self._lost_at.get(name, 0) >= time or any(one.appended < time - _REQUEST_SECONDS for one in records)
 
     def _check_removal(self, name, change, record):
         what = f"{change.cause} removed offset {record.offset} of {change.subject}"
