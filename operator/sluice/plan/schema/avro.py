@@ -9,7 +9,8 @@ from dataclasses import dataclass, replace
 from typing import Any, Final
 
 from sluice.plan.schema import avro_types as types
-from sluice.plan.schema.avro_types import AvroType, ForwardReference, MisfitError, ValueLimits, with_logical_type
+from sluice.plan.schema.avro_types import AvroType, ForwardReference, ValueLimits, with_logical_type
+from sluice.plan.schema.compiled import MisfitError
 
 _PRIMITIVES: Final = {
     "null": types.null_type,

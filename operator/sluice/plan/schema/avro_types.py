@@ -20,6 +20,8 @@ from datetime import UTC, datetime, timedelta
 from typing import Any, Final
 from uuid import UUID
 
+from sluice.plan.schema.compiled import MisfitError
+
 _MORE: Final = 0x80
 _LONGEST_INT: Final = 5
 _LONGEST_LONG: Final = 10
@@ -41,10 +43,6 @@ _TIMES: Final = {("int", "time-millis"), ("long", "time-micros")}
 _TIMESTAMPS: Final = {
     ("long", f"{local}timestamp-{unit}"): unit for local in ("", "local-") for unit in ("millis", "micros", "nanos")
 }
-
-
-class MisfitError(Exception):
-    """An Avro value doesn't match its schema. The message names the place in the schema, and quotes no data."""
 
 
 class TooDeepError(MisfitError):

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Final
 from sluice.api.choices import Framing, SchemaFormat
 from sluice.manifests.names import content_hash
 from sluice.plan.schema.avro import AvroSchema
-from sluice.plan.schema.avro_types import MisfitError
+from sluice.plan.schema.compiled import MisfitError, Violation
 
 if TYPE_CHECKING:
     from sluice.api.schema import TopicSchema
@@ -28,8 +28,6 @@ _ROLE_KEYS: Final = ("schema", "sourceSchema", "targetSchema")
 """Names of the fields of `Schemas` in JSON."""
 _BY_TARGET_KEY: Final = "schemaByTarget"
 
-Violation = tuple[str, str]
-"""The reason that a value is invalid, twice: without any of its content, and in detail."""
 Validator = Callable[[bytes], Violation | None]
 
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, Protocol
 
 from sluice.plan.replay.position.offset_metadata import InvalidSample
-from sluice.plan.schema.schema import Violation
+from sluice.plan.schema.compiled import Violation
 
 if TYPE_CHECKING:
     from sluice.kafka.records.codec import Ints

@@ -18,7 +18,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from sluice.plan.schema.avro import AvroSchema
-from sluice.plan.schema.avro_types import MisfitError
+from sluice.plan.schema.compiled import MisfitError
 
 Typed = tuple[Any, st.SearchStrategy[Any]]
 """A schema, and values of it."""

@@ -10,7 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from sluice.plan.schema.avro import AvroSchema
-from sluice.plan.schema.avro_types import MisfitError
+from sluice.plan.schema.compiled import MisfitError
 from tests.unit.plan.schema.test_avro import EMPTY, PRIMITIVES, avro, encoded, number
 
 

@@ -1,0 +1,56 @@
+"""The interface of all formats of schemas. A payload is a record's value without its framing."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import Any, Protocol, Self
+
+
+class MisfitError(Exception):
+    """A value doesn't match its schema. The message names the place in the schema, and quotes no data."""
+
+
+Violation = tuple[str, str]
+"""The reason that a value is invalid, twice: without any of its content, and in detail."""
+
+
+class ChangeVerdict(StrEnum):
+    """The effect of a difference between two schemas on a reader."""
+
+    BREAKING = "Breaking"
+    UNKNOWN = "Unknown"
+    NOTE = "Note"
+
+
+@dataclass(frozen=True, slots=True)
+class SchemaDifference:
+    """A difference between a reader's and a writer's schema.
+
+    ``field``: its place, such as ``Order.price``. ``example``: a value of the writer that would break, as JSON.
+    """
+
+    verdict: ChangeVerdict
+    field: str
+    reason: str
+    example: str | None = None
+
+
+class CompiledSchema(Protocol):
+    """A compiled schema. Its constructor takes a `SchemaText`, and raises a ValueError that says what is invalid."""
+
+    def validate(self, payload: bytes) -> Violation | None:
+        """The violation of a payload that was written with this schema, or None."""
+
+    def make_reader(self, writer: Self) -> Callable[[bytes], Any]:
+        """A function that decodes ``writer``'s payloads in this schema's shape, or raises MisfitError."""
+
+    def make_converter(self, writer: Self) -> Callable[[bytes], bytes]:
+        """A function that writes ``writer``'s payloads in this schema by the format's rules, or raises MisfitError."""
+
+    def encode(self, value: Any) -> bytes:
+        """The payload of an expression's result, in the shape that readers return. Raises MisfitError."""
+
+    def compare(self, writer: Self) -> list[SchemaDifference]:
+        """What keeps this schema from reading all that ``writer`` can write with the same meaning, and notes."""

@@ -1,0 +1,30 @@
+"""A schema as text, with all that is needed to compile it, and the versions of a topic's schema."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True, slots=True)
+class SchemaText:
+    """One version of a schema. ``imports``: pairs of a name by which ``definition`` refers to a file, and its text."""
+
+    format: str
+    definition: str
+    imports: tuple[tuple[str, str], ...] = ()
+    message: str | None = None
+    """Protobuf: the full name of the values' message. None: the first of ``definition``."""
+    descriptors: str | None = None
+    """Protobuf: the compiled files, in Base64. With them, compiling starts no process."""
+    checks_formats: bool = True
+    """JSON Schema: whether the keyword ``format`` is checked."""
+
+
+@dataclass(frozen=True, slots=True)
+class SchemaVersion:
+    """A schema, with the id or GUID by which records name it. ``number``: its version in the registry's subject."""
+
+    text: SchemaText
+    id: int | None = None
+    guid: str | None = None
+    number: int | None = None
