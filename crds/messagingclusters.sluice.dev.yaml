@@ -2950,6 +2950,29 @@ spec:
                 required:
                 - classes
                 type: object
+              schemaRegistry:
+                description: The schema registry of this Kafka, for Topics with `spec.schema.registry`.
+                properties:
+                  url:
+                    description: Address of the registry. For Apicurio it ends with the path of Confluent's API, such as `/apis/ccompat/v7`.
+                    maxLength: 500
+                    type: string
+                    x-kubernetes-validations:
+                    - rule: self.matches('^https?://[a-zA-Z0-9._:\\[\\]-]+(/[a-zA-Z0-9._~/%-]*)?$')
+                      message: url has to be one URL that begins with https:// or http://, without credentials or a query;
+                        credentials go into the Secret of secretName
+                  secretName:
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                    description: Secret with `username` and `password`, with a bearer `token`, or with `tls.crt` and `tls.key`.
+                      Its `ca.crt`, if present, is trusted instead of the system's CAs.
+                required:
+                - url
+                type: object
+                x-kubernetes-validations:
+                - message: 'the credentials in secretName would be sent unencrypted: use a url that begins with https://'
+                  rule: '!has(self.secretName) || self.url.startsWith(''https://'')'
               keys:
                 description: Rotation of the cluster's certificates and CAs without restarts, and rotation and revocation
                   of Users' credentials. `{}` allows all of it on request. Adding it to a running cluster restarts each node
@@ -3410,7 +3433,7 @@ spec:
                         message: namespace has to be the name of one namespace, without a wildcard
                     prefixes:
                       description: Prefixes, such as `shop.`, for the names of the tenant's topics, groups, transactional
-                        ids and users. They can't overlap with those of another tenant.
+                        ids, users and schema subjects. They can't overlap with those of another tenant.
                       items:
                         maxLength: 60
                         type: string

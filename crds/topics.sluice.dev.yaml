@@ -202,42 +202,204 @@ spec:
                   format:
                     description: 'Format of the schema and of the values. `JSONSchema`: each value is JSON in UTF-8, and `definition`
                       is a JSON Schema. Drafts 4 to 2020-12 are supported; `$schema` selects the draft, and the default is
-                      2020-12. The keyword `format` is checked if the draft defines it. Regular expressions in the keyword
-                      `pattern` are matched in linear time, so they can''t use look-around or back-references. `$ref` can
-                      refer only to parts of the same schema. `Avro`: each value is one datum in Avro''s binary encoding,
-                      and `definition` is the writer''s schema, as JSON.'
+                      2020-12. Regular expressions in the keyword `pattern` are matched in linear time, so they can''t use
+                      look-around or back-references. `Avro`: each value is one datum in Avro''s binary encoding, and `definition`
+                      is its schema, as JSON. `Protobuf`: each value is one message, and `definition` is the text of a `.proto`
+                      file.'
                     enum:
                     - JSONSchema
                     - Avro
+                    - Protobuf
                     type: string
                   definition:
-                    description: The schema, as a string, so that Kubernetes stores it unchanged.
                     maxLength: 100000
                     minLength: 1
                     type: string
+                    description: 'The current version of the schema, as a string, so that Kubernetes stores it unchanged.
+                      With `registry: Follow` it may be left out; the subject''s latest version is then the current one.'
+                  imports:
+                    additionalProperties:
+                      maxLength: 100000
+                      minLength: 1
+                      type: string
+                    maxProperties: 100
+                    type: object
+                    description: The files that `definition` refers to, directly or through each other. A key is the full
+                      name of an Avro type, the file in a `$ref`, or the path of a Protobuf import. Sluice fetches no file.
+                  message:
+                    maxLength: 500
+                    minLength: 1
+                    type: string
+                    description: 'Protobuf: full name of the values'' message, such as `shop.Order`. Default: the first message
+                      of `definition`.'
                   framing:
-                    description: '`Confluent`: each value begins with a zero byte and a schema id of four bytes, as serializers
-                      for Confluent''s, Karapace''s and Apicurio''s registries write them. Sluice doesn''t contact a registry:
-                      it validates with `definition`, and shows the schema id of invalid values.'
-                    enum:
+                    description: '`Confluent`: each record names its schema as Confluent''s serializers do: in the header
+                      `__value_schema_id`, or else by a zero byte and an id of four bytes in front of the value.'
+                    enum: &id001
                     - None
                     - Confluent
                     type: string
                     default: None
+                  keyFraming:
+                    description: '`Confluent`: keys have a schema id too, of the subject `<topic>-key`. An Erasure then finds
+                      a key under any id, and a replay to another registry translates the id.'
+                    enum: *id001
+                    type: string
                   schemaId:
                     maximum: 2147483647
                     minimum: 0
                     type: integer
-                    description: 'With `framing: Confluent`: the id that `definition` has in the registry. Values with another
-                      id are invalid. Unless set, any id is accepted.'
+                    description: 'With `framing: Confluent`: the id of `definition`. Values whose id is neither this nor in
+                      `versions` are invalid. Without `schemaId`, `versions` and `registry`, any id is accepted, and Avro
+                      values of another version can be misread.'
                     format: int32
+                  schemaGuid:
+                    maxLength: 36
+                    type: string
+                    description: 'With `versions`: the GUID of `definition`, for records that have it in a header.'
+                    x-kubernetes-validations:
+                    - rule: self.matches('^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$')
+                      message: a schema's GUID is written in lower case and with hyphens, such as 0f8fad5b-d9cb-469f-a165-70867728950e
+                  versions:
+                    items:
+                      description: An earlier version of a topic's schema.
+                      properties:
+                        definition:
+                          description: The schema of this version.
+                          maxLength: 100000
+                          minLength: 1
+                          type: string
+                        imports:
+                          additionalProperties:
+                            maxLength: 100000
+                            minLength: 1
+                            type: string
+                          maxProperties: 100
+                          type: object
+                          description: The files that this version refers to, by name.
+                        message:
+                          maxLength: 500
+                          minLength: 1
+                          type: string
+                          description: 'Protobuf: the values'' message in this version. Default: `schema.message`.'
+                        id:
+                          maximum: 2147483647
+                          minimum: 0
+                          type: integer
+                          description: The id in front of values of this version.
+                          format: int32
+                        guid:
+                          maxLength: 36
+                          type: string
+                          description: The GUID in the header of records of this version.
+                          x-kubernetes-validations:
+                          - rule: self.matches('^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$')
+                            message: a schema's GUID is written in lower case and with hyphens, such as 0f8fad5b-d9cb-469f-a165-70867728950e
+                      required:
+                      - definition
+                      type: object
+                    maxItems: 200
+                    type: array
+                    description: 'Without a registry: the earlier versions, oldest first. Each record is read with the version
+                      that wrote it.'
+                  registry:
+                    description: Take the versions from the cluster's `schemaRegistry`. `Follow` only reads the subject. `Register`
+                      also registers `definition` and `imports`. Sluice never deletes a subject or a version.
+                    enum:
+                    - Follow
+                    - Register
+                    type: string
+                  subject:
+                    maxLength: 255
+                    minLength: 1
+                    type: string
+                    description: 'With `registry`: the subject. Default: `<topic>-value`.'
+                    x-kubernetes-validations:
+                    - rule: self.matches('^[a-zA-Z0-9._-]*[a-zA-Z0-9_-][a-zA-Z0-9._/-]*$')
+                      message: subject may have only letters, digits and the characters "." "_" "-" "/"
+                  compatibility:
+                    description: 'Changes of `definition` that are allowed. `Backward`: the new version reads earlier values.
+                      `Forward`: earlier versions read new values. `Full`: both. `None`: any change. Default: `Backward` with
+                      `versions` or `registry`; without these, a breaking change only gets a warning. With `registry: Register`,
+                      Sluice sets the subject''s level if this field is set.'
+                    enum:
+                    - Backward
+                    - Forward
+                    - Full
+                    - None
+                    type: string
+                  against:
+                    description: 'Versions that a new one has to be compatible with. `Latest` (the default): the one before
+                      it. `All`: every earlier one. `Retained`: the one before it, and those that still have records in the
+                      topic or its archives.'
+                    enum:
+                    - Latest
+                    - All
+                    - Retained
+                    type: string
+                  allowUnproven:
+                    maxLength: 64
+                    minLength: 1
+                    type: string
+                    description: Consent to a version whose compatibility Sluice can neither prove nor disprove. Set it to
+                      the version's hash, which the refusal shows.
+                  checkFormats:
+                    description: 'JSON Schema: whether the keyword `format`, such as `date-time`, is checked. Confluent''s
+                      serializers don''t check it.'
+                    type: boolean
                 required:
                 - format
-                - definition
                 type: object
                 x-kubernetes-validations:
                 - message: 'schema.schemaId needs framing: Confluent, because other values have no schema id'
                   rule: '!has(self.schemaId) || self.framing == ''Confluent'''
+                - message: 'without a schema id, a record doesn''t say which version wrote it: set framing: Confluent (for
+                    an id in front or in a header), or remove registry, schemaGuid and versions'
+                  rule: self.framing == 'Confluent' || !(has(self.registry) || has(self.schemaGuid) || (has(self.versions)
+                    && (self.format == 'Avro' || self.versions.exists(v, has(v.id) || has(v.guid)))))
+                - message: 'set schema.definition; only registry: Follow without imports works without one'
+                  rule: has(self.definition) || (has(self.registry) && self.registry == 'Follow' && !has(self.imports))
+                - message: 'with schema.registry, the registry has the versions and their ids: remove versions, schemaId and
+                    schemaGuid'
+                  rule: '!has(self.registry) || !(has(self.versions) || has(self.schemaId) || has(self.schemaGuid))'
+                - message: 'schema.subject has no effect without schema.registry: set registry to Follow or Register'
+                  rule: '!has(self.subject) || has(self.registry)'
+                - message: 'records name their version by an id: set schemaId or schemaGuid for definition, and id or guid
+                    in each of versions'
+                  rule: '!has(self.versions) || self.framing != ''Confluent'' || ((has(self.schemaId) || has(self.schemaGuid))
+                    && self.versions.all(v, has(v.id) || has(v.guid)))'
+                - message: 'schema.schemaGuid needs schema.versions: set versions: [] if there is no earlier version'
+                  rule: '!has(self.schemaGuid) || has(self.versions)'
+                - message: 'against: All and Retained need the earlier versions: set schema.versions or schema.registry'
+                  rule: '!has(self.against) || self.against == ''Latest'' || has(self.versions) || has(self.registry)'
+                - message: 'against: Retained finds versions in the log by their ids: set framing: Confluent, or against:
+                    All'
+                  rule: '!has(self.against) || self.against != ''Retained'' || self.framing == ''Confluent'''
+                - message: 'message is for format Protobuf: remove it'
+                  rule: self.format == 'Protobuf' || !(has(self.message) || (has(self.versions) && self.versions.exists(v,
+                    has(v.message))))
+                - message: 'schema.checkFormats is for format JSONSchema: remove it'
+                  rule: '!has(self.checkFormats) || self.format == ''JSONSchema'''
+              delivery:
+                description: The guarantee with which records are written. `AtLeastOnce` demands replication that survives
+                  the loss of a broker, and idempotent writers. `ExactlyOnce` also demands transactions. With `AtMostOnce`,
+                  a replay into the topic needs a consent. Sluice samples the log and reports writers that don't fit; brokers
+                  enforce nothing.
+                enum:
+                - AtLeastOnce
+                - ExactlyOnce
+                - AtMostOnce
+                type: string
+              partitioner:
+                description: 'How writers choose the partition of a key: `Murmur2` (Java''s default), `CRC32` (librdkafka''s),
+                  `FNV1a` (Sarama''s) or `Custom`. Sluice samples the log and reports writers that don''t fit. Replays with
+                  `partitioning: ByKey` use it.'
+                enum:
+                - Murmur2
+                - CRC32
+                - FNV1a
+                - Custom
+                type: string
               residency:
                 items:
                   maxLength: 63
@@ -352,6 +514,73 @@ spec:
                 type: integer
                 description: Number of replicas of each partition in Kafka.
                 format: int64
+              schema:
+                description: The current version of the schema, and all versions. Present only with `versions`, `registry`
+                  or `compatibility` in `spec.schema`.
+                properties:
+                  version:
+                    type: integer
+                    description: Number in the subject, or place in `spec.schema.versions`.
+                    format: int64
+                  id:
+                    type: integer
+                    description: Schema id.
+                    format: int64
+                  guid:
+                    type: string
+                    description: GUID, if it is known.
+                  hash:
+                    type: string
+                    description: Hash of the definition and its imports.
+                  subject:
+                    type: string
+                    description: Subject in the cluster's registry.
+                  versions:
+                    description: All versions, oldest first, including those soft-deleted in the registry.
+                    items:
+                      description: A version of a topic's schema.
+                      properties:
+                        version:
+                          type: integer
+                          description: Number in the subject, or place in `spec.schema.versions`.
+                          format: int64
+                        id:
+                          type: integer
+                          description: Schema id.
+                          format: int64
+                        guid:
+                          type: string
+                          description: GUID, if it is known.
+                        hash:
+                          type: string
+                          description: Hash of the definition and its imports.
+                      type: object
+                    type: array
+                  accepted:
+                    description: 'Without `versions` and `registry`: the accepted definition, with which the next one is compared.'
+                    properties:
+                      definition:
+                        description: The schema of this version.
+                        maxLength: 100000
+                        minLength: 1
+                        type: string
+                      imports:
+                        additionalProperties:
+                          maxLength: 100000
+                          minLength: 1
+                          type: string
+                        maxProperties: 100
+                        type: object
+                        description: The files that this version refers to, by name.
+                      message:
+                        maxLength: 500
+                        minLength: 1
+                        type: string
+                        description: 'Protobuf: the values'' message in this version. Default: `schema.message`.'
+                    required:
+                    - definition
+                    type: object
+                type: object
               retention:
                 description: The retention class that the topic has in Kafka.
                 properties:
@@ -501,7 +730,7 @@ spec:
                       message:
                         description: What happened to the records.
                         type: string
-                    required: &id001
+                    required: &id002
                     - at
                     - records
                     - message
@@ -521,7 +750,7 @@ spec:
                       message:
                         description: What happened to the records.
                         type: string
-                    required: *id001
+                    required: *id002
                     type: object
                 required:
                 - topicId

@@ -25,6 +25,7 @@ class SchemaFormat(StrEnum):
 
     JSON_SCHEMA = "JSONSchema"
     AVRO = "Avro"
+    PROTOBUF = "Protobuf"
 
 
 class Framing(StrEnum):
@@ -32,6 +33,23 @@ class Framing(StrEnum):
 
     NONE = "None"
     CONFLUENT = "Confluent"
+
+
+class Delivery(StrEnum):
+    """The guarantee with which a topic's records are written."""
+
+    AT_LEAST_ONCE = "AtLeastOnce"
+    EXACTLY_ONCE = "ExactlyOnce"
+    AT_MOST_ONCE = "AtMostOnce"
+
+
+class Partitioner(StrEnum):
+    """The function by which a topic's writers choose the partition of a key."""
+
+    MURMUR2 = "Murmur2"
+    CRC32 = "CRC32"
+    FNV1A = "FNV1a"
+    CUSTOM = "Custom"
 
 
 class OnInvalid(StrEnum):

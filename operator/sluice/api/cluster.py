@@ -41,6 +41,7 @@ from sluice.api.pods import PodTemplate as PodTemplate
 from sluice.api.replay_policy import ReplayPolicy
 from sluice.api.restore import RestoreFrom, RestoreStatus
 from sluice.api.retention import Retention
+from sluice.api.schema import SchemaRegistry
 from sluice.api.storage_status import BrokerStorage
 from sluice.api.tenant import Tenant
 from sluice.api.topic import DeletionPolicy
@@ -224,6 +225,9 @@ class MessagingClusterSpec(Model):
     )
     retention: Retention | None = Field(
         default=None, description="Retention classes, which define how long topics keep records."
+    )
+    schema_registry: SchemaRegistry | None = Field(
+        default=None, description="The schema registry of this Kafka, for Topics with `spec.schema.registry`."
     )
     keys: ClusterKeys | None = Field(
         default=None,

@@ -32,6 +32,6 @@ class Tenant(Model):
     prefixes: list[Prefix] = Field(
         min_length=1,
         max_length=20,
-        description="Prefixes, such as `shop.`, for the names of the tenant's topics, groups, transactional ids and users. They can't overlap with those of another tenant.",
+        description="Prefixes, such as `shop.`, for the names of the tenant's topics, groups, transactional ids, users and schema subjects. They can't overlap with those of another tenant.",
         json_schema_extra={"x-kubernetes-list-type": "set"},
     )

@@ -21,13 +21,14 @@ from sluice.api.base import (
     pattern_message,
     rules,
 )
+from sluice.api.choices import Delivery, Partitioner
 from sluice.api.duration import Duration
 from sluice.api.floor import MAX_FLOORS, Floor
 from sluice.api.kind import CLUSTER_COLUMN, Kind, keep_cluster_rule, printer_column
 from sluice.api.replay_policy import ReplayPolicy
 from sluice.api.retention import TRIMMING_KEYS, AppliedRetention, TopicRetention
 from sluice.api.retention_status import RetentionWatch, Shortening
-from sluice.api.schema import TopicSchema
+from sluice.api.schema import SchemaStatus, TopicSchema
 from sluice.api.topic_settings import normalize_settings
 
 TOPIC_NAME: Final = r"^(\.{0,2}[a-zA-Z0-9_-]|\.{3})[a-zA-Z0-9._-]*$"
@@ -201,6 +202,14 @@ class TopicSpec(Model):
         description="Schema of the topic's values. Replays with `spec.validation` validate values with it; the "
         "topic's own clients aren't checked.",
     )
+    delivery: Delivery | None = Field(
+        default=None,
+        description="The guarantee with which records are written. `AtLeastOnce` demands replication that survives the loss of a broker, and idempotent writers. `ExactlyOnce` also demands transactions. With `AtMostOnce`, a replay into the topic needs a consent. Sluice samples the log and reports writers that don't fit; brokers enforce nothing.",
+    )
+    partitioner: Partitioner | None = Field(
+        default=None,
+        description="How writers choose the partition of a key: `Murmur2` (Java's default), `CRC32` (librdkafka's), `FNV1a` (Sarama's) or `Custom`. Sluice samples the log and reports writers that don't fit. Replays with `partitioning: ByKey` use it.",
+    )
     residency: list[Region] | None = Field(
         default=None,
         min_length=1,
@@ -234,6 +243,11 @@ class TopicStatus(Status):
     )
     partitions: int | None = Field(default=None, description="Number of partitions in Kafka.")
     replicas: int | None = Field(default=None, description="Number of replicas of each partition in Kafka.")
+    schema_: SchemaStatus | None = Field(
+        alias="schema",
+        default=None,
+        description="The current version of the schema, and all versions. Present only with `versions`, `registry` or `compatibility` in `spec.schema`.",
+    )
     retention: AppliedRetention | None = Field(
         default=None, description="The retention class that the topic has in Kafka."
     )
