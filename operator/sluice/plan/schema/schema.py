@@ -6,22 +6,30 @@ The libraries are loaded when they are needed: most topics have no schema, and m
 from __future__ import annotations
 
 import json
+import lzma
+from base64 import b64decode, b64encode
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from functools import lru_cache
+from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final
 
 from sluice.api.choices import Framing, SchemaFormat
 from sluice.manifests.names import content_hash
 from sluice.plan.schema.avro import AvroSchema
-from sluice.plan.schema.compiled import MisfitError, Violation
+from sluice.plan.schema.compiled import CompiledSchema, MisfitError, Violation
+from sluice.plan.schema.framing import MAGIC, PREFIX
+from sluice.plan.schema.texts import SchemaText, SchemaVersion
 
 if TYPE_CHECKING:
     from sluice.api.schema import TopicSchema
 
-MAGIC: Final = 0
-PREFIX: Final = 5
-"""Bytes of Confluent's framing: a zero and the id."""
+_COMPILERS: Final = {
+    "Avro": ("avro", "AvroSchema"),
+    "JSONSchema": ("json_schema", "JsonSchema"),
+    "Protobuf": ("protobuf", "ProtobufSchema"),
+}
+"""The module and class of each format."""
 _CACHE_SIZE: Final = 1024
 
 _ROLE_KEYS: Final = ("schema", "sourceSchema", "targetSchema")
@@ -33,12 +41,25 @@ Validator = Callable[[bytes], Violation | None]
 
 @dataclass(frozen=True, slots=True)
 class Schema:
-    """A topic's schema, as a worker gets it. ``schema_id``: the only id allowed in Confluent framing, if set."""
+    """A topic's schema, as a worker gets it. The fields up to ``checks_formats`` describe the current version.
+
+    ``versions``: all versions that records may name, oldest first, and the current one among them if it has an id. Any
+    other id is then invalid. Without ``versions``, ``definition`` reads every value, or only those with ``schema_id``.
+    ``key_versions``: the same for keys with ``key_framing``. ``registry``: the URL of the ids' registry.
+    """
 
     format: str
     definition: str
     framing: str = Framing.NONE.value
     schema_id: int | None = None
+    imports: tuple[tuple[str, str], ...] = ()
+    message: str | None = None
+    descriptors: str | None = None
+    checks_formats: bool = True
+    versions: tuple[SchemaVersion, ...] = ()
+    key_framing: str = Framing.NONE.value
+    key_versions: tuple[SchemaVersion, ...] = ()
+    registry: str | None = None
 
     @classmethod
     def of(cls, spec: TopicSchema) -> Schema:
@@ -46,19 +67,69 @@ class Schema:
         return cls(spec.format.value, spec.definition, spec.framing.value, spec.schema_id)
 
     @property
+    def text(self) -> SchemaText:
+        """The current version's text."""
+        return SchemaText(
+            self.format, self.definition, self.imports, self.message, self.descriptors, self.checks_formats
+        )
+
+    @property
+    def current(self) -> SchemaVersion:
+        """The current version, with the id, GUID and number that it has in ``versions``."""
+        named = (v for v in self.versions if v.id == self.schema_id and (v.id is not None or v.text == self.text))
+        return replace(next(named, SchemaVersion(self.text, self.schema_id)), text=self.text)
+
+    @property
     def hash(self) -> str:
         """The hash that identifies this schema in a replay's plan."""
         parts = [self.format, self.definition, self.framing]
-        return content_hash(parts if self.schema_id is None else [*parts, self.schema_id])
+        added = [part for part in (self.schema_id, self._list_additions() or None) if part is not None]
+        return content_hash([*parts, *added])
+
+    def as_json(self) -> dict[str, Any]:
+        """Serialize the schema, for the ledger and a worker's assignment. Unset fields are left out."""
+        named = {"format": self.format, "definition": self.definition, "framing": self.framing}
+        optional = {"schema_id": self.schema_id, "packed": _pack(self)}
+        return named | {name: value for name, value in optional.items() if value is not None}
+
+    @classmethod
+    def read(cls, value: Mapping[str, Any]) -> Schema:
+        """Parse the result of `as_json`."""
+        added = json.loads(lzma.decompress(b64decode(value["packed"]))) if "packed" in value else {}
+        for name in added.keys() & {"versions", "key_versions"}:
+            added[name] = tuple(
+                SchemaVersion(**version | {"text": SchemaText(**_read_imports(version["text"]))})
+                for version in added[name]
+            )
+        return cls(**{name: part for name, part in value.items() if name != "packed"}, **_read_imports(added))
+
+    def _list_additions(self) -> dict[str, Any]:
+        """The fields after ``schema_id`` that are set."""
+        plain = asdict(Schema(self.format, self.definition, self.framing, self.schema_id))
+        return {name: value for name, value in asdict(self).items() if value != plain[name]}
+
+
+@lru_cache(16)
+def _pack(schema: Schema) -> str | None:
+    """A schema's additions, compressed. Versions repeat each other, over longer distances than zlib looks back."""
+    added = schema._list_additions()
+    return b64encode(lzma.compress(json.dumps(added).encode(), preset=1)).decode() if added else None
+
+
+def _read_imports(fields: Mapping[str, Any]) -> dict[str, Any]:
+    return {**fields, "imports": tuple((name, text) for name, text in fields.get("imports", ()))}
+
+
+@lru_cache(_CACHE_SIZE)
+def compile_schema(text: SchemaText) -> CompiledSchema:
+    """Compile one version of a schema. Raises a ValueError that says what is invalid."""
+    module, name = _COMPILERS[text.format]
+    compiled: CompiledSchema = getattr(import_module(f"sluice.plan.schema.{module}"), name)(text)
+    return compiled
 
 
 ByTarget = tuple[tuple[str, Schema], ...]
 """Pairs of a target topic and its schema, sorted by topic."""
-
-
-def omit_unset_id(pairs: Iterable[tuple[str, Any]]) -> dict[str, Any]:
-    """A ``dict_factory`` for `dataclasses.asdict` that drops an unset ``schema_id``, which earlier releases reject."""
-    return {name: value for name, value in pairs if name != "schema_id" or value is not None}
 
 
 @dataclass(frozen=True, slots=True)
@@ -89,15 +160,17 @@ class Schemas:
     def as_json(self) -> dict[str, Any]:
         """Serialize the schemas that are set, for the ledger and a worker's assignment."""
         by_role = dict(zip(_ROLE_KEYS, (self.validate_with, self.read_by, self.read_there), strict=True))
-        fields = {name: asdict(schema, dict_factory=omit_unset_id) for name, schema in by_role.items() if schema}
-        each = {topic: asdict(schema, dict_factory=omit_unset_id) for topic, schema in self.by_target}
+        fields = {name: schema.as_json() for name, schema in by_role.items() if schema}
+        each = {topic: schema.as_json() for topic, schema in self.by_target}
         return fields | ({_BY_TARGET_KEY: each} if each else {})
 
     @classmethod
     def read(cls, value: Mapping[str, Any]) -> Schemas:
         """Parse the result of `as_json`, ignoring other keys."""
-        validate_with, read_by, read_there = (Schema(**value[name]) if name in value else None for name in _ROLE_KEYS)
-        each = tuple((topic, Schema(**schema)) for topic, schema in sorted(value.get(_BY_TARGET_KEY, {}).items()))
+        validate_with, read_by, read_there = (
+            Schema.read(value[name]) if name in value else None for name in _ROLE_KEYS
+        )
+        each = tuple((topic, Schema.read(schema)) for topic, schema in sorted(value.get(_BY_TARGET_KEY, {}).items()))
         return cls(validate_with, read_by, read_there, each)
 
 

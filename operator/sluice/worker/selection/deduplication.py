@@ -19,7 +19,8 @@ from sluice.kafka.records.codec import Ints, Mask
 from sluice.kafka.records.columns import RecordColumns
 from sluice.kafka.records.headers import last_values
 from sluice.plan.schema.compiled import MisfitError
-from sluice.plan.schema.schema import MAGIC, PREFIX, Schema, avro_reader
+from sluice.plan.schema.framing import MAGIC, PREFIX
+from sluice.plan.schema.schema import Schema, avro_reader
 from sluice.worker.selection.key_and_header_match import compile_matcher
 from sluice.worker.selection.key_table import LOWEST, KeyTable, OffsetSet, hash_values
 from sluice.worker.selection.record_rules import RecordRules

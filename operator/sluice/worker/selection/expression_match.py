@@ -16,7 +16,8 @@ from sluice.kafka.records.columns import RecordColumns
 from sluice.kafka.records.headers import read_headers
 from sluice.plan.replay.planning.expressions import NotEvaluatedError, compile_cel
 from sluice.plan.schema.compiled import MisfitError
-from sluice.plan.schema.schema import MAGIC, PREFIX, Schema, avro_reader
+from sluice.plan.schema.framing import MAGIC, PREFIX
+from sluice.plan.schema.schema import Schema, avro_reader
 from sluice.worker.errors import InvalidRecordError
 from sluice.worker.selection.record_rules import ExpressionRule
 

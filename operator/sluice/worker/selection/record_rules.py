@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import asdict, dataclass, replace
+from dataclasses import dataclass, fields, is_dataclass, replace
 from typing import Any, Final
 
 from sluice.api.choices import DeadLetterFormat, OnError, OnInvalid
-from sluice.plan.schema.schema import ByTarget, Schema, Schemas, omit_unset_id
+from sluice.plan.schema.schema import ByTarget, Schema, Schemas
 
 _LATER: Final = frozenset(
     {
@@ -82,7 +82,7 @@ class ValueRule:
             OnInvalid(value["on_invalid"]).value,
             value["full"],
             None if dead is None else DeadLetterTopic(**dead),
-            tuple((topic, Schema(**schema)) for topic, schema in value.get("by_target", ())),
+            tuple((topic, Schema.read(schema)) for topic, schema in value.get("by_target", ())),
         )
 
 
@@ -153,9 +153,7 @@ class RecordRules:
         """Serialize the rules; None if there are none. Unset newer fields are left out, for earlier releases."""
         if self == NO_RULES:
             return None
-        return {
-            name: part for name, part in asdict(self, dict_factory=omit_unset_id).items() if part or name not in _LATER
-        }
+        return {name: part for name, part in _serialize(self).items() if part or name not in _LATER}
 
     @classmethod
     def read(cls, value: Mapping[str, Any] | None) -> RecordRules:
@@ -185,8 +183,17 @@ class RecordRules:
         )
 
 
-def _schema(fields: Mapping[str, Any] | None) -> Schema | None:
-    return None if fields is None else Schema(**fields)
+def _schema(value: Mapping[str, Any] | None) -> Schema | None:
+    return None if value is None else Schema.read(value)
+
+
+def _serialize(value: Any) -> Any:
+    """As `dataclasses.asdict`, with schemas in their own form."""
+    if isinstance(value, Schema):
+        return value.as_json()
+    if is_dataclass(value):
+        return {field.name: _serialize(getattr(value, field.name)) for field in fields(value)}
+    return tuple(map(_serialize, value)) if isinstance(value, tuple) else value
 
 
 NO_RULES: Final = RecordRules()

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import json
-from dataclasses import asdict, replace
+from dataclasses import replace
 from typing import Any
 
 import pytest
 
 from sluice.api.schema import TopicSchema
 from sluice.manifests.names import content_hash
-from sluice.plan.schema.schema import Schema, find_schema_error, make_validator, omit_unset_id
+from sluice.plan.schema.schema import Schema, find_schema_error, make_validator
 
 ORDER = {
     "type": "object",
@@ -91,8 +91,8 @@ def test_where_the_topic_says_the_schemas_id_values_of_others_are_invalid(
 
 def test_what_a_schema_doesnt_say_earlier_releases_arent_told() -> None:
     plain = Schema("JSONSchema", "{}")
-    assert asdict(plain, dict_factory=omit_unset_id) == {"format": "JSONSchema", "definition": "{}", "framing": "None"}
-    assert Schema(**asdict(replace(plain, schema_id=0), dict_factory=omit_unset_id)).schema_id == 0
+    assert plain.as_json() == {"format": "JSONSchema", "definition": "{}", "framing": "None"}
+    assert Schema.read(replace(plain, schema_id=0).as_json()).schema_id == 0
     assert plain.hash == content_hash(["JSONSchema", "{}", "None"])
 
 
