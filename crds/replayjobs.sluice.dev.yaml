@@ -731,9 +731,10 @@ spec:
                     x-kubernetes-list-type: map
                   partitioning:
                     description: 'How a record''s target partition is chosen. `Preserve`: it has the same number as the source
-                      partition. `ByKey`: by the key''s hash, as Kafka''s default partitioner does, over the number of partitions
-                      that the target has when the job is planned. A record without a key goes to its source partition''s
-                      number modulo that number. `Explicit`: as set in `partition` or `partitions`.'
+                      partition. `ByKey`: by the key''s hash, with `spec.partitioner` of the target''s Topic (`Murmur2` unless
+                      set), over the number of partitions that the target has when the job is planned. A record without a
+                      key goes to its source partition''s number modulo that number. `Explicit`: as set in `partition` or
+                      `partitions`.'
                     enum:
                     - Preserve
                     - ByKey
@@ -805,8 +806,9 @@ spec:
                     type: string
                   topics:
                     description: The topics that records may come from, and where they are sent. A record goes to the partition
-                      that its headers name, if that partition exists. Otherwise the partition is chosen by key, as Kafka's
-                      default partitioner does. The job's credentials are valid for these topics only.
+                      that its headers name, if that partition exists. Otherwise the partition is chosen by key, with `spec.partitioner`
+                      of the target's Topic (`Murmur2` unless set); with `Custom`, the record is unroutable. The job's credentials
+                      are valid for these topics only.
                     items:
                       description: Destination of the dead letters of one topic.
                       properties:
@@ -1271,6 +1273,21 @@ spec:
                 - SkipSuperseded
                 type: string
                 default: Refuse
+              allowRepeatsIn:
+                items:
+                  maxLength: 249
+                  minLength: 1
+                  type: string
+                  x-kubernetes-validations:
+                  - rule: self.matches('^(\\.{0,2}[a-zA-Z0-9_-]|\\.{3})[a-zA-Z0-9._-]*$')
+                    message: 'the name of a topic isn''t a name that Kafka allows: use only letters, digits and the characters
+                      "." "_" "-", and neither "." nor ".." alone'
+                maxItems: 200
+                minItems: 1
+                type: array
+                description: 'Consent to delivering records again in these topics, whose Topics have `delivery: AtMostOnce`:
+                  by writing to them, or by moving a group back in them. Use their names in Kafka.'
+                x-kubernetes-list-type: set
               dryRun:
                 default: false
                 description: Only make the plan, and show it in the status. Nothing is copied or moved.
@@ -1757,6 +1774,9 @@ spec:
                 and skipPresent, or set target.partitioning: Preserve'
               rule: '!has(self.target) || self.target.partitioning == ''Preserve'' || (self.ordering != ''SkipSuperseded''
                 && !has(self.skipPresent))'
+            - message: 'allowRepeatsIn can''t be changed after a replay was created: delete it, or create another ReplayJob'
+              rule: has(self.allowRepeatsIn) == has(oldSelf.allowRepeatsIn) && (!has(self.allowRepeatsIn) || self.allowRepeatsIn
+                == oldSelf.allowRepeatsIn)
             - message: 'source.deadLettersOf works only in mode Redrive: set this mode, or use source.topic instead'
               rule: self.mode == 'Redrive' || !has(self.source) || !has(self.source.deadLettersOf)
             - message: 'source.archive works only in mode Copy: copy the dead letters from the archive into a topic first,
@@ -2056,6 +2076,18 @@ spec:
                     description: 'With `target.partitioning: ByKey`: number of the target''s partitions over which keys are
                       distributed.'
                     format: int64
+                  partitioners:
+                    additionalProperties:
+                      description: The function by which a topic's writers choose the partition of a key.
+                      enum:
+                      - Murmur2
+                      - CRC32
+                      - FNV1a
+                      - Custom
+                      type: string
+                    type: object
+                    description: 'With `target.partitioning: ByKey`, and in a Redrive: `spec.partitioner` of the targets''
+                      Topics, by topic. Others use `Murmur2`.'
                   warnings:
                     description: Warnings to read before the replay runs.
                     items:

@@ -581,6 +581,202 @@ spec:
                     - definition
                     type: object
                 type: object
+              verification:
+                description: The last full pass over the topic's records. A new value of the annotation `sluice.dev/verify`
+                  begins one, and so does `kubectl sluice topic verify`.
+                properties:
+                  request:
+                    type: string
+                    description: Value of the annotation `sluice.dev/verify` at its start.
+                  topicId:
+                    description: Kafka's id of the topic that is read.
+                    type: string
+                  startTime:
+                    description: When it began. Later records aren't read.
+                    format: date-time
+                    type: string
+                  percent:
+                    type: integer
+                    description: Progress; missing while it waits for its turn.
+                    format: int64
+                  completionTime:
+                    format: date-time
+                    type: string
+                    description: When it ended.
+                  result:
+                    description: Findings, once it has ended.
+                    properties:
+                      problems:
+                        description: What doesn't fit the Topic.
+                        items:
+                          type: string
+                        type: array
+                      doubts:
+                        description: What the records leave open.
+                        items:
+                          type: string
+                        type: array
+                      unread:
+                        description: What couldn't be read or counted, and why.
+                        items:
+                          type: string
+                        type: array
+                      records:
+                        default: 0
+                        description: Number of committed records that were read in the topic.
+                        type: integer
+                        format: int64
+                      archives:
+                        items:
+                          type: string
+                        type: array
+                        description: 'With `schema.against: Retained`: the Archives that were searched for versions.'
+                      versions:
+                        items:
+                          description: A version of the schema that records name.
+                          properties:
+                            id:
+                              type: integer
+                              description: Schema id.
+                              format: int64
+                            guid:
+                              type: string
+                              description: GUID, if records name the version by that.
+                            records:
+                              description: Its records in the topic.
+                              type: integer
+                              format: int64
+                            archived:
+                              description: Its records in `archives`.
+                              type: integer
+                              format: int64
+                          required:
+                          - records
+                          - archived
+                          type: object
+                        type: array
+                        description: 'With `schema.framing: Confluent`: the versions that values name.'
+                      unframed:
+                        default: 0
+                        description: 'With `schema.framing: Confluent`: values that name no version.'
+                        type: integer
+                        format: int64
+                      writers:
+                        description: Up to 20 writers, beginning with those that don't fit.
+                        items:
+                          description: A producer whose records were read.
+                          properties:
+                            producerId:
+                              type: integer
+                              description: Producer id. Missing for all writers without idempotence together, and for those
+                                beyond the first 1,000.
+                              format: int64
+                            kind:
+                              description: '`Plain` (without idempotence), `Idempotent` or `Transactional`.'
+                              enum:
+                              - Plain
+                              - Idempotent
+                              - Transactional
+                              type: string
+                            records:
+                              description: Number of its records.
+                              type: integer
+                              format: int64
+                            example:
+                              description: One of its records; a misplaced one if there is any.
+                              properties:
+                                partition:
+                                  description: Partition.
+                                  type: integer
+                                  format: int64
+                                offset:
+                                  description: Offset.
+                                  type: integer
+                                  format: int64
+                              required: &id002
+                              - partition
+                              - offset
+                              type: object
+                            misplaced:
+                              description: Its records whose partition isn't the one that `spec.partitioner` chooses now.
+                                For `Custom`, or without that field, Sluice compares with `Murmur2`.
+                              type: integer
+                              format: int64
+                            partitioners:
+                              description: The partitioners that explain where its records are, such as `CRC32`, `Murmur2
+                                over 3 partitions` or `unknown`.
+                              items:
+                                type: string
+                              type: array
+                          required:
+                          - kind
+                          - records
+                          - example
+                          - misplaced
+                          type: object
+                        type: array
+                      otherWriters:
+                        default: 0
+                        description: Number of further writers, at least.
+                        type: integer
+                        format: int64
+                      keys:
+                        default: 0
+                        description: Number of different keys that were compared.
+                        type: integer
+                        format: int64
+                      oneKeyIn:
+                        default: 1
+                        description: 1 if all keys were compared. Beyond 1,000,000 keys, Sluice compares only one key in 2,
+                          4, 8 and so on.
+                        type: integer
+                        format: int64
+                      splitKeys:
+                        default: 0
+                        description: Number of the compared keys that are in several partitions.
+                        type: integer
+                        format: int64
+                      splitExamples:
+                        description: Some of these keys.
+                        items:
+                          description: A key with records in two partitions.
+                          properties:
+                            first:
+                              description: One record of the key.
+                              properties:
+                                partition:
+                                  description: Partition.
+                                  type: integer
+                                  format: int64
+                                offset:
+                                  description: Offset.
+                                  type: integer
+                                  format: int64
+                              required: *id002
+                              type: object
+                            second:
+                              description: A record of the same key in another partition.
+                              properties:
+                                partition:
+                                  description: Partition.
+                                  type: integer
+                                  format: int64
+                                offset:
+                                  description: Offset.
+                                  type: integer
+                                  format: int64
+                              required: *id002
+                              type: object
+                          required:
+                          - first
+                          - second
+                          type: object
+                        type: array
+                    type: object
+                required:
+                - topicId
+                - startTime
+                type: object
               retention:
                 description: The retention class that the topic has in Kafka.
                 properties:
@@ -730,7 +926,7 @@ spec:
                       message:
                         description: What happened to the records.
                         type: string
-                    required: &id002
+                    required: &id003
                     - at
                     - records
                     - message
@@ -750,7 +946,7 @@ spec:
                       message:
                         description: What happened to the records.
                         type: string
-                    required: *id002
+                    required: *id003
                     type: object
                 required:
                 - topicId

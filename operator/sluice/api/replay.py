@@ -24,6 +24,7 @@ from sluice.api.replay_source import Source, SourceArchive
 from sluice.api.replay_target import Target, TargetPartitioning
 from sluice.api.replay_validation import InvalidRecord as InvalidRecord
 from sluice.api.replay_validation import Validation
+from sluice.api.topic import TopicName
 
 Part = TypeVar("Part", bound=Model)
 
@@ -100,6 +101,10 @@ class ReplayJobSpec(Model):
             "!has(self.target) || self.target.partitioning == 'Preserve' || (self.ordering != 'SkipSuperseded' && !has(self.skipPresent))",
             needs.LOOKS_AT_SAME_PARTITION,
         ),
+        cel(
+            "has(self.allowRepeatsIn) == has(oldSelf.allowRepeatsIn) && (!has(self.allowRepeatsIn) || self.allowRepeatsIn == oldSelf.allowRepeatsIn)",
+            "allowRepeatsIn can't be changed after a replay was created: delete it, or create another ReplayJob",
+        ),
         cel("self.mode == 'Redrive' || !has(self.source) || !has(self.source.deadLettersOf)", needs.ONLY_REDRIVE),
         cel("self.mode == 'Copy' || !has(self.source) || !has(self.source.archive)", needs.ARCHIVE_NEEDS_COPY),
     )
@@ -148,6 +153,13 @@ class ReplayJobSpec(Model):
     ordering: Ordering = Field(
         default=Ordering.REFUSE,
         description="What to do if the target is compacted or has live writers, where the replay would put old values after newer ones. `Refuse`: refuse the replay. `AcceptReordering`: copy all records. `SkipSuperseded`: leave out records if the target has a record of the same key with the same or a later timestamp.",
+    )
+    allow_repeats_in: list[TopicName] | None = Field(
+        default=None,
+        min_length=1,
+        max_length=200,
+        description="Consent to delivering records again in these topics, whose Topics have `delivery: AtMostOnce`: by writing to them, or by moving a group back in them. Use their names in Kafka.",
+        json_schema_extra={"x-kubernetes-list-type": "set"},
     )
     dry_run: bool = Field(
         default=False, description="Only make the plan, and show it in the status. Nothing is copied or moved."

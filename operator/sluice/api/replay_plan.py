@@ -5,6 +5,7 @@ from __future__ import annotations
 from pydantic import Field
 
 from sluice.api.base import Model, Timestamp
+from sluice.api.choices import Partitioner
 from sluice.api.replay_redrive import Destination
 
 Place = tuple[str, int]
@@ -135,6 +136,10 @@ class ReplayPlan(Model):
     target_partitions: int | None = Field(
         default=None,
         description="With `target.partitioning: ByKey`: number of the target's partitions over which keys are distributed.",
+    )
+    partitioners: dict[str, Partitioner] | None = Field(
+        default=None,
+        description="With `target.partitioning: ByKey`, and in a Redrive: `spec.partitioner` of the targets' Topics, by topic. Others use `Murmur2`.",
     )
     warnings: list[str] = Field(default_factory=list, description="Warnings to read before the replay runs.")
 

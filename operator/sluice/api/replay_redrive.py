@@ -61,7 +61,7 @@ class Redrive(Model):
     topics: list[RedriveTopic] = Field(
         min_length=1,
         max_length=100,
-        description="The topics that records may come from, and where they are sent. A record goes to the partition that its headers name, if that partition exists. Otherwise the partition is chosen by key, as Kafka's default partitioner does. The job's credentials are valid for these topics only.",
+        description="The topics that records may come from, and where they are sent. A record goes to the partition that its headers name, if that partition exists. Otherwise the partition is chosen by key, with `spec.partitioner` of the target's Topic (`Murmur2` unless set); with `Custom`, the record is unroutable. The job's credentials are valid for these topics only.",
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["origin"]},
     )
     max_replays: int = Field(

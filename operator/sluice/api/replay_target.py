@@ -99,7 +99,7 @@ class Target(Model):
     )
     partitioning: TargetPartitioning = Field(
         default=TargetPartitioning.PRESERVE,
-        description="How a record's target partition is chosen. `Preserve`: it has the same number as the source partition. `ByKey`: by the key's hash, as Kafka's default partitioner does, over the number of partitions that the target has when the job is planned. A record without a key goes to its source partition's number modulo that number. `Explicit`: as set in `partition` or `partitions`.",
+        description="How a record's target partition is chosen. `Preserve`: it has the same number as the source partition. `ByKey`: by the key's hash, with `spec.partitioner` of the target's Topic (`Murmur2` unless set), over the number of partitions that the target has when the job is planned. A record without a key goes to its source partition's number modulo that number. `Explicit`: as set in `partition` or `partitions`.",
     )
     partition: int | None = Field(
         default=None, ge=0, description="With `partitioning: Explicit`: the partition that all records go to."

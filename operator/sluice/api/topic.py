@@ -30,6 +30,7 @@ from sluice.api.retention import TRIMMING_KEYS, AppliedRetention, TopicRetention
 from sluice.api.retention_status import RetentionWatch, Shortening
 from sluice.api.schema import SchemaStatus, TopicSchema
 from sluice.api.topic_settings import normalize_settings
+from sluice.api.topic_verification import TopicVerification
 
 TOPIC_NAME: Final = r"^(\.{0,2}[a-zA-Z0-9_-]|\.{3})[a-zA-Z0-9._-]*$"
 """Topic names that Kafka allows: these characters, but not . or .. alone."""
@@ -247,6 +248,10 @@ class TopicStatus(Status):
         alias="schema",
         default=None,
         description="The current version of the schema, and all versions. Present only with `versions`, `registry` or `compatibility` in `spec.schema`.",
+    )
+    verification: TopicVerification | None = Field(
+        default=None,
+        description="The last full pass over the topic's records. A new value of the annotation `sluice.dev/verify` begins one, and so does `kubectl sluice topic verify`.",
     )
     retention: AppliedRetention | None = Field(
         default=None, description="The retention class that the topic has in Kafka."

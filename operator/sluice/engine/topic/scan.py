@@ -29,6 +29,7 @@ class TopicScan(ClusterScan[Topic]):
         failures: why plans weren't applied in full. Such a topic stays in the pass: its records are still checked.
         applied: the plans as far as Kafka has taken them.
         described: the topics that exist afterwards.
+        passes_wanted: the Topics whose retained versions a full pass has to find.
         verdicts: findings about records, for their Events.
     """
 
@@ -41,6 +42,7 @@ class TopicScan(ClusterScan[Topic]):
     failures: dict[Key, Exception] = field(init=False)
     applied: dict[Key, TopicChanges] = field(init=False)
     described: dict[Key, TopicDescription] = field(init=False)
+    passes_wanted: set[Key] = field(default_factory=set, init=False)
     verdicts: dict[Key, list[RetentionVerdict]] = field(default_factory=dict, init=False)
 
     def report_verdicts(
