@@ -11,7 +11,7 @@ from setuptools import setup
 from setuptools.command.bdist_wheel import bdist_wheel
 from setuptools.command.build_py import build_py
 
-SOURCE = "operator/sluice/kafka/records/codec.c"
+SOURCES = ("operator/sluice/kafka/records/codec.c", "operator/sluice/kafka/records/avro.c")
 LIBRARY = "sluice/kafka/records/libcodec.so"
 GLIBC = (2, 17)
 """The oldest C library of Linux that a wheel runs with."""
@@ -50,7 +50,7 @@ class Build(build_py):
         ]
         # zig would take ten seconds to compile a runtime that isn't used; the linker refuses should that change.
         lean = ["-rtlib=none", "-Wl,-z,defs"] if linux else []
-        subprocess.run([*command, *target, *lean, "-o", str(half), SOURCE], check=True)
+        subprocess.run([*command, *target, *lean, "-o", str(half), *SOURCES], check=True)
         half.rename(library)
 
 

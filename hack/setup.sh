@@ -7,7 +7,7 @@
 set -eu
 cd "$(dirname "$0")/.."
 venv=${VENV:-.venv}
-codec=operator/sluice/kafka/records/codec.c library=operator/sluice/kafka/records/libcodec.so
+records=operator/sluice/kafka/records library=operator/sluice/kafka/records/libcodec.so
 PATH=$PATH:/usr/sbin:/sbin
 system_python=/usr/bin/python3
 system_java=/usr/bin/java
@@ -152,7 +152,7 @@ find_python() {
 }
 
 hash_inputs() {
-    cat hack/uv.lock requirements-dev.lock pyproject.toml setup.py $codec |
+    cat hack/uv.lock requirements-dev.lock pyproject.toml setup.py $records/*.c |
         if has sha256sum; then sha256sum; else shasum -a 256; fi | cut -d ' ' -f 1
 }
 

@@ -1,446 +1,265 @@
-"""Avro's binary encoding, by type: how each is validated (skipped), and how it is decoded (read).
-
-(https://avro.apache.org/docs/1.12.0/specification/#binary-encoding)
-
-Skipping a value finds every error in it and builds nothing. It takes time in proportion to the value's bytes, since
-items of a fixed size aren't visited one by one. Only values that were skipped without an error are read.
-
-No library does this: in fastavro 1.14 a value that is nested a million times ends the process, and six bytes that
-promise billions of nulls fill the memory.
-"""
+"""Parse Avro schemas (https://avro.apache.org/docs/1.12.0/specification/) into types."""
 
 from __future__ import annotations
 
 import math
 import re
-import struct
-from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
-from datetime import UTC, datetime, timedelta
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field, replace
 from typing import Any, Final
-from uuid import UUID
 
-from sluice.plan.schema.compiled import MisfitError
-
-_MORE: Final = 0x80
-_LONGEST_INT: Final = 5
-_LONGEST_LONG: Final = 10
-_ENTRY: Final = 4
-"""A record, array or map takes as much memory as this many scalar values."""
-_EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
-_DAY: Final = timedelta(days=1)
-_UUID: Final = re.compile(r"[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}")
+NO_DEFAULT: Final = object()
+PER_SECOND: Final = {"millis": 10**3, "micros": 10**6, "nanos": 10**9}
+_PRIMITIVES: Final = ("null", "boolean", "int", "long", "float", "double", "bytes", "string")
+_EXTENTS: Final = {"null": 0, "float": 4, "double": 8}
+_LOGICAL_TYPES: Final = {
+    *(("int", "date"), ("int", "time-millis"), ("long", "time-micros"), ("string", "uuid")),
+    *(("long", f"{local}timestamp-{unit}") for local in ("", "local-") for unit in PER_SECOND),
+}
+_WORD: Final = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
+_NAMESPACE: Final = re.compile(r"([\w-]+(\.[\w-]+)*)?", re.ASCII)
+"""More than the specification allows: registries hold namespaces with hyphens."""
+_DEEPEST_SCHEMA: Final = 100
+_MOST_IMPORTS: Final = 100
+_MOST_CHARACTERS: Final = 1_000_000
 _MOST_DIGITS: Final = 1000
 """Of a decimal; that many need 416 bytes."""
-
-Unit = Callable[[int], timedelta]
-_UNITS: Final[Mapping[str, Unit]] = {
-    "millis": lambda value: timedelta(milliseconds=value),
-    "micros": lambda value: timedelta(microseconds=value),
-    "nanos": lambda value: timedelta(microseconds=value // 1000),
-}
-_TIMES: Final = {("int", "time-millis"), ("long", "time-micros")}
-_TIMESTAMPS: Final = {
-    ("long", f"{local}timestamp-{unit}"): unit for local in ("", "local-") for unit in ("millis", "micros", "nanos")
-}
-
-
-class TooDeepError(MisfitError):
-    """An Avro value is nested too deeply to be validated."""
-
-    def __str__(self) -> str:
-        return "it is nested too deeply to be validated"
-
-
-class ValueLimits:
-    """The budget of items and nesting levels for decoding an Avro value: a few bytes may claim billions."""
-
-    def __init__(self, most: int, levels: int) -> None:
-        self._left = most
-        self._levels = levels
-
-    def enter(self, count: int = 0) -> None:
-        """Descend into a container with ``count`` items. Raises MisfitError if the budget is used up."""
-        if not self._levels:
-            raise TooDeepError
-        self._levels -= 1
-        self.take(count)
-
-    def leave(self) -> None:
-        """Return from a container, which frees its nesting level."""
-        self._levels += 1
-
-    def take(self, count: int) -> None:
-        """Charge ``count`` items to the budget. Raises MisfitError if it is used up."""
-        self._left -= count
-        if self._left < 0:
-            raise MisfitError("it has too many parts to be read")
-
-
-Skip = Callable[[bytes, int, int], int]
-"""Validates a value: takes the data, the value's offset and the nesting levels left, and returns the next offset.
-
-It raises MisfitError, or IndexError if the data ends first. The result may lie beyond the end of the data.
-"""
-Read = Callable[[bytes, int, ValueLimits], tuple[Any, int]]
-"""Decodes the valid value at an offset, and returns it with the next offset."""
+_BEYOND_ANY_VALUE: Final = 2**62
 
 
 @dataclass(frozen=True, slots=True)
-class AvroType:
-    """One Avro type, as the functions that validate (``skip``) and decode (``read``) its binary values.
-
-    ``name`` tells the branches of a union apart. ``size`` is set if any bytes of that fixed length are a valid value.
-    """
+class AvroField:
+    """A field of an Avro record. ``default`` is as in the schema's JSON, and not yet checked."""
 
     name: str
-    skip: Skip
-    read: Read
-    size: int | None = None
+    type: AvroType
+    where: str
+    aliases: Sequence[str]
+    default: Any
 
 
-def _number(data: bytes, at: int, where: str, longest: int = _LONGEST_LONG) -> tuple[int, int]:
-    """Decode a zigzag varint. Returns it and the next offset."""
-    value = shift = 0
-    end = at + longest
-    while (byte := data[at]) >= _MORE:
-        value |= (byte & 0x7F) << shift
-        shift += 7
-        at += 1
-        if at == end:
-            raise MisfitError(f"{where}: a number is cut off")
-    value |= byte << shift
-    if at + 1 == end and value >> (32 if longest == _LONGEST_INT else 64):
-        raise MisfitError(f"{where}: a number is too large")
-    return (value >> 1) ^ -(value & 1), at + 1
+@dataclass(eq=False, repr=False, slots=True)
+class AvroType:
+    """One type of an Avro schema. Records may contain themselves, and be chained deeper than Python nests calls.
 
-
-def integer_type(name: str, where: str) -> AvroType:
-    """The Avro type ``int`` or ``long``. ``where`` begins its error messages."""
-    longest = _LONGEST_INT if name == "int" else _LONGEST_LONG
-
-    def skip(data: bytes, at: int, depth: int) -> int:
-        if data[at] < _MORE:
-            return at + 1
-        for place in range(at + 1, at + longest - 1):
-            if data[place] < _MORE:
-                return place + 1
-        return _number(data, at, where, longest)[1]
-
-    def read(data: bytes, at: int, limits: ValueLimits) -> tuple[Any, int]:
-        return _number(data, at, where)
-
-    return AvroType(name, skip, read)
-
-
-def boolean_type(name: str, where: str) -> AvroType:
-    """The Avro type ``boolean``: one byte, 0 or 1. ``where`` begins its error messages."""
-
-    def skip(data: bytes, at: int, depth: int) -> int:
-        if data[at] > 1:
-            raise MisfitError(f"{where}: a boolean is neither 0 nor 1")
-        return at + 1
-
-    return AvroType(name, skip, lambda data, at, limits: (data[at] == 1, at + 1))
-
-
-def fixed_size_type(name: str, size: int, value: Callable[[bytes], Any] = bytes) -> AvroType:
-    """An Avro type of ``size`` arbitrary bytes, which ``value`` decodes."""
-    return AvroType(
-        name, lambda data, at, depth: at + size, lambda data, at, limits: (value(data[at : at + size]), at + size), size
-    )
-
-
-def null_type(name: str, where: str) -> AvroType:
-    """The Avro type ``null``, which takes no bytes."""
-    return fixed_size_type(name, 0, lambda data: None)
-
-
-def float_type(name: str, where: str) -> AvroType:
-    """The Avro type ``float`` or ``double``."""
-    layout = struct.Struct("<f" if name == "float" else "<d")
-    return fixed_size_type(name, layout.size, lambda data: layout.unpack(data)[0])
-
-
-def text_type(name: str, where: str) -> AvroType:
-    """The Avro type ``bytes`` or ``string`` (UTF-8), with a length prefix."""
-    is_string = name == "string"
-
-    def skip(data: bytes, at: int, depth: int) -> int:
-        size = data[at]
-        if size < _MORE and not size & 1:  # the common case: a length of one byte
-            begin = at + 1
-            end = begin + (size >> 1)
-        else:
-            size, begin = _number(data, at, where)
-            if size < 0:
-                raise MisfitError(f"{where}: a length is negative")
-            end = begin + size
-        if is_string and not (raw := data[begin:end]).isascii():
-            try:
-                raw.decode()
-            except UnicodeDecodeError:
-                if end <= len(data):
-                    raise MisfitError(f"{where}: a string isn't UTF-8") from None
-        return end
-
-    def read(data: bytes, at: int, limits: ValueLimits) -> tuple[Any, int]:
-        size, begin = _number(data, at, where)
-        raw = data[begin : begin + size]
-        return raw.decode() if is_string else raw, begin + size
-
-    return AvroType(name, skip, read)
-
-
-def enum_type(name: str, where: str, symbols: Sequence[str]) -> AvroType:
-    """An Avro enum: encoded as an index, and decoded to its symbol."""
-
-    short = frozenset(range(0, min(2 * len(symbols), _MORE), 2))
-
-    def skip(data: bytes, at: int, depth: int) -> int:
-        if data[at] in short:
-            return at + 1
-        index, at = _number(data, at, where, _LONGEST_INT)
-        if not 0 <= index < len(symbols):
-            raise MisfitError(f"{where}: an enum has no such symbol")
-        return at
-
-    def read(data: bytes, at: int, limits: ValueLimits) -> tuple[Any, int]:
-        index, at = _number(data, at, where)
-        return symbols[index], at
-
-    return AvroType(name, skip, read)
-
-
-def union_type(where: str, branches: Sequence[AvroType]) -> AvroType:
-    """An Avro union: the index of a branch, then a value of that branch. It is decoded to the value alone."""
-    short = {2 * index: branch.skip for index, branch in enumerate(branches[: _MORE // 2])}
-
-    def skip(data: bytes, at: int, depth: int) -> int:
-        if not depth:
-            raise TooDeepError
-        step = short.get(data[at])
-        if step is not None:
-            return step(data, at + 1, depth - 1)
-        index, at = _number(data, at, where)
-        if not 0 <= index < len(branches):
-            raise MisfitError(f"{where}: a union has no such branch")
-        return branches[index].skip(data, at, depth - 1)
-
-    def read(data: bytes, at: int, limits: ValueLimits) -> tuple[Any, int]:
-        index, at = _number(data, at, where)
-        limits.enter()
-        result = branches[index].read(data, at, limits)
-        limits.leave()
-        return result
-
-    return AvroType("union", skip, read)
-
-
-def array_type(where: str, items: AvroType) -> AvroType:
-    """An Avro array, whose items are encoded in blocks. It is decoded to a list."""
-    return AvroType("array", _skip_blocks(where, items), _read_blocks(where, items))
-
-
-def map_type(where: str, values: AvroType) -> AvroType:
-    """An Avro map, whose string keys and values are encoded in blocks. It is decoded to a dict."""
-    entry = record_type("", [("key", text_type("string", where)), ("value", values)])
-    read_entries = _read_blocks(where, entry)
-
-    def read(data: bytes, at: int, limits: ValueLimits) -> tuple[Any, int]:
-        limits.enter()
-        entries, at = read_entries(data, at, limits)
-        limits.leave()
-        return {entry["key"]: entry["value"] for entry in entries}, at
-
-    return AvroType("map", _skip_blocks(where, entry), read)
-
-
-def _skip_blocks(where: str, items: AvroType) -> Skip:
-    size, skip_item = items.size, items.skip
-
-    def skip(data: bytes, at: int, depth: int) -> int:
-        if not depth:
-            raise TooDeepError
-        if not data[at]:
-            return at + 1
-        while True:
-            count, at = _number(data, at, where)
-            if not count:
-                return at
-            end = None
-            if count < 0:
-                length, at = _number(data, at, where)
-                count, end = -count, at + length
-            if size is not None:
-                at += count * size
-            else:
-                for _ in range(count):  # each has a byte at least, so that the data ends before this gets long
-                    at = skip_item(data, at, depth - 1)
-            if end is not None and at != end:
-                raise MisfitError(f"{where}: a block isn't as long as it says")
-
-    return skip
-
-
-def _read_blocks(where: str, items: AvroType) -> Read:
-    def read(data: bytes, at: int, limits: ValueLimits) -> tuple[Any, int]:
-        values: list[Any] = []
-        limits.enter(_ENTRY)
-        while True:
-            count, at = _number(data, at, where)
-            if not count:
-                limits.leave()
-                return values, at
-            if count < 0:
-                count, (_, at) = -count, _number(data, at, where)
-            limits.take(count)
-            for _ in range(count):
-                item, at = items.read(data, at, limits)
-                values.append(item)
-
-    return read
-
-
-def record_type(name: str, fields: Sequence[tuple[str, AvroType]]) -> AvroType:
-    """An Avro record: its fields' values in order. It is decoded to a dict."""
-
-    def read(data: bytes, at: int, limits: ValueLimits) -> tuple[Any, int]:
-        limits.enter(_ENTRY + len(fields))
-        values: dict[str, Any] = {}
-        for field, of in fields:
-            values[field], at = of.read(data, at, limits)
-        limits.leave()
-        return values, at
-
-    steps = _steps([of for _, of in fields]) or [fixed_size_type("", 0)]
-    if len(steps) == 1:  # a record with one step needs no loop
-        return AvroType(name, steps[0].skip, read, steps[0].size)
-    skips = [step.skip for step in steps]
-
-    def skip(data: bytes, at: int, depth: int) -> int:
-        if not depth:
-            raise TooDeepError
-        depth -= 1
-        for step in skips:
-            at = step(data, at, depth)
-        return at
-
-    return AvroType(name, skip, read)
-
-
-def _steps(types: Sequence[AvroType]) -> list[AvroType]:
-    """Steps for skipping fields: consecutive fields of known size are one step, and fields without bytes need none."""
-    steps: list[AvroType] = []
-    for avro_type in types:
-        before = steps[-1].size if steps else None
-        if avro_type.size is not None and before is not None:
-            steps[-1] = fixed_size_type("", before + avro_type.size)
-        elif avro_type.size != 0:
-            steps.append(avro_type)
-    return steps
-
-
-class ForwardReference:
-    """Lets a recursive Avro record refer to itself: ``type`` delegates to ``whole``, which is set once it is parsed."""
-
-    def __init__(self, name: str) -> None:
-        self.type = AvroType(name, self._skip, self._read)
-        self.whole = self.type
-
-    def _skip(self, data: bytes, at: int, depth: int) -> int:
-        if not depth:
-            raise TooDeepError
-        return self.whole.skip(data, at, depth - 1)
-
-    def _read(self, data: bytes, at: int, limits: ValueLimits) -> tuple[Any, int]:
-        limits.enter()
-        result = self.whole.read(data, at, limits)
-        limits.leave()
-        return result
-
-
-def logical_type(
-    base: AvroType, where: str, check: Callable[[Any], bool] | None, convert: Callable[[Any], Any]
-) -> AvroType:
-    """An Avro logical type over ``base``: values must pass ``check``, if given, and are decoded with ``convert``."""
-
-    def skip(data: bytes, at: int, depth: int) -> int:
-        end = base.skip(data, at, depth)
-        if end > len(data):
-            raise IndexError
-        if check is not None and not check(base.read(data, at, _SCALAR_LIMITS)[0]):
-            raise MisfitError(f"{where}: it doesn't match its logicalType")
-        return end
-
-    def read(data: bytes, at: int, limits: ValueLimits) -> tuple[Any, int]:
-        value, at = base.read(data, at, limits)
-        return convert(value), at
-
-    if check is None:
-        return AvroType(base.name, base.skip, read, base.size)
-    return AvroType(base.name, skip, read)
-
-
-_SCALAR_LIMITS: Final = ValueLimits(0, 0)
-"""Limits for reading a scalar, which needs no budget."""
-
-
-def with_logical_type(base: AvroType, kind: str, node: Mapping[str, Any], where: str) -> AvroType:
-    """Wrap ``base``, an Avro type of this ``kind``, in the ``logicalType`` of its schema ``node``, if that is valid.
-
-    Values are read for expressions (CEL), which know timestamps, durations and numbers. A logical type that is unknown,
-    or isn't one of its underlying type, is ignored (https://avro.apache.org/docs/1.12.0/specification/#logical-types).
+    ``name``: the full name of a record, enum or fixed; otherwise ``kind``. ``where``: its place, as ``Order.price``.
     """
-    meaning = node.get("logicalType")
+
+    kind: str
+    name: str
+    where: str
+    aliases: Sequence[str] = ()
+    fields: list[AvroField] = field(default_factory=list)
+    parts: Sequence[AvroType] = ()
+    """A union's branches, or the one type of an array's items or a map's values."""
+    symbols: Sequence[str] = ()
+    default: Any = None
+    """An enum's symbol for those that it lacks; not yet checked."""
+    size: int = 0
+    """The bytes of a fixed."""
+    extent: int | None = None
+    """Set if any bytes of this length are a valid value, which then needn't be looked at."""
+    logical: str = ""
+    """The ``logicalType``, if it is known and valid."""
+    label: str = ""
+    """Whatever the schema says of a scalar's meaning, also if it is unknown."""
+    precision: int = 0
+    scale: int = 0
+    is_bare: bool = False
+    """Bytes without a length, which are the whole payload."""
+
+    @property
+    def is_named(self) -> bool:
+        """Whether it is a record, enum or fixed."""
+        return self.kind in ("record", "enum", "fixed")
+
+    @property
+    def per_second(self) -> int:
+        """The units of a time or timestamp in a second."""
+        return PER_SECOND[self.logical.rpartition("-")[2]]
+
+    @property
+    def day(self) -> int | None:
+        """The units in a day, if this is a time of day."""
+        return 86_400 * self.per_second if self.logical.startswith("time-") else None
+
+    def __str__(self) -> str:
+        if self.kind == "union":
+            return f"[{', '.join(part.name for part in self.parts)}]"
+        return f"{self.kind} {self.name}" if self.is_named else self.kind
+
+
+@dataclass(frozen=True, slots=True)
+class _Place:
+    """The location of a type in a schema: in words, with its namespace and depth, and the import that has it."""
+
+    where: str = ""
+    namespace: str = ""
+    depth: int = 0
+    file: str | None = None
+
+    def fault(self, what: str) -> ValueError:
+        located = f"at {self.where}: {what}" if self.where else what
+        return ValueError(located if self.file is None else f"in the import {self.file}: {located}")
+
+    def within(self, where: str) -> _Place:
+        if self.depth == _DEEPEST_SCHEMA:
+            raise self.fault(f"it is nested deeper than {_DEEPEST_SCHEMA} levels")
+        return replace(self, where=where, depth=self.depth + 1)
+
+    def qualify(self, name: str) -> str:
+        return f"{self.namespace}.{name}" if self.namespace and "." not in name else name
+
+
+def parse_avro(definition: str, imports: Sequence[tuple[str, str]]) -> tuple[AvroType, list[AvroType]]:
+    """A schema's type, and all named types in it. Raises a ValueError with the location of a mistake."""
+    if len(imports) > _MOST_IMPORTS:
+        raise ValueError(f"it has more than {_MOST_IMPORTS} imports")
+    if len(definition) + sum(len(text) for _, text in imports) > _MOST_CHARACTERS:
+        raise ValueError(f"it has more than {_MOST_CHARACTERS:,} characters, with its imports")
+    parser = _Parser({name: _load(text, _Place(file=name)) for name, text in imports})
+    return parser.type_of(_load(definition, _Place()), _Place()), list(parser.defined.values())
+
+
+def _load(text: str, place: _Place) -> Any:
+    import orjson  # here, since few topics have a schema
+
+    try:
+        return orjson.loads(text)
+    except orjson.JSONDecodeError as error:
+        raise place.fault(f"it isn't JSON: {error}") from None
+
+
+class _Parser:
+    def __init__(self, imports: dict[str, Any]) -> None:
+        self.defined: dict[str, AvroType] = {}
+        self._sources: dict[str, tuple[str | None, Any]] = {}
+        self._unread = imports
+
+    def type_of(self, node: Any, place: _Place) -> AvroType:
+        if isinstance(node, str):
+            return self._named(node, place)
+        if isinstance(node, list):
+            return self._union(node, place)
+        if not isinstance(node, dict):
+            raise place.fault("a type is a name, an object {…} or a list of types")
+        match kind := node.get("type"):
+            case "record" | "error" | "enum" | "fixed":
+                return self._define(node, place)
+            case "array" | "map":
+                part = "items" if kind == "array" else "values"
+                if part not in node:
+                    raise place.fault(f'the type "{kind}" needs "{part}"')
+                inner = self.type_of(node[part], place.within(f"{place.where}[]"))
+                return AvroType(kind, kind, place.where, parts=[inner])
+            case str():
+                named = self._named(kind, place)
+                return named if named.is_named else _add_meaning(named, node)
+            case _:
+                raise place.fault('an object needs a "type", which is a name')
+
+    def _named(self, name: str, place: _Place) -> AvroType:
+        if name in _PRIMITIVES:
+            return AvroType(name, name, place.where, extent=_EXTENTS.get(name))
+        full = place.qualify(name)
+        # An import is read when it is needed. Registries allow any name for it, and it may define several types.
+        for file in () if full in self.defined else (full, name, *self._unread):
+            if file in self._unread:
+                self.type_of(self._unread.pop(file), _Place(depth=place.within("").depth, file=file))
+            if full in self.defined or name in self.defined:
+                break
+        named_type = self.defined.get(full) or self.defined.get(name)
+        if named_type is None:
+            raise place.fault(f"there is no type {full}; define it before it is named, or add it to imports")
+        return named_type
+
+    def _union(self, node: list[Any], place: _Place) -> AvroType:
+        branches = [self.type_of(branch, place.within(place.where)) for branch in node]
+        if any(branch.kind == "union" for branch in branches):
+            raise place.fault("a union can't contain a union")
+        if twice := _find_duplicate(branch.name for branch in branches):
+            raise place.fault(f"a union has {twice} twice")
+        return AvroType("union", "union", place.where, parts=branches)
+
+    def _define(self, node: dict[str, Any], place: _Place) -> AvroType:
+        name, namespace = node.get("name"), node.get("namespace")
+        if not isinstance(name, str) or not isinstance(namespace, str | None):
+            raise place.fault(f'the type "{node["type"]}" needs a "name", and its "namespace" has to be a string')
+        if "." in name:
+            namespace, _, name = name.rpartition(".")
+        place = replace(place, namespace=place.namespace if namespace is None else namespace)
+        full = place.qualify(name)
+        if not _is_word(name) or not _NAMESPACE.fullmatch(place.namespace) or full in _PRIMITIVES:
+            raise place.fault(f"{full} can't be the name of a type: names have letters, digits and _")
+        if full in self.defined:
+            file, source = self._sources[full]
+            if file == place.file or source != node:  # several files may each contain the same type
+                raise place.fault(f"there are two types {full}")
+            return self.defined[full]
+        place = replace(place, where=place.where or name)
+        kind = "record" if node["type"] == "error" else node["type"]
+        defined = self.defined[full] = AvroType(kind, full, place.where, _list_aliases(node))
+        self._sources[full] = place.file, node
+        {"record": self._add_fields, "enum": _add_symbols, "fixed": _add_size}[kind](defined, node, place)
+        return defined
+
+    def _add_fields(self, record: AvroType, node: dict[str, Any], place: _Place) -> None:
+        if not isinstance(fields := node.get("fields"), list):
+            raise place.fault('a record needs "fields", a list')
+        for index, one in enumerate(fields):
+            if not isinstance(one, dict) or not _is_word(one.get("name")) or "type" not in one:
+                raise place.fault(f'field {index} needs a "name" of letters, digits and _, and a "type"')
+            where = f"{record.name.rpartition('.')[2]}.{one['name']}"
+            of = self.type_of(one["type"], place.within(where))
+            record.fields.append(AvroField(one["name"], of, where, _list_aliases(one), one.get("default", NO_DEFAULT)))
+        if twice := _find_duplicate(one.name for one in record.fields):
+            raise place.fault(f"there are two fields {twice}")
+        extents = [one.type.extent for one in record.fields if one.type.extent is not None]
+        record.extent = min(sum(extents), _BEYOND_ANY_VALUE) if len(extents) == len(fields) else None
+
+
+def _add_symbols(enum: AvroType, node: dict[str, Any], place: _Place) -> None:
+    symbols = node.get("symbols")
+    if not isinstance(symbols, list) or not all(map(_is_word, symbols)):
+        raise place.fault('an enum needs "symbols", a list of names of letters, digits and _')
+    if twice := _find_duplicate(symbols):
+        raise place.fault(f"there are two symbols {twice}")
+    enum.symbols, enum.default = symbols, node.get("default")
+
+
+def _add_size(fixed: AvroType, node: dict[str, Any], place: _Place) -> None:
+    size = node.get("size")
+    if not isinstance(size, int) or isinstance(size, bool) or size < 0:
+        raise place.fault('the type "fixed" needs a "size" in bytes')
+    fixed.size = fixed.extent = min(size, _BEYOND_ANY_VALUE)
+    _add_meaning(fixed, node)
+
+
+def _add_meaning(scalar: AvroType, node: dict[str, Any]) -> AvroType:
+    """Apply ``logicalType``. As the specification says, one that is unknown or invalid doesn't change the values."""
+    meaning, precision, scale = node.get("logicalType"), node.get("precision"), node.get("scale", 0)
+    label = meaning or node.get("connect.name")  # Kafka Connect's name, which is where Debezium states its units
+    scalar.label = f"decimal with scale {scale}" if meaning == "decimal" else label if isinstance(label, str) else ""
     if not isinstance(meaning, str):
-        return base
-    pair = kind, meaning
-    if pair == ("int", "date"):
-        return logical_type(base, where, None, _since_epoch(lambda value: timedelta(days=value)))
-    if pair in _TIMESTAMPS:
-        return logical_type(base, where, None, _since_epoch(_UNITS[_TIMESTAMPS[pair]]))
-    if pair in _TIMES:
-        unit = _UNITS[meaning.removeprefix("time-")]
-        last = _DAY // unit(1)
-        return logical_type(base, where, lambda value: 0 <= value < last, unit)
-    if pair == ("string", "uuid"):
-        return logical_type(base, where, lambda value: _UUID.fullmatch(value) is not None, str)
-    if pair == ("fixed", "uuid") and base.size == 16:
-        return logical_type(base, where, None, lambda value: str(UUID(bytes=value)))
-    if meaning == "decimal" and kind in ("bytes", "fixed"):
-        return _decimal(base, node, where)
-    return base
+        return scalar
+    if (scalar.kind, meaning) in _LOGICAL_TYPES or (meaning == "uuid" and scalar.size == 16):
+        scalar.logical = meaning
+    elif meaning == "decimal" and isinstance(precision, int) and isinstance(scale, int):
+        room = {"bytes": _MOST_DIGITS, "fixed": math.log10(2) * (8 * scalar.size - 1)}.get(scalar.kind, 0)
+        if 0 <= scale <= precision and 0 < precision <= min(room, _MOST_DIGITS):
+            scalar.logical, scalar.precision, scalar.scale, scalar.extent = meaning, precision, scale, None
+    return scalar
 
 
-def _since_epoch(unit: Unit) -> Callable[[int], datetime | int]:
-    def convert(value: int) -> datetime | int:
-        try:
-            return _EPOCH + unit(value)
-        except OverflowError:  # beyond the year 9999: an expression that asks for it finds a number
-            return value
-
-    return convert
+def _list_aliases(node: dict[str, Any]) -> list[str]:
+    aliases = node.get("aliases")
+    return [alias for alias in aliases if isinstance(alias, str)] if isinstance(aliases, list) else []
 
 
-def _decimal(base: AvroType, node: Mapping[str, Any], where: str) -> AvroType:
-    """A whole number in two's complement, the highest byte first, divided by a power of ten; read as a double."""
-    precision, scale = node.get("precision"), node.get("scale", 0)
-    if not isinstance(precision, int) or not isinstance(scale, int) or not 0 <= scale <= precision <= _MOST_DIGITS:
-        return base
-    if precision == 0 or (base.size is not None and precision > math.log10(2) * (8 * base.size - 1)):
-        return base
-    most, divisor = 10**precision, 10**scale
-    surely = most.bit_length() // 8  # so many bytes hold no larger number
+def _is_word(name: Any) -> bool:
+    return isinstance(name, str) and _WORD.fullmatch(name) is not None
 
-    def check(value: bytes) -> bool:
-        return 0 < len(value) <= surely or (bool(value) and abs(int.from_bytes(value, signed=True)) < most)
 
-    def convert(value: bytes) -> float:
-        number = int.from_bytes(value, signed=True)
-        try:
-            return float(number / divisor)
-        except OverflowError:
-            return math.copysign(math.inf, number)
-
-    return logical_type(base, where, check, convert)
+def _find_duplicate(names: Iterable[str]) -> str | None:
+    return next((name for name, count in Counter(names).items() if count > 1), None)

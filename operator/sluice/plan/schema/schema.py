@@ -268,12 +268,7 @@ def _json_schema(definition: str) -> Validator:
 
 
 def _avro(definition: str) -> Validator:
-    misfit = AvroSchema(definition).misfit
-
-    def validate(value: bytes) -> Violation | None:
-        return None if (problem := misfit(value)) is None else _violation(problem)
-
-    return validate
+    return AvroSchema(SchemaText("Avro", definition)).validate
 
 
 def avro_reader(schema: Schema) -> Callable[[bytes], Any]:
@@ -282,13 +277,14 @@ def avro_reader(schema: Schema) -> Callable[[bytes], Any]:
     Raises:
         ValueError: the schema is invalid; the message says where.
     """
-    validate, read = make_validator(schema), AvroSchema(schema.definition).read
+    validate, compiled = make_validator(schema), AvroSchema(schema.text)
+    read = compiled.make_reader(compiled)
     begin = PREFIX if schema.framing == Framing.CONFLUENT else 0
 
     def reader(value: bytes) -> Any:
         if (misfit := validate(value)) is not None:
             raise MisfitError(misfit[0])
-        return read(value, begin)
+        return read(value[begin:])
 
     return reader
 

@@ -18,6 +18,8 @@ class SchemaText:
     """Protobuf: the compiled files, in Base64. With them, compiling starts no process."""
     checks_formats: bool = True
     """JSON Schema: whether the keyword ``format`` is checked."""
+    framed: bool = False
+    """Avro: whether payloads have Confluent's framing, in which a schema of only ``bytes`` has no length."""
 
 
 @dataclass(frozen=True, slots=True)

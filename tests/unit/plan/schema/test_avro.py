@@ -19,6 +19,7 @@ from hypothesis import strategies as st
 
 from sluice.plan.schema.avro import AvroSchema
 from sluice.plan.schema.compiled import MisfitError
+from sluice.plan.schema.texts import SchemaText
 
 Typed = tuple[Any, st.SearchStrategy[Any]]
 """A schema, and values of it."""
@@ -82,8 +83,18 @@ def encoded(schema: Any, value: Any) -> bytes:
     return out.getvalue()
 
 
-def avro(schema: Any) -> AvroSchema:
-    return AvroSchema(json.dumps(schema))
+def avro(schema: Any, **imports: Any) -> AvroSchema:
+    texts = tuple((name, json.dumps(imported)) for name, imported in imports.items())
+    return AvroSchema(SchemaText("Avro", json.dumps(schema), texts))
+
+
+def misfit(schema: AvroSchema, payload: bytes) -> str | None:
+    violation = schema.validate(payload)
+    return violation and violation[0]
+
+
+def read(schema: AvroSchema, payload: bytes) -> Any:
+    return schema.make_reader(schema)(payload)
 
 
 @settings(max_examples=100, deadline=None)
@@ -91,9 +102,9 @@ def avro(schema: Any) -> AvroSchema:
 def test_what_another_encoder_writes_is_valid_and_read_as_it_was(case: tuple[Any, Any, bytes]) -> None:
     schema, value, data = case
     judged = avro(schema)
-    assert judged.misfit(data) is None
-    assert judged.read(data) == value
-    assert judged.read(b"12345" + data, 5) == value
+    assert misfit(judged, data) is None
+    assert read(judged, data) == value
+    assert read(judged, judged.encode(value)) == value
 
 
 @settings(max_examples=60, deadline=None)
@@ -101,9 +112,9 @@ def test_what_another_encoder_writes_is_valid_and_read_as_it_was(case: tuple[Any
 def test_what_is_cut_off_or_followed_by_something_is_invalid(case: tuple[Any, Any, bytes], draw: st.DataObject) -> None:
     schema, _, data = case
     judged = avro(schema)
-    assert judged.misfit(data + b"\0") is not None
+    assert misfit(judged, data + b"\0") is not None
     if data:
-        assert judged.misfit(data[: draw.draw(st.integers(0, len(data) - 1))]) is not None
+        assert misfit(judged, data[: draw.draw(st.integers(0, len(data) - 1))]) is not None
 
 
 @settings(max_examples=120, deadline=None)
@@ -114,10 +125,10 @@ def test_whatever_bytes_come_what_is_found_valid_another_reader_reads_alike(
     schema, _, data = case
     judged = avro(schema)
     for damaged in (noise, data[:at] + noise + data[at + len(noise) :]):
-        if judged.misfit(damaged) is not None:
+        if misfit(judged, damaged) is not None:
             continue
         try:
-            found = judged.read(damaged)
+            found = read(judged, damaged)
         except MisfitError:  # items without bytes, by the million
             continue
         expected = fastavro.schemaless_reader(BytesIO(damaged), fastavro.parse_schema(schema), None)
@@ -176,11 +187,11 @@ def in_little_memory(act: Callable[[], Any]) -> Any:
 def test_what_has_no_bytes_takes_no_time_and_isnt_read_by_the_billion(
     schema: Any, value: bytes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("sluice.plan.schema.avro._MOST_PARTS", 20_000)
+    monkeypatch.setattr("sluice.plan.schema.avro_decoding._MOST_PARTS", 20_000)
     judged = avro(schema)
-    assert judged.misfit(value) is None
+    assert misfit(judged, value) is None
     with pytest.raises(MisfitError, match="too many parts"):
-        in_little_memory(lambda: judged.read(value))
+        in_little_memory(lambda: read(judged, value))
 
 
 @pytest.mark.timeout(30)
@@ -190,31 +201,31 @@ def test_what_has_no_bytes_takes_no_time_and_isnt_read_by_the_billion(
 def test_a_few_bytes_that_promise_billions_of_items_are_invalid_at_once(items: Any) -> None:
     judged = avro({"type": "array", "items": items})
     for count in (2**62, -(2**62)):
-        assert judged.misfit(number(count) + b"\2" * 50) is not None
+        assert misfit(judged, number(count) + b"\2" * 50) is not None
 
 
 def test_a_value_nested_deeper_than_can_be_judged_is_invalid_and_no_crash() -> None:
     judged = avro(LIST)
     hundred = number(7) + 100 * (b"\2" + number(7)) + b"\0"
-    assert judged.misfit(hundred) is None
-    found, depth = judged.read(hundred), 0
+    assert misfit(judged, hundred) is None
+    found, depth = read(judged, hundred), 0
     while found := found["next"]:
         depth += 1
     assert depth == 100
-    assert judged.misfit(number(7) + 10**6 * (b"\2" + number(7)) + b"\0") == "it is nested too deeply to be validated"
+    assert misfit(judged, number(7) + 10**6 * (b"\2" + number(7)) + b"\0") == "it is nested too deeply to be validated"
     nested = {
         "type": "record",
         "name": "Tree",
         "fields": [{"name": "kids", "type": {"type": "array", "items": "Tree"}}],
     }
-    assert avro(nested).misfit(b"\2" * 10**6) is not None
+    assert misfit(avro(nested), b"\2" * 10**6) is not None
 
 
 @pytest.mark.timeout(30)
 @pytest.mark.parametrize("schema", [ENDLESS, TWICE])
 def test_a_record_that_holds_itself_always_has_no_values(schema: Any) -> None:
     for value in (b"", b"\0" * 100):
-        assert avro(schema).misfit(value) is not None
+        assert misfit(avro(schema), value) is not None
 
 
 @pytest.mark.parametrize(
@@ -246,22 +257,22 @@ def test_a_record_that_holds_itself_always_has_no_values(schema: Any) -> None:
     ],
 )
 def test_what_is_wrong_is_told_with_its_place(schema: Any, value: bytes, told: str) -> None:
-    assert told in (avro(schema).misfit(value) or "")
+    assert told in (misfit(avro(schema), value) or "")
 
 
 def test_blocks_with_their_size_are_read_as_those_without() -> None:
     items = number(1) + number(300)
     for value in (number(2) + items + b"\0", number(-2) + number(len(items)) + items + b"\x80\0"):
         judged = avro({"type": "array", "items": "int"})
-        assert judged.misfit(value) is None
-        assert judged.read(value) == [1, 300]
+        assert misfit(judged, value) is None
+        assert read(judged, value) == [1, 300]
 
 
 MOMENT = datetime(2026, 12, 17, 12, 30, tzinfo=UTC)
 
 
 @pytest.mark.parametrize(
-    ("schema", "value", "read"),
+    ("schema", "value", "decoded"),
     [
         ({"type": "long", "logicalType": "timestamp-millis"}, MOMENT, MOMENT),
         ({"type": "long", "logicalType": "timestamp-micros"}, MOMENT, MOMENT),
@@ -285,11 +296,11 @@ MOMENT = datetime(2026, 12, 17, 12, 30, tzinfo=UTC)
         ({"type": "bytes", "logicalType": "decimal", "precision": 10**12}, b"\5", b"\5"),
     ],
 )
-def test_logical_types_are_read_as_what_expressions_know(schema: Any, value: Any, read: Any) -> None:
+def test_logical_types_are_read_as_what_expressions_know(schema: Any, value: Any, decoded: Any) -> None:
     known = isinstance(value, int | str | bytes)  # which fastavro writes by the underlying type
     data = encoded({**schema, "logicalType": "none"} if known else schema, value)
-    assert avro(schema).misfit(data) is None
-    assert avro(schema).read(data) == read
+    assert misfit(avro(schema), data) is None
+    assert read(avro(schema), data) == decoded
 
 
 @pytest.mark.parametrize(
@@ -304,17 +315,17 @@ def test_logical_types_are_read_as_what_expressions_know(schema: Any, value: Any
 )
 def test_values_without_the_meaning_that_their_logical_type_has_are_invalid(schema: Any, value: Any) -> None:
     data = encoded(schema["type"], value)
-    assert avro(schema).misfit(data) == "it doesn't match the schema at its top: it doesn't match its logicalType"
-    assert avro(schema["type"]).misfit(data) is None
+    assert misfit(avro(schema), data) == "it doesn't match the schema at its top: it doesn't match its logicalType"
+    assert misfit(avro(schema["type"]), data) is None
 
 
 @pytest.mark.timeout(30)
 def test_a_fixed_decimal_can_promise_no_billions_either() -> None:
     large = {"type": "fixed", "name": "F", "size": 2**40, "logicalType": "decimal", "precision": 9}
-    assert avro(large).misfit(b"\0" * 50) is not None
+    assert misfit(avro(large), b"\0" * 50) is not None
     fixed = {"type": "fixed", "name": "F", "size": 5, "logicalType": "decimal", "precision": 9}
-    assert avro({"type": "array", "items": fixed}).misfit(number(2**62) + b"\0" * 50) is not None
+    assert misfit(avro({"type": "array", "items": fixed}), number(2**62) + b"\0" * 50) is not None
 
 
 def test_floats_are_little_endian() -> None:
-    assert avro("float").read(struct.pack("<f", 0.5)) == 0.5
+    assert read(avro("float"), struct.pack("<f", 0.5)) == 0.5

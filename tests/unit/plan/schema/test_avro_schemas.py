@@ -11,7 +11,8 @@ from hypothesis import strategies as st
 
 from sluice.plan.schema.avro import AvroSchema
 from sluice.plan.schema.compiled import MisfitError
-from tests.unit.plan.schema.test_avro import EMPTY, PRIMITIVES, avro, encoded, number
+from sluice.plan.schema.texts import SchemaText
+from tests.unit.plan.schema.test_avro import EMPTY, PRIMITIVES, avro, encoded, misfit, number, read
 
 
 @pytest.mark.parametrize(
@@ -29,8 +30,8 @@ from tests.unit.plan.schema.test_avro import EMPTY, PRIMITIVES, avro, encoded, n
         ({"type": "record", "name": "A", "fields": [{"name": "x", "type": "B"}]}, "at A.x: there is no type B"),
         ({"type": "record", "name": "A", "fields": [{"name": "x", "type": "int"}] * 2}, "there are two fields x"),
         ([EMPTY, {"type": "array", "items": EMPTY}], "there are two types Empty"),
-        ({"type": "array"}, 'an array needs "items"'),
-        ({"type": "map"}, 'an map needs "values"'),
+        ({"type": "array"}, 'the type "array" needs "items"'),
+        ({"type": "map"}, 'the type "map" needs "values"'),
         ({"type": "enum", "name": "E", "symbols": ["A", "A"]}, "there are two symbols A"),
         ({"type": "enum", "name": "E", "symbols": "A"}, 'an enum needs "symbols"'),
         ({"type": "fixed", "name": "F", "size": -1}, 'the type "fixed" needs a "size"'),
@@ -59,7 +60,7 @@ def test_names_are_looked_for_in_their_namespace() -> None:
         ],
     }
     data = encoded(outer, {"a": b"12", "b": b"34", "c": b"56", "d": b"789", "e": b"abc"})
-    assert avro(outer).read(data)["e"] == b"abc"
+    assert read(avro(outer), data)["e"] == b"abc"
 
 
 json_values = st.recursive(
@@ -85,22 +86,22 @@ def test_whatever_json_is_applied_it_is_a_schema_or_told_why_not(said: Any, valu
     except ValueError as error:
         assert str(error)  # noqa: PT017
         return
-    judged.misfit(value)
+    misfit(judged, value)
 
 
 def test_schemas_nested_without_end_are_no_crash() -> None:
     for levels in (200, 4000):
         with pytest.raises(ValueError, match=r"nested deeper|isn't JSON"):
-            AvroSchema('{"type":"array","items":' * levels + '"int"' + "}" * levels)
+            AvroSchema(SchemaText("Avro", '{"type":"array","items":' * levels + '"int"' + "}" * levels))
         with pytest.raises(ValueError, match=r"nested deeper|isn't JSON"):
-            AvroSchema("[" * levels + "]" * levels)
+            AvroSchema(SchemaText("Avro", "[" * levels + "]" * levels))
     chain = [{"type": "record", "name": "C0", "fields": [{"name": "a", "type": "int"}, {"name": "b", "type": "int"}]}]
-    for level in range(1, 1500):
+    for level in range(1, 2100):
         fields = [{"name": "a", "type": f"C{level - 1}"}, {"name": "b", "type": "int"}]
         chain.append({"type": "record", "name": f"C{level}", "fields": fields})
     judged = avro(chain)
-    assert judged.misfit(number(100) + b"\2" * 102) is None
-    assert judged.misfit(number(1499) + b"\2" * 1501) == "it is nested too deeply to be validated"
+    assert misfit(judged, number(100) + b"\2" * 102) is None
+    assert misfit(judged, number(2099) + b"\2" * 2101) == "it is nested too deeply to be validated"
 
 
 @pytest.mark.parametrize("leaf", ["null", "boolean", "double"])
@@ -112,9 +113,9 @@ def test_what_is_judged_at_once_and_nested_too_deep_to_be_read_is_no_crash(leaf:
         names = [f"C{level}" for level in range(levels)]
         judged = avro([record(name, inner) for name, inner in zip(names, [leaf, *names], strict=False)])
         value = number(levels - 1) + b"\0" * {"null": 0, "boolean": 1, "double": 8}[leaf]
-        assert judged.misfit(value) is None
+        assert misfit(judged, value) is None
         if levels == 500:
-            assert judged.read(value).keys() == {"a"}
+            assert read(judged, value).keys() == {"a"}
             continue
         with pytest.raises(MisfitError, match="nested too deeply"):
-            judged.read(value)
+            read(judged, value)

@@ -63,8 +63,8 @@ AVRO = {"type": "record", "name": "Order", "fields": [{"name": "id", "type": "lo
 def test_avro_is_told_as_json_schema_is() -> None:
     assert find_schema_error(said(AVRO, format="Avro")) is None
     assert find_schema_error(said({"type": "recrd"}, format="Avro")) == (
-        "spec.schema.definition isn't a valid Avro schema: there is no type recrd; a type has to be defined before it"
-        " is named"
+        "spec.schema.definition isn't a valid Avro schema: there is no type recrd; define it before it is named, or"
+        " add it to imports"
     )
     judged = make_validator(Schema.of(said(AVRO, format="Avro", framing="Confluent")))
     assert judged(b"\0\0\0\0\x07\2") is None

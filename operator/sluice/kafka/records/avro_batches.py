@@ -1,0 +1,89 @@
+"""Validate, convert and decode many Avro payloads of one schema at once, by compiled code (``avro.c``)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import Any, Final
+
+import numpy as np
+
+from sluice.kafka.records.codec import ByteRanges, Ints
+from sluice.kafka.records.columns import TooMuchError
+from sluice.plan.schema.avro import AvroSchema
+from sluice.plan.schema.avro_plan import AvroPlan, load_library
+from sluice.plan.schema.compiled import MisfitError
+
+_MOST_GROWTH: Final = 64 * 2**20
+"""Bytes by which converted payloads may exceed twice their former size, together."""
+_READ_BYTES: Final = 2**18
+
+
+@dataclass(frozen=True, slots=True)
+class ConvertedPayloads:
+    """The new bytes of each payload. ``misfits``: the reason for each that failed, by its index; its range is empty."""
+
+    values: ByteRanges
+    misfits: dict[int, str]
+
+
+def convert_payloads(plan: AvroPlan, payloads: ByteRanges, prefix: bytes = b"") -> ConvertedPayloads:
+    """Run a plan over payloads, and put ``prefix`` before each result.
+
+    Raises:
+        TooMuchError: several results together exceed the memory limit; fewer at a time may fit.
+    """
+    size, count = int(payloads.sizes.sum()), len(payloads.begins)
+    pieces, results, total = [], [np.empty(0, np.int64)], 0
+    for piece, some in _run(plan, payloads, prefix, size + size // 4 + (len(prefix) + 32) * count):
+        pieces.append(piece)
+        results.append(some)
+        total += len(piece)
+        if total > _MOST_GROWTH + 2 * size and count > 1:
+            raise TooMuchError
+    joined = np.concatenate(results)
+    sizes = np.maximum(joined, 0)
+    ends = np.cumsum(sizes)
+    data = pieces[0] if len(pieces) == 1 else b"".join(pieces)
+    failed = np.flatnonzero(joined < 0)
+    reasons = {misfit: plan.explain(misfit) for misfit in np.unique(joined[failed]).tolist()} if len(failed) else {}
+    misfits = {index: reasons[misfit] for index, misfit in zip(failed.tolist(), joined[failed].tolist(), strict=True)}
+    return ConvertedPayloads(ByteRanges(data, ends - sizes, ends), misfits)
+
+
+def validate_payloads(schema: AvroSchema, payloads: ByteRanges) -> dict[int, str]:
+    """The reason for each payload that doesn't match the schema that it was written with, by its index."""
+    return convert_payloads(schema.validation, payloads).misfits
+
+
+def read_payloads(plan: AvroPlan, payloads: ByteRanges) -> Iterator[Any]:
+    """The decoded result of a plan for each payload in turn, or the MisfitError that says why there is none."""
+    decode = plan.decode
+    for piece, results in _run(plan, payloads, b"", _READ_BYTES):
+        data, at = bytes(piece), 0
+        for size in results.tolist():
+            if size < 0:
+                yield MisfitError(plan.explain(size))
+                continue
+            try:
+                value = decode(data, at, at + size)
+            except MisfitError as error:
+                value = error
+            at += size
+            yield value
+
+
+def _run(plan: AvroPlan, payloads: ByteRanges, prefix: bytes, room: int) -> Iterator[tuple[memoryview, Ints]]:
+    """The output in pieces of about ``room`` bytes, each with the sizes or misfits of its payloads."""
+    addresses, sizes = (np.ascontiguousarray(column, np.int64) for column in (payloads.addresses, payloads.sizes))
+    if len(sizes) and (sizes.min() < 0 or payloads.begins.min() < 0 or payloads.ends.max() > len(payloads.data)):
+        raise ValueError("a payload lies outside its data")
+    while len(sizes):
+        out, results = np.empty(room, np.uint8), np.empty(len(sizes), np.int64)
+        inputs = plan.address, len(sizes), addresses.ctypes.data, sizes.ctypes.data, prefix, len(prefix)
+        done = load_library().avro_many(*inputs, out.ctypes.data, room, results.ctypes.data)
+        if done:
+            yield out.data[: int(np.maximum(results[:done], 0).sum())], results[:done]
+            addresses, sizes = addresses[done:], sizes[done:]
+        else:
+            room = 4 * room + 1
