@@ -118,7 +118,7 @@ def _rate_loss(branch: AvroType, value: Any) -> int:
     if branch.kind == "record":
         return len(branch.fields) - len(value)
     if layout := FLOATS.get(branch.kind):
-        return isinstance(value, int) + 2 * (layout.unpack(layout.pack(value))[0] != value)
+        return 2 if layout.unpack(layout.pack(value))[0] != value else int(isinstance(value, int))
     if branch.logical == "decimal":
         return int(not isinstance(value, float))
     return int(branch.kind in _BITS and isinstance(value, int | float if branch.logical else float))

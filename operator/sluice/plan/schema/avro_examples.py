@@ -10,7 +10,7 @@ from uuid import UUID
 from sluice.plan.schema.avro_types import AvroType
 
 ANY_VALUE: Final = object()
-_PLAIN: Final = {"null": None, "boolean": True, "string": "a", "bytes": "\1", "array": [], "map": {}}
+_PLAIN: Final[dict[str, Any]] = {"null": None, "boolean": True, "string": "a", "bytes": "\1", "array": [], "map": {}}
 _MOST_PARTS: Final = 1000
 _DEEPEST: Final = 100
 
