@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 import lzma
 from base64 import b64decode, b64encode
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import asdict, dataclass, replace
 from functools import lru_cache
 from importlib import import_module
@@ -225,46 +225,7 @@ def _with_framing(validate: Validator, schema_id: int | None) -> Validator:
 
 
 def _json_schema(definition: str) -> Validator:
-    # Both are compiled: one core validates 375,000 records of 80 bytes a second, and 8,000 with jsonschema and json.
-    import jsonschema_rs as library
-    import orjson
-
-    try:
-        parsed = orjson.loads(definition)
-    except orjson.JSONDecodeError as error:
-        raise ValueError(f"it isn't JSON: {error}") from None
-    if not isinstance(parsed, dict | bool):
-        raise ValueError("it has to be an object: {…}")
-    try:
-        # References are never fetched, and regular expressions run in linear time.
-        validator = library.validator_for(
-            parsed, validate_formats=True, offline=True, pattern_options=library.RegexOptions()
-        )
-    except library.ValidationError as error:
-        where = _pointer(error.instance_path)
-        raise ValueError(f"at {where}: {error.message}" if where else error.message) from None
-    except ValueError as error:
-        raise ValueError(str(error)) from None
-    loads, unreadable, is_valid = orjson.loads, orjson.JSONDecodeError, validator.is_valid
-
-    def validate(value: bytes) -> Violation | None:
-        try:
-            read = loads(value)
-        except unreadable as error:
-            return _violation(f"it isn't JSON: {error}")
-        try:
-            if is_valid(read):
-                return None
-            first = next(iter(validator.iter_errors(read)))
-        except ValueError as error:  # nested too deeply
-            return _violation(f"it can't be validated: {error}")
-        where = _pointer(first.instance_path)
-        return (
-            f"it doesn't match the schema at {_pointer(first.schema_path) or 'its top'}",
-            f"at {where}: {first.message}" if where else first.message,
-        )
-
-    return validate
+    return compile_schema(SchemaText(SchemaFormat.JSON_SCHEMA.value, definition)).validate
 
 
 def _avro(definition: str) -> Validator:
@@ -287,10 +248,6 @@ def avro_reader(schema: Schema) -> Callable[[bytes], Any]:
         return read(value[begin:])
 
     return reader
-
-
-def _pointer(path: Iterable[str | int]) -> str:
-    return "".join(f"/{str(part).replace('~', '~0').replace('/', '~1')}" for part in path)
 
 
 def _violation(reason: str) -> Violation:

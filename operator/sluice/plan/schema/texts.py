@@ -3,6 +3,10 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from typing import Final
+
+_MOST_CHARACTERS: Final = 1_000_000
+_MOST_IMPORTS: Final = 100
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,3 +34,11 @@ class SchemaVersion:
     id: int | None = None
     guid: str | None = None
     number: int | None = None
+
+
+def check_text_limits(text: SchemaText) -> None:
+    """Raise a ValueError if a schema has too many imports, or is too long with them."""
+    if len(text.imports) > _MOST_IMPORTS:
+        raise ValueError(f"it has more than {_MOST_IMPORTS} imports")
+    if len(text.definition) + sum(len(name) + len(file) for name, file in text.imports) > _MOST_CHARACTERS:
+        raise ValueError(f"with its imports, it is longer than {_MOST_CHARACTERS:,} characters")

@@ -32,7 +32,7 @@ def said(definition: Any, **more: str) -> TopicSchema:
         ({"properties": {"a": {"minimum": "x"}}}, "at /properties/a/minimum: "),
         ({"properties": {"a": {"pattern": "(?=a)b"}}}, "at /properties/a/pattern: "),
         ({"$ref": "#/$defs/none"}, "/$defs/none"),
-        ({"$ref": "http://localhost:1/schema.json"}, "Retrieval is disabled"),
+        ({"$ref": "http://localhost:1/schema.json"}, "references are never fetched"),
         ({"$schema": "http://json-schema.org/draft-99/schema#"}, "draft-99"),
     ],
 )

@@ -1,0 +1,233 @@
+"""Compile a JSON Schema with its imports, and validate, read and convert values."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from datetime import date
+from functools import cached_property
+from typing import TYPE_CHECKING, Any, Final
+from urllib.parse import quote, unquote, urldefrag, urljoin
+
+from sluice.plan.schema.compiled import ChangeVerdict, MisfitError, SchemaDifference, Violation
+from sluice.plan.schema.texts import SchemaText, check_text_limits
+
+if TYPE_CHECKING:
+    from jsonschema_rs import Resolved, ValidationError, Validator
+
+_HOST: Final = "https://imports.invalid/"
+_BASE: Final = _HOST + "_/" * 8
+"""The address of a definition without ``$id``. Its folders keep ``../a.json`` and ``a.json`` apart."""
+_DEEPEST_SCHEMA: Final = 250
+_PATTERN_FAULTS: Final = (
+    (r"\(\?<?[=!]|\\[1-9]|\\k<", "look-around and back-references aren't supported, since patterns run in linear time"),
+    (
+        r"\[[^\]]*(\\[wdsWDS]-[^\]]|[^\[\\]-\\[wdsWDS])",
+        r"a hyphen beside a class such as \w is no range; write it as \-",
+    ),
+    (r"\{\d*,?\d{3,}\}", "it is too large when its repetitions are written out; limit the length with maxLength"),
+)
+
+
+class JsonSchema:
+    """A compiled JSON Schema. References lead to the schema itself or to its imports, and are never fetched."""
+
+    def __init__(self, text: SchemaText) -> None:
+        """Compile a schema. Raises a ValueError with the location of a mistake."""
+        # Both are compiled: one core validates 375,000 records of 80 bytes a second, 8,000 with jsonschema and json.
+        import jsonschema_rs
+        import orjson
+
+        check_text_limits(text)
+        self.text = text
+        self._loads = orjson.loads
+        self._document = _parse_document(text.definition, "it")
+        self._imports = {name: _parse_document(file, f"the import {name}") for name, file in text.imports}
+        self._bases = [urljoin(_BASE, _find_id(self._document))]
+        self._draft: int | None = None
+        try:
+            try:
+                self.validator = self._compile()
+            except jsonschema_rs.ValidationError as error:
+                if error.instance_path[-1:] != ["items"] or "$schema" in self._document:
+                    raise
+                self._draft = jsonschema_rs.Draft7  # as Confluent's registry assumes, in which `items` can be a list
+                self.validator = self._compile()
+        except jsonschema_rs.ValidationError as error:
+            raise ValueError(_explain_schema_error(error)) from None
+
+    def _compile(self) -> Validator:
+        import jsonschema_rs as library
+
+        build = library.validator_for if self._draft is None else library.Draft7Validator
+        return build(
+            self._document,
+            validate_formats=self.text.checks_formats,
+            retriever=self._find_import,
+            base_uri=_BASE,
+            pattern_options=library.RegexOptions(),  # linear time
+        )
+
+    def _find_import(self, address: str, /) -> Any:
+        """The import whose name, as a reference in any file so far, or whose ``$id`` is this address."""
+        names = [(urljoin(base, name), name) for base in self._bases for name in self._imports]
+        names += [(_find_id(document), name) for name, document in self._imports.items()]
+        for candidate, name in names:
+            if unquote(urldefrag(candidate).url) == unquote(address):
+                self._bases = list(
+                    dict.fromkeys([*self._bases, address, urljoin(address, _find_id(self._imports[name]))])
+                )
+                return self._imports[name]
+        raise LookupError(address)
+
+    @cached_property
+    def root(self) -> Resolved:
+        """The definition, with its draft and a resolver of its references."""
+        from jsonschema_rs import Registry
+
+        registry = Registry([(_BASE, self._document)], draft=self._draft, retriever=self._find_import)
+        return registry.resolver(_BASE).lookup("#")
+
+    def validate(self, payload: bytes) -> Violation | None:
+        """The violation of a payload that was written with this schema, or None."""
+        try:
+            value = self._loads(payload)
+        except ValueError as error:
+            return (f"it isn't JSON: {error}",) * 2
+        try:
+            if self.validator.is_valid(value):
+                return None
+            first = next(iter(self.validator.iter_errors(value)))
+        except ValueError as error:  # nested too deeply
+            return (f"it can't be validated: {error}",) * 2
+        where = _pointer(first.instance_path)
+        return (
+            f"it doesn't match the schema at {_pointer(first.schema_path) or 'its top'}",
+            f"at {where}: {first.message}" if where else first.message,
+        )
+
+    def make_reader(self, writer: JsonSchema) -> Callable[[bytes], Any]:
+        """A function that parses ``writer``'s payloads, after converting those that this schema rejects."""
+        convert, loads, is_valid = self.make_converter(writer), self._loads, self.validator.is_valid
+
+        def read(payload: bytes) -> Any:
+            try:
+                if is_valid(value := loads(payload)):
+                    return value
+            except ValueError:
+                pass  # `convert` says why
+            return loads(convert(payload))
+
+        return read
+
+    def make_converter(self, writer: JsonSchema) -> Callable[[bytes], bytes]:
+        """A function that keeps a valid payload, and adds the defaults of required properties that are missing."""
+
+        def convert(payload: bytes) -> bytes:
+            if self.validate(payload) is None:
+                return payload
+            if violation := writer.validate(payload):  # defaults must not hide a faulty record
+                raise MisfitError(violation[0])
+            return self._require_valid(self._add_defaults(payload))
+
+        return convert
+
+    def _add_defaults(self, payload: bytes) -> bytes:
+        import orjson
+
+        # Numbers keep their digits, also beyond 64 bits.
+        value = json.loads(payload, parse_int=orjson.Fragment, parse_float=orjson.Fragment)
+        for error in self.validator.iter_errors(self._loads(payload)):
+            if error.kind.name == "required":
+                name, parent = error.kind.as_dict()["property"], value
+                for step in error.instance_path:
+                    parent = parent[str(step) if isinstance(parent, dict) else step]
+                with suppress(KeyError):  # without a default, it stays invalid
+                    parent[name] = self._find_default(error, name)
+        try:
+            return orjson.dumps(value)
+        except TypeError:
+            raise MisfitError("it is nested too deeply to be converted") from None
+
+    def _find_default(self, error: ValidationError, name: str) -> Any:
+        from jsonschema_rs import ReferencingError
+
+        place = error.absolute_keyword_location or "#" + quote(_pointer(error.schema_path))
+        reference = place.removesuffix("/required") + quote(_pointer(["properties", name]))
+        found = self.root
+        with suppress(ReferencingError):
+            for _ in range(10):
+                found = found.resolver.lookup(reference)
+                contents = found.contents
+                if not isinstance(contents, dict):
+                    break
+                if "default" in contents:
+                    return contents["default"]
+                reference = str(contents["$ref"])
+        raise KeyError(name)
+
+    def encode(self, value: Any) -> bytes:
+        """An expression's result as JSON, with timestamps as RFC 3339. Raises MisfitError."""
+        try:
+            text = json.dumps(value, ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=_format_time)
+            return self._require_valid(text.encode())
+        except (TypeError, ValueError, RecursionError):
+            raise MisfitError("it has a part that JSON can't hold, such as bytes, a duration or NaN") from None
+
+    def _require_valid(self, payload: bytes) -> bytes:
+        if violation := self.validate(payload):
+            raise MisfitError(violation[0])
+        return payload
+
+    def compare(self, writer: JsonSchema) -> list[SchemaDifference]:
+        """The reasons that this schema rejects values that ``writer`` accepts, and notes."""
+        same = self.text == writer.text
+        return [] if same else [SchemaDifference(ChangeVerdict.UNKNOWN, "value", "the schemas differ")]
+
+
+def _parse_document(text: str, subject: str) -> Any:
+    import orjson
+
+    try:
+        document = orjson.loads(text)
+    except orjson.JSONDecodeError as error:
+        raise ValueError(f"{subject} isn't JSON: {error}") from None
+    if not isinstance(document, dict | bool):
+        raise ValueError(f"{subject} has to be an object: {{…}}")
+    level: list[Any] = [document]
+    for _ in range(_DEEPEST_SCHEMA):
+        lists = (node.values() if isinstance(node, dict) else node for node in level if isinstance(node, dict | list))
+        if not (level := [child for children in lists for child in children]):
+            return document
+    raise ValueError(f"{subject} is nested deeper than {_DEEPEST_SCHEMA} levels")
+
+
+def _find_id(document: Any) -> str:
+    found = document.get("$id", document.get("id")) if isinstance(document, dict) else None
+    return found if isinstance(found, str) else ""
+
+
+def _explain_schema_error(error: ValidationError) -> str:
+    message = error.message
+    if missing := re.search(r"LookupError: (\S+)", message):
+        message = f"it refers to {missing[1]}, which isn't among its imports; references are never fetched"
+    elif message.endswith('is not a "regex"'):
+        causes = (cause for sign, cause in _PATTERN_FAULTS if re.search(sign, message))
+        message += ": " + next(causes, "check its brackets and escapes")
+    elif error.instance_path[-1:] == ["items"] and isinstance(error.instance, list):
+        message += '; use prefixItems, or set "$schema" to "http://json-schema.org/draft-07/schema#"'
+    message = re.sub(re.escape(_HOST) + "(_/)*", "", message)
+    where = _pointer(error.instance_path)
+    return f"at {where}: {message}" if where else message
+
+
+def _format_time(value: object) -> str:
+    if not isinstance(value, date):
+        raise TypeError(type(value))
+    return value.isoformat()
+
+
+def _pointer(path: Iterable[str | int]) -> str:
+    return "".join(f"/{str(part).replace('~', '~0').replace('/', '~1')}" for part in path)
