@@ -191,6 +191,7 @@ class ConditionType(StrEnum):
     REPLICATION_FITS = "ReplicationFits"
     WRITERS_FIT = "WritersFit"
     KEYS_FIT = "KeysFit"
+    SCHEMA_READY = "SchemaReady"
     BACKPRESSURE = "Backpressure"
     SLOWED = "Slowed"
     SNAPSHOTS_TAKEN = "SnapshotsTaken"

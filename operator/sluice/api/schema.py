@@ -211,7 +211,7 @@ class TopicSchema(Model):
         default=None,
         min_length=1,
         max_length=64,
-        description="Consent to a version whose compatibility Sluice can neither prove nor disprove. Set it to the version's hash, which the refusal shows.",
+        description="Consent to a version whose compatibility Sluice can neither prove nor disprove. Set it to the version's hash, which the refusal shows. The refusal of a version that is dropped or corrected shows a hash for this field too.",
     )
     check_formats: bool = Field(
         default=True,
@@ -245,6 +245,7 @@ class SchemaStatus(VersionStatus):
     """The last version of a topic's schema that Sluice has accepted, and all known versions."""
 
     subject: str | None = Field(default=None, description="Subject in the cluster's registry.")
+    registry: RegistryUse | None = Field(default=None, description="Whether the Topic registers in the subject.")
     versions: list[VersionStatus] = Field(
         default_factory=list, description="All versions, oldest first, including those soft-deleted in the registry."
     )

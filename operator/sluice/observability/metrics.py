@@ -80,6 +80,16 @@ class Metrics:
             ["verb", "kind", "code"],
         )
         self.kafka_requests = counter("sluice_kafka_requests_total", "Requests to Kafka, by type.", ["type"])
+        self.registry_requests = counter(
+            "sluice_schema_registry_requests_total",
+            "Requests to schema registries; code 0: no answer.",
+            ["method", "code"],
+        )
+        self.schema_version = gauge(
+            "sluice_topic_schema_version",
+            "Number of the current version of a Topic's schema, if it has `versions` or `registry`.",
+            ["namespace", "name"],
+        )
         self.fencings = counter(
             "sluice_last_wills_total",
             "Kafka nodes whose containers were killed, by the result of fencing them: fenced (other replicas "

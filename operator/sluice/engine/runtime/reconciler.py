@@ -12,6 +12,7 @@ from sluice.api.objects import Key, Resource
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.archives import OpenArchives
 from sluice.engine.runtime.audit import AuditService
+from sluice.engine.runtime.schemas import TopicSchemas
 
 if TYPE_CHECKING:
     from sluice.engine.runtime.index import Index
@@ -98,7 +99,9 @@ class Context:
     fence: Callable[[], None]
     audit: AuditService = field(init=False)
     archives: OpenArchives = field(init=False)
+    schemas: TopicSchemas = field(init=False)
 
     def __post_init__(self) -> None:
         self.audit = AuditService(self)
         self.archives = OpenArchives(self)
+        self.schemas = TopicSchemas(self)

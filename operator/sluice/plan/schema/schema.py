@@ -19,7 +19,7 @@ from sluice.manifests.names import content_hash
 from sluice.plan.schema.avro import AvroSchema
 from sluice.plan.schema.compiled import CompiledSchema, MisfitError, Violation
 from sluice.plan.schema.framing import MAGIC, PREFIX
-from sluice.plan.schema.texts import SchemaText, SchemaVersion
+from sluice.plan.schema.texts import SchemaText, SchemaVersion, list_declared_versions, make_text
 
 if TYPE_CHECKING:
     from sluice.api.schema import TopicSchema
@@ -63,8 +63,19 @@ class Schema:
 
     @classmethod
     def of(cls, spec: TopicSchema) -> Schema:
-        """Copy a Topic's ``spec.schema``."""
-        return cls(spec.format.value, spec.definition, spec.framing.value, spec.schema_id)
+        """Copy a Topic's ``spec.schema``, without what a registry has: ``context.schemas.resolve`` adds that."""
+        text, named = make_text(spec), spec.versions is not None and spec.framing is Framing.CONFLUENT
+        return cls(
+            text.format,
+            text.definition,
+            spec.framing.value,
+            spec.schema_id,
+            text.imports,
+            text.message,
+            checks_formats=text.checks_formats,
+            versions=list_declared_versions(spec) if named else (),
+            key_framing=spec.key_framing.value,
+        )
 
     @property
     def text(self) -> SchemaText:

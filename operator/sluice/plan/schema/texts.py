@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Final
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from sluice.api.schema import SchemaSource, TopicSchema
 
 _MOST_CHARACTERS: Final = 1_000_000
 _MOST_IMPORTS: Final = 100
@@ -42,3 +45,18 @@ def check_text_limits(text: SchemaText) -> None:
         raise ValueError(f"it has more than {_MOST_IMPORTS} imports")
     if len(text.definition) + sum(len(name) + len(file) for name, file in text.imports) > _MOST_CHARACTERS:
         raise ValueError(f"with its imports, it is longer than {_MOST_CHARACTERS:,} characters")
+
+
+def make_text(spec: TopicSchema, source: SchemaSource | None = None) -> SchemaText:
+    """The text of a Topic's current version, or of ``source`` with the Topic's options."""
+    own = source or spec
+    imports = tuple(sorted((own.imports or {}).items()))
+    message = own.message or spec.message
+    return SchemaText(spec.format.value, own.definition or "", imports, message, checks_formats=spec.check_formats)
+
+
+def list_declared_versions(spec: TopicSchema) -> tuple[SchemaVersion, ...]:
+    """The versions that a Topic has in its own spec, oldest first. The last is its ``definition``."""
+    earlier = [SchemaVersion(make_text(spec, v), v.id, v.guid, n) for n, v in enumerate(spec.versions or (), 1)]
+    number = None if spec.versions is None else len(earlier) + 1
+    return (*earlier, SchemaVersion(make_text(spec), spec.schema_id, spec.schema_guid, number))

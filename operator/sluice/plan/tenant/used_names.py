@@ -23,6 +23,7 @@ class NameKind(StrEnum):
     GROUP = "group"
     TRANSACTIONAL_ID = "transactional id"
     PRINCIPAL = "principal"
+    SUBJECT = "subject"
     CLUSTER = "cluster"
     """The cluster as a whole, and other resources of ACLs that no prefix divides."""
 
@@ -73,6 +74,7 @@ FIELDS: Final[Mapping[str, tuple[NameField, ...]]] = {
     "Topic": (
         NameField(NameKind.TOPIC, "topicName", or_own=True),
         NameField(NameKind.GROUP, "retention.untilConsumedBy.groups"),
+        NameField(NameKind.SUBJECT, "schema.subject"),
     ),
     "DeletedTopic": (
         NameField(NameKind.TOPIC, "topicName"),

@@ -1,0 +1,226 @@
+"""The schemas of topics with all their versions, and the clusters' registries, which all reconcilers share."""
+
+from __future__ import annotations
+
+import asyncio
+from base64 import b64decode, b64encode
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+from contextlib import AbstractAsyncContextManager, asynccontextmanager
+from dataclasses import dataclass, field, replace
+from datetime import datetime, timedelta
+from typing import TYPE_CHECKING, Any, Final
+
+from pydantic import ValidationError
+
+from sluice.api.choices import Framing
+from sluice.api.objects import Body, Cluster, Key, key_of
+from sluice.api.reading import read_what_is_known
+from sluice.api.reasons import Reason
+from sluice.api.schema import SchemaStatus, TopicSchema
+from sluice.engine.runtime.errors import UserError, WaitingError
+from sluice.kafka.schema_registry import (
+    RegisteredVersion,
+    RegistryAccess,
+    RegistryClient,
+    RegistryDownError,
+    RegistryError,
+    RegistryRefusedError,
+    Send,
+    SubjectMemory,
+    connect_by_http,
+)
+from sluice.plan.ownership import name_in_kafka
+from sluice.plan.schema.compatibility import find_lost_versions, hash_text, is_enforced
+from sluice.plan.schema.schema import Schema, compile_schema
+from sluice.plan.schema.subjects import apply_options, explain_foreign_subject, name_import_subject
+from sluice.plan.schema.texts import SchemaText, SchemaVersion, make_text
+from sluice.plan.tenant.prefixes import Tenancy
+
+if TYPE_CHECKING:
+    from sluice.engine.runtime.reconciler import Context
+
+_PAUSE: Final = timedelta(seconds=30)
+"""Time for which a registry that is down isn't asked, so that its timeouts don't delay the cluster's Topics."""
+_FORGET: Final = timedelta(hours=1)
+
+
+@dataclass
+class _KnownRegistry:
+    access: RegistryAccess
+    since: datetime
+    subjects: dict[str, SubjectMemory] = field(default_factory=dict)
+    outage: tuple[datetime, str] | None = None
+
+
+class RegistryConnection:
+    """Open connections to a cluster's registry."""
+
+    def __init__(self, cluster: Cluster, send: Send, subjects: dict[str, SubjectMemory]) -> None:
+        self._cluster, self._send, self._subjects = cluster, send, subjects
+
+    def make_client(self, namespace: str) -> RegistryClient:
+        """A client that raises a UserError for subjects outside of the namespace's prefixes."""
+        limits = Tenancy(self._cluster).of(namespace)
+
+        def admit(subject: str) -> None:
+            if (why := explain_foreign_subject(limits, subject)) is not None:
+                raise UserError(Reason.OUTSIDE_TENANT, why)
+
+        return RegistryClient(self._send, self._subjects, admit, lambda name: name_import_subject(limits, name))
+
+
+def explain_registry_error(cluster: Cluster, error: RegistryError) -> UserError | WaitingError:
+    """The error for a condition."""
+    message = f"the schema registry of {cluster.key} {error}"
+    if isinstance(error, RegistryRefusedError):
+        return UserError(Reason.REGISTRY_REFUSED, message)
+    return WaitingError(Reason.REGISTRY_UNREACHABLE, message, _PAUSE.total_seconds())
+
+
+async def find_current_version(
+    client: RegistryClient, subject: str, spec: TopicSchema
+) -> tuple[SchemaVersion | None, list[RegisteredVersion]]:
+    """The version that a Topic's spec means, if the subject has it, and all versions with the Topic's options."""
+    versions = [replace(one, version=apply_options(one.version, spec)) for one in await client.read_subject(subject)]
+    if spec.definition is not None:
+        found = await client.find_version(subject, make_text(spec))
+        return found and replace(found, text=make_text(spec)), versions
+    latest = next((one.version for one in reversed(versions) if not one.is_deleted), None)
+    if latest is not None and latest.text.format != spec.format:
+        why = f"the latest version of subject {subject} has format {latest.text.format}: correct spec.schema.format"
+        raise UserError(Reason.SCHEMA_INVALID, why)
+    return latest and replace(latest, text=replace(latest.text, message=spec.message)), versions
+
+
+class TopicSchemas:
+    """Resolves Topics' schemas. Versions are read once; each call asks the registry whether the subject has changed.
+
+    All methods raise a WaitingError while the registry is down, and a UserError if it refuses.
+    """
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self._known: dict[Key, _KnownRegistry] = {}
+        self.connect: Callable[[RegistryAccess], AbstractAsyncContextManager[Send]] = connect_by_http
+
+    @asynccontextmanager
+    async def open_registry(self, cluster: Cluster) -> AsyncIterator[RegistryConnection]:
+        """Connect to the cluster's registry for the time of the block."""
+        context, access = self._context, await self._read_access(cluster)
+        self._known = {key: one for key, one in self._known.items() if context.clock() < one.since + _FORGET}
+        if cluster.key not in self._known or self._known[cluster.key].access != access:
+            self._known[cluster.key] = _KnownRegistry(access, context.clock())
+        known = self._known[cluster.key]
+
+        async def send(method: str, path: str, body: Any) -> tuple[int, Any]:
+            if known.outage is not None and context.clock() < known.outage[0]:
+                raise RegistryDownError(known.outage[1])
+            if method != "GET":
+                context.fence()
+            try:
+                status, answer = await transport(method, path, body)
+            except RegistryDownError as error:
+                known.outage = context.clock() + _PAUSE, str(error)
+                context.metrics.registry_requests.labels(method, "0").inc()
+                raise
+            context.metrics.registry_requests.labels(method, str(status)).inc()
+            return status, answer
+
+        try:
+            async with self.connect(access) as transport:
+                yield RegistryConnection(cluster, send, known.subjects)
+        except RegistryError as error:
+            raise explain_registry_error(cluster, error) from error
+
+    async def resolve(self, topic: Body, cluster: Cluster) -> Schema:
+        """The schema of a Topic that has one, ready to be frozen. ``cluster`` is the one that the Topic refers to.
+
+        Versions that can't be compiled, or have another format, are left out: their records have an unknown id.
+        """
+        spec, name = _read_spec(topic), name_in_kafka(topic)
+        schema = Schema.of(spec)
+        if spec.registry is not None:
+            async with self.open_registry(cluster) as registry:
+                client, subject = registry.make_client(topic["metadata"]["namespace"]), spec.subject_for(name)
+                current, versions = await find_current_version(client, subject, spec)
+                keys = await client.read_subject(f"{name}-key") if spec.key_framing is Framing.CONFLUENT else []
+            if current is None:
+                why = f"subject {subject} doesn't have the schema of {key_of(topic)}: see its condition SchemaReady"
+                raise WaitingError(Reason.SCHEMA_NOT_REGISTERED, why)
+            schema = replace(
+                schema,
+                definition=current.text.definition,
+                imports=current.text.imports,
+                schema_id=current.id,
+                versions=tuple({v.id: v for v in (*(one.version for one in versions), current)}.values()),
+                key_versions=tuple(one.version for one in keys),
+                registry=cluster.spec.schema_registry and cluster.spec.schema_registry.url.rstrip("/"),
+            )
+        elif is_enforced(spec) and (stored := (topic.get("status") or {}).get("schema")):
+            if (loss := find_lost_versions(spec, read_what_is_known(SchemaStatus, stored))) is not None:
+                raise UserError(loss.reason, f"the schema of {key_of(topic)} is refused: {loss.message}")
+        try:
+            return await asyncio.to_thread(_compile_versions, schema)
+        except ValueError as error:
+            raise UserError(Reason.SCHEMA_INVALID, f"the schema of {key_of(topic)} is invalid: {error}") from error
+
+    async def find_versions(
+        self, topic: Body, cluster: Cluster, texts: Sequence[SchemaText], *, of_keys: bool = False
+    ) -> list[SchemaVersion | None]:
+        """For each text of another registry, the version of this Topic's values or keys that has it, or None."""
+        spec, name = _read_spec(topic), name_in_kafka(topic)
+        if spec.registry is None:
+            declared = {} if of_keys else {hash_text(v.text): v for v in Schema.of(spec).versions}
+            return [declared.get(hash_text(text)) for text in texts]
+        subject = f"{name}-key" if of_keys else spec.subject_for(name)
+        async with self.open_registry(cluster) as registry:
+            client = registry.make_client(topic["metadata"]["namespace"])
+            return [await client.find_version(subject, SchemaText(t.format, t.definition, t.imports)) for t in texts]
+
+    async def _read_access(self, cluster: Cluster) -> RegistryAccess:
+        if (spec := cluster.spec.schema_registry) is None:
+            why = f"{cluster.key} has no spec.schemaRegistry: ask its owner to set it, or list schema.versions instead"
+            raise WaitingError(Reason.REGISTRY_UNREACHABLE, why)
+        if spec.secret_name is None:
+            return RegistryAccess(spec.url)
+        secret = await self._context.kube.get("v1", "Secret", cluster.namespace, spec.secret_name)
+        try:
+            if secret is None:
+                raise ValueError("doesn't exist: create it")
+            return _make_access(spec.url, secret.get("data") or {})
+        except ValueError as error:
+            why = f"Secret {cluster.namespace}/{spec.secret_name}, for the schema registry, {error}"
+            raise WaitingError(Reason.REGISTRY_UNREACHABLE, why) from None
+
+
+def _make_access(url: str, data: Mapping[str, str]) -> RegistryAccess:
+    names = ("username", "password", "token", "ca.crt", "tls.crt", "tls.key")
+    values = [b64decode(data.get(name, "")).decode(errors="replace").strip("\r\n") or None for name in names]
+    user, password, token, ca, certificate, key = values
+    if not any(values) or bool(user) != bool(password) or bool(certificate) != bool(key) or (token and user):
+        raise ValueError("needs either username and password, or token, or tls.crt and tls.key, or only ca.crt")
+    basic = user and "Basic " + b64encode(f"{user}:{password}".encode()).decode()
+    return RegistryAccess(url, f"Bearer {token}" if token else basic, ca, certificate, key)
+
+
+def _read_spec(topic: Body) -> TopicSchema:
+    try:
+        return TopicSchema.model_validate(topic["spec"]["schema"])
+    except ValidationError as error:
+        raise UserError(Reason.SCHEMA_INVALID, f"the schema of {key_of(topic)} can't be read: {error}") from error
+
+
+def _compile_versions(schema: Schema) -> Schema:
+    """Add Protobuf's descriptors, and drop the versions that can't be read. Raises ValueError for the current one."""
+
+    def compile_text(text: SchemaText) -> SchemaText:
+        return replace(text, descriptors=getattr(compile_schema(text), "descriptors", None))
+
+    versions = []
+    for version in schema.versions:
+        try:
+            if version.text.format == schema.format:
+                versions.append(replace(version, text=compile_text(version.text)))
+        except ValueError:
+            continue
+    return replace(schema, descriptors=compile_text(schema.text).descriptors, versions=tuple(versions))

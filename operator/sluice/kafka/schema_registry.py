@@ -1,0 +1,311 @@
+"""The client of a schema registry with Confluent's API. It has no request that deletes.
+
+Registries rewrite texts, so the client never compares two: it asks the registry which version has a text.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import os
+import ssl
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
+from contextlib import asynccontextmanager
+from dataclasses import dataclass, field, replace
+from functools import lru_cache
+from typing import Any, Final
+from urllib.parse import quote
+
+import aiohttp
+from yarl import URL
+
+from sluice.api.schema import MAX_IMPORTS, MAX_SCHEMA, MAX_VERSIONS
+from sluice.kafka.errors import KafkaUnreachableError
+from sluice.kafka.settings import ConnectionSettings
+from sluice.plan.schema.subjects import list_direct_imports
+from sluice.plan.schema.texts import SchemaText, SchemaVersion
+from sluice.proxies import describe_proxy_error, proxy_for
+
+REQUEST_SECONDS: Final = 5.0
+_MOST_BYTES: Final = 1024 * 1024
+_MOST_CHARACTERS: Final = 10_000_000
+"""Of all versions of a subject, with their references."""
+_MOST_QUOTED: Final = 600
+_MEDIA_TYPE: Final = "application/vnd.schemaregistry.v1+json"
+_TYPES: Final = {"Avro": "AVRO", "JSONSchema": "JSON", "Protobuf": "PROTOBUF"}
+_FORMATS: Final = {theirs: ours for ours, theirs in _TYPES.items()}
+
+Send = Callable[[str, str, Any], Awaitable[tuple[int, Any]]]
+"""Sends a method, a path and JSON or None. Returns the status, and the answer's JSON or None."""
+Reference = tuple[str, str, int]
+"""An import's name, and its subject and version."""
+
+
+class RegistryError(Exception):
+    """A request to the registry has failed, and may succeed later. The text continues "the registry …"."""
+
+
+class RegistryDownError(RegistryError):
+    """No request to the registry can succeed at present."""
+
+
+class RegistryRefusedError(RegistryError):
+    """The registry refuses a request, or has something beyond Sluice's limits."""
+
+
+@dataclass(frozen=True)
+class RegistryAccess:
+    """Address and credentials of a registry. ``authorization`` is the value of that header."""
+
+    url: str
+    authorization: str | None = field(default=None, repr=False)
+    ca_pem: str | None = field(default=None, repr=False)
+    cert_pem: str | None = field(default=None, repr=False)
+    key_pem: str | None = field(default=None, repr=False)
+
+
+@lru_cache(32)
+def _make_tls(access: RegistryAccess) -> ssl.SSLContext:
+    try:
+        return ConnectionSettings((), True, access.ca_pem, access.cert_pem, access.key_pem).ssl_context()
+    except KafkaUnreachableError as error:
+        raise RegistryDownError(f"can't be asked, because {error.message}") from None
+
+
+@asynccontextmanager
+async def connect_by_http(access: RegistryAccess) -> AsyncIterator[Send]:
+    """Open connections to a registry. Redirects aren't followed: requests and credentials are for this URL alone."""
+    tls = await asyncio.to_thread(_make_tls, access) if access.url.startswith("https:") else True
+    proxy = proxy_for(access.url, os.environ)
+    headers = {"Accept": _MEDIA_TYPE, "Content-Type": _MEDIA_TYPE}
+    headers |= {"Authorization": access.authorization} if access.authorization else {}
+
+    async def send(method: str, path: str, body: Any) -> tuple[int, Any]:
+        data, answer = None if body is None else json.dumps(body), bytearray()
+        try:
+            url = URL(access.url.rstrip("/") + path, encoded=True)
+            async with session.request(
+                method, url, data=data, headers=headers, ssl=tls, proxy=proxy, allow_redirects=False
+            ) as response:
+                async for piece in response.content.iter_any():
+                    answer += piece
+                    if len(answer) > _MOST_BYTES:
+                        raise RegistryRefusedError(f"answers {method} {path} with more than 1 MiB")
+        except TimeoutError:
+            raise RegistryDownError(f"doesn't answer within {REQUEST_SECONDS:g} s") from None
+        except aiohttp.ClientConnectorCertificateError as error:
+            why = f"{error.certificate_error}. Put its CA into ca.crt of the Secret"
+            raise RegistryDownError(f"has a certificate that isn't trusted: {why}") from None
+        except (aiohttp.ClientError, OSError, ValueError) as error:
+            cause = error.os_error if isinstance(error, aiohttp.ClientConnectorError) else type(error).__name__
+            raise RegistryDownError(f"can't be reached: {describe_proxy_error(error, proxy) or cause}") from None
+        if access.authorization and response.status >= 400:
+            answer = answer.replace(access.authorization.partition(" ")[2].encode(), b"(redacted)")
+        try:
+            return response.status, json.loads(answer)
+        except (ValueError, RecursionError):
+            return response.status, None
+
+    async with aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=REQUEST_SECONDS)) as session:
+        yield send
+
+
+@dataclass(frozen=True)
+class RegisteredVersion:
+    """A version of a subject. ``subjects``: those of its references, direct or not."""
+
+    version: SchemaVersion
+    references: tuple[Reference, ...]
+    subjects: frozenset[str] = frozenset()
+    is_deleted: bool = False
+
+
+@dataclass
+class SubjectMemory:
+    """The versions of a subject that were read before, and the numbers that the registry has given for texts."""
+
+    versions: dict[int, RegisteredVersion] = field(default_factory=dict)
+    numbers: dict[SchemaText, int] = field(default_factory=dict)
+
+
+class RegistryClient:
+    """One task with a registry. It reads each subject and each reference once.
+
+    ``admit`` raises an error for a subject that must not be used, and ``name_subject`` gives a new import its subject.
+    """
+
+    def __init__(
+        self,
+        send: Send,
+        memory: dict[str, SubjectMemory],
+        admit: Callable[[str], None],
+        name_subject: Callable[[str], str],
+    ) -> None:
+        self._send, self._memory, self._admit, self._name_subject = send, memory, admit, name_subject
+        self._subjects: dict[str, list[RegisteredVersion]] = {}
+        self._fetched: dict[tuple[str, int], RegisteredVersion] = {}
+        self._located: dict[tuple[str, SchemaText], int | None] = {}
+        self._characters = 0
+
+    async def read_subject(self, subject: str) -> list[RegisteredVersion]:
+        """All versions of a subject, oldest first, with the soft-deleted ones; none if it doesn't exist."""
+        if subject not in self._subjects:
+            live = await self._list_numbers(subject, "")
+            numbers = sorted({*live, *await self._list_numbers(subject, "?deleted=true")})
+            if len(numbers) > MAX_VERSIONS:
+                raise RegistryRefusedError(f"has more than {MAX_VERSIONS} versions of {subject}, which is Sluice's limit")
+            memory = self._memory.setdefault(subject, SubjectMemory())
+            # A subject that was deleted for good and created again has the same numbers.
+            last = max(memory.versions.keys() & numbers, default=None)
+            if last is None or (await self._fetch(subject, last)).version.id != memory.versions[last].version.id:
+                memory = self._memory[subject] = SubjectMemory()
+            for number in numbers:
+                if number not in memory.versions:
+                    memory.versions[number] = await self._add_imports(subject, await self._fetch(subject, number))
+                for referenced in memory.versions[number].subjects:
+                    self._admit(referenced)
+            self._subjects[subject] = [replace(memory.versions[n], is_deleted=n not in live) for n in numbers]
+        return self._subjects[subject]
+
+    async def find_version(self, subject: str, text: SchemaText) -> SchemaVersion | None:
+        """The version of a subject that has this definition and these imports; None if it is missing or deleted."""
+        return await self._get_version(subject, await self._locate(subject, text, None, ()))
+
+    async def register(self, subject: str, text: SchemaText, permit: Callable[[str], None]) -> SchemaVersion:
+        """Register what is missing of a definition and its imports. ``permit`` raises for a subject that must stay."""
+        version = await self._get_version(subject, await self._locate(subject, text, permit, ()))
+        if version is None:
+            raise RegistryError(f"has accepted a version of {subject}, but doesn't show it yet")
+        return version
+
+    async def read_level(self, subject: str) -> str | None:
+        """The subject's own compatibility level; None if the registry's default applies."""
+        answer = await self._ask("GET", "config", subject)
+        return answer.get("compatibilityLevel") if isinstance(answer, dict) else None
+
+    async def write_level(self, subject: str, level: str) -> None:
+        """Set the subject's compatibility level."""
+        await self._ask("PUT", "config", subject, body={"compatibility": level}, may_lack=False)
+
+    async def _get_version(self, subject: str, number: int | None) -> SchemaVersion | None:
+        return next((one.version for one in await self.read_subject(subject) if one.version.number == number), None)
+
+    async def _locate(
+        self, subject: str, text: SchemaText, permit: Callable[[str], None] | None, path: tuple[str, ...]
+    ) -> int | None:
+        """The number of a text in a subject. With ``permit`` it is registered if it is missing."""
+        if (known := self._located.get((subject, text))) or ((subject, text) in self._located and not permit):
+            return known
+        live = [one for one in reversed(await self.read_subject(subject)) if not one.is_deleted]
+        memory = self._memory.setdefault(subject, SubjectMemory())
+        if (number := memory.numbers.get(text)) in {one.version.number for one in live}:
+            return number
+        imports, needed = dict(text.imports), list_direct_imports(text)
+        if circle := set(needed) & set(path):
+            raise RegistryRefusedError(f"can't store imports that refer to each other, as {min(circle)} does")
+        # References are part of a version's identity, with their order and subjects. So those in use are tried first.
+        used = [tuple(reference[:2] for reference in one.references) for one in live]
+        fitting = [pairs for pairs in used if set(needed) <= dict(pairs).keys() <= imports.keys() - set(path)]
+        subjects = {name: where for pairs in reversed(used) for name, where in pairs}
+        own = tuple((name, subjects.get(name) or self._name_subject(name)) for name in needed)
+
+        async def make_request(pairs: tuple[tuple[str, str], ...], permit: Callable[[str], None] | None) -> Any:
+            references = []
+            for name, where in pairs:
+                version = await self._locate(where, replace(text, definition=imports[name]), permit, (*path, name))
+                if version is None:
+                    return None
+                references.append({"name": name, "subject": where, "version": version})
+            request = {"schema": text.definition, "schemaType": _TYPES[text.format]}
+            return request | ({"references": references} if references else {})
+
+        number = None
+        for pairs in dict.fromkeys([*fitting, own]) if live else ():
+            if (request := await make_request(pairs, None)) and (number := await self._look_up(subject, request)):
+                break
+        if number is None and permit is not None:
+            permit(subject)
+            request = await make_request(own, permit)
+            await self._ask("POST", "subjects", subject, "/versions", request, may_lack=False)
+            self._subjects.pop(subject, None)
+            if (number := await self._look_up(subject, request)) is None:
+                raise RegistryError(f"has accepted a version of {subject}, but doesn't show it yet")
+        if number is not None:
+            memory.numbers[text] = number
+        self._located[subject, text] = number
+        return number
+
+    async def _look_up(self, subject: str, request: Mapping[str, Any]) -> int | None:
+        answer = await self._ask("POST", "subjects", subject, body=request)
+        return None if answer is None else self._parse(subject, answer).version.number
+
+    async def _list_numbers(self, subject: str, query: str) -> list[int]:
+        numbers = await self._ask("GET", "subjects", subject, f"/versions{query}") or []
+        if not isinstance(numbers, list) or not all(isinstance(number, int) for number in numbers):
+            raise RegistryError(f"doesn't list the versions of {subject} as Confluent's API does")
+        return numbers
+
+    async def _fetch(self, subject: str, number: int) -> RegisteredVersion:
+        if (subject, number) not in self._fetched:
+            answer = await self._ask("GET", "subjects", subject, f"/versions/{number}?deleted=true")
+            if answer is None:
+                raise RegistryError(f"lacks version {number} of {subject}, which it lists or refers to")
+            found = self._fetched[subject, number] = self._parse(subject, answer)
+            self._characters += len(found.version.text.definition)
+            if len(found.version.text.definition) > MAX_SCHEMA or self._characters > _MOST_CHARACTERS:
+                raise RegistryRefusedError(
+                    f"has too much text in {subject}: Sluice reads {MAX_SCHEMA:,} characters of a version, and"
+                    f" {_MOST_CHARACTERS:,} of all versions with their references"
+                )
+        return self._fetched[subject, number]
+
+    async def _add_imports(self, subject: str, found: RegisteredVersion) -> RegisteredVersion:
+        imports: dict[str, str] = {}
+        name_of, references = f"version {found.version.number} of {subject}", list(dict.fromkeys(found.references))
+        for name, where, number in references:  # grows
+            if len(references) > MAX_IMPORTS:
+                raise RegistryRefusedError(f"has more than {MAX_IMPORTS} references in {name_of}, Sluice's limit")
+            referenced = await self._fetch(where, number)
+            # Where two files refer to one name in different versions, the nearer reference counts.
+            imports.setdefault(name, referenced.version.text.definition)
+            references += [one for one in referenced.references if one not in references]
+        text = replace(found.version.text, imports=tuple(sorted(imports.items())))
+        subjects = frozenset(where for _, where, _ in references)
+        return replace(found, version=replace(found.version, text=text), subjects=subjects)
+
+    @staticmethod
+    def _parse(subject: str, answer: Any) -> RegisteredVersion:
+        try:
+            text = SchemaText(_FORMATS[answer.get("schemaType") or "AVRO"], str(answer["schema"]))
+            guid = answer["guid"].lower() if answer.get("guid") else None
+            references = [(str(r["name"]), str(r["subject"]), int(r["version"])) for r in answer.get("references") or ()]
+            return RegisteredVersion(
+                SchemaVersion(text, int(answer["id"]), guid, int(answer["version"])), tuple(references)
+            )
+        except (AttributeError, KeyError, TypeError, ValueError):
+            raise RegistryError(f"doesn't describe a version of {subject} as Confluent's API does") from None
+
+    async def _ask(
+        self, method: str, kind: str, subject: str, rest: str = "", body: Any = None, *, may_lack: bool = True
+    ) -> Any:
+        """The JSON of an answer; None if the registry has no such subject, version or schema."""
+        self._admit(subject)
+        if not subject.strip("."):
+            raise RegistryRefusedError(f"can't have a subject named {subject!r}")
+        status, answer = await self._send(method, f"/{kind}/{quote(subject, safe='')}{rest}", body)
+        if status == 200 and answer is not None:
+            return answer
+        error = answer if isinstance(answer, dict) else {}
+        if status == 404 and may_lack and error.get("error_code") in range(40401, 40410):
+            return None
+        words = " ".join(str(error.get("message") or "no reason given").split())[:_MOST_QUOTED]
+        if status == 401:
+            raise RegistryDownError(f"refuses the credentials ({words}): correct the Secret of schemaRegistry.secretName")
+        if status in (400, 403, 409, 413, 422):
+            raise RegistryRefusedError(f"refuses the request for subject {subject} (status {status}): {words}")
+        if status < 400 or status == 404:
+            raise RegistryDownError(
+                f"doesn't answer as Confluent's API does (status {status}; redirects aren't followed): correct"
+                " schemaRegistry.url"
+            )
+        raise RegistryError(f"fails for subject {subject} (status {status}): {words}")

@@ -1,0 +1,265 @@
+"""The check of a change of a Topic's schema, for the webhook, the reconciler and the command line.
+
+It compiles schemas, which may take seconds: the operator calls it in a thread.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from functools import lru_cache
+from typing import Final
+
+from sluice.api.base import ConditionType
+from sluice.api.choices import Framing, SchemaFormat
+from sluice.api.reasons import Reason
+from sluice.api.schema import Against, Compatibility, SchemaSource, SchemaStatus, TopicSchema, VersionStatus
+from sluice.api.topic import TopicStatus
+from sluice.manifests.names import content_hash
+from sluice.plan.problem import Problem
+from sluice.plan.schema.compiled import ChangeVerdict, SchemaDifference
+from sluice.plan.schema.schema import compile_schema, find_schema_error
+from sluice.plan.schema.texts import SchemaText, SchemaVersion, list_declared_versions, make_text
+from sluice.plan.text import join_some
+
+_SHOWN: Final = 3
+"""Differences that a message names."""
+_LONGEST_EXAMPLE: Final = 200
+_REFUSALS: Final = (Reason.SCHEMA_INVALID, Reason.SCHEMA_INCOMPATIBLE, Reason.SCHEMA_UNPROVEN)
+
+
+@dataclass
+class SchemaVerdict:
+    """The result of a check.
+
+    ``unless_gone``: with ``against: Retained``, older versions that refuse the change while they have records.
+    """
+
+    refusals: list[Problem] = field(default_factory=list)
+    warnings: list[str] = field(default_factory=list)
+    unless_gone: list[tuple[SchemaVersion, Problem]] = field(default_factory=list)
+
+
+def hash_text(text: SchemaText) -> str:
+    """The hash by which a status and a consent name a version. Indentation and the order of JSON's keys don't count."""
+
+    def normalize(source: str) -> object:
+        try:
+            return json.loads(source)
+        except (ValueError, RecursionError):
+            return source.split()
+
+    return content_hash([text.format, normalize(text.definition), {name: normalize(s) for name, s in text.imports}])
+
+
+def name_version(version: SchemaVersion | VersionStatus) -> str:
+    """A version in a message, such as ``version 2 (id 7)``."""
+    number = version.number if isinstance(version, SchemaVersion) else version.version
+    name = f"id {version.id}" if version.id is not None else version.guid and f"GUID {version.guid}"
+    if number is None:
+        return f"the version with {name}" if name else "the former definition"
+    return f"version {number} ({name})" if name else f"version {number}"
+
+
+def is_enforced(spec: TopicSchema) -> bool:
+    """Whether changes of this schema can be refused. Others only get warnings."""
+    return spec.versioned or spec.compatibility not in (None, Compatibility.NONE)
+
+
+def check_schema_change(
+    new: TopicSchema | None, old: TopicSchema | None = None, status: TopicStatus | None = None
+) -> SchemaVerdict:
+    """Check a Topic's schema, and its change from ``old``, without asking a registry.
+
+    ``status``, if known, says what the reconciler has accepted. That may be older than ``old``, and counts instead.
+    """
+    if new is None or new == old:
+        return SchemaVerdict()
+    if (error := _find_invalid_text(new)) is not None:
+        return SchemaVerdict([Problem(Reason.SCHEMA_INVALID, error)])
+    verdict = SchemaVerdict()
+    if new.definition is not None:
+        current, earlier = make_text(new), list_declared_versions(new)[:-1]
+        accepted, former = _find_accepted(new, old, status)
+        if former is not None and former.text.message != current.message:
+            accepted = accepted.model_copy(update={"hash": None})
+        if accepted.hash != hash_text(current):
+            verdict = compare_versions(new, current, [*earlier[-1:], *filter(None, [former])], earlier[:-1])
+            if former is not None and former.id is None and new.format is SchemaFormat.AVRO and not new.versioned:
+                verdict.warnings.append(
+                    "records of the former definition will be decoded with the new one, and may be misread"
+                )
+        if (loss := find_lost_versions(new, accepted)) is not None:
+            verdict.refusals.insert(0, loss)
+    if not is_enforced(new):
+        verdict = SchemaVerdict(warnings=[*(problem.message for problem in verdict.refusals), *verdict.warnings])
+    if old is not None and old.versioned and not new.versioned:
+        verdict.warnings.append(
+            "without schema.versions and schema.registry, replays can't read the records of earlier versions"
+        )
+    verdict.warnings += filter(None, [warn_of_misreading(new)])
+    return verdict
+
+
+def _find_accepted(
+    new: TopicSchema, old: TopicSchema | None, status: TopicStatus | None
+) -> tuple[SchemaStatus, SchemaVersion | None]:
+    """The versions that were accepted before the change, and the current one of that time if its text is known."""
+    stored, conditions = (status.schema_, status.conditions) if status else (None, [])
+    refused = any(c.type == ConditionType.SCHEMA_READY and c.reason in _REFUSALS for c in conditions)
+    if old is None or old.definition is None or refused:
+        accepted, candidates = stored or SchemaStatus(), list(list_declared_versions(new)[:-1])
+    else:
+        accepted, candidates = stored or describe_declared(old), [list_declared_versions(old)[-1]]
+    if stored is not None and stored.accepted is not None:
+        candidates.append(SchemaVersion(make_text(new, stored.accepted), stored.id))
+        return accepted, replace(candidates[-1], text=replace(candidates[-1].text, message=stored.accepted.message))
+    return accepted, next((version for version in candidates if hash_text(version.text) == accepted.hash), None)
+
+
+def describe_declared(spec: TopicSchema) -> SchemaStatus:
+    """The status of an accepted schema that has its definition, and any versions, in the Topic itself."""
+    versions = [
+        VersionStatus(version=version.number, id=version.id, guid=version.guid, hash=hash_text(version.text))
+        for version in list_declared_versions(spec)
+    ]
+    named = spec.versioned and spec.framing is Framing.CONFLUENT
+    source = None if named else SchemaSource(**spec.model_dump(include=set(SchemaSource.model_fields)))
+    return SchemaStatus(**dict(versions[-1]), versions=versions, accepted=source)
+
+
+def _find_invalid_text(spec: TopicSchema) -> str | None:
+    if spec.definition is None:
+        return None
+    if (error := find_schema_error(spec)) is not None:
+        return error
+    if not spec.versioned:
+        return None
+    if (error := getattr(compile_schema(make_text(spec)), "default_error", None)) is not None:
+        return f"spec.schema.definition has a default that doesn't fit its field: {error}"
+    names: set[int | str] = set()
+    for place, version in enumerate(list_declared_versions(spec)):
+        try:
+            compile_schema(version.text)
+        except ValueError as invalid:
+            return f"spec.schema.versions[{place}] isn't a valid schema: {invalid}"
+        for name in {version.id, version.guid} - {None}:
+            if name in names:
+                return (
+                    f"spec.schema has the id {name} twice: versions lists only the earlier versions, and definition"
+                    " has its own id in schemaId or schemaGuid"
+                )
+            names.add(name)  # type: ignore[arg-type]
+    return None
+
+
+def find_lost_versions(spec: TopicSchema, accepted: SchemaStatus) -> Problem | None:
+    """The refusal of a spec that drops an accepted id or GUID, or gives it to another definition."""
+    if spec.registry is not None or (spec.schema_id is None and spec.schema_guid is None):
+        return None
+    now = {name: hash_text(v.text) for v in list_declared_versions(spec) for name in (v.id, v.guid)}
+    lost = {
+        name: (version, now.get(name))
+        for version in accepted.versions
+        for name in (version.id, version.guid)
+        if name is not None and (name not in now or version.hash not in (None, now[name]))
+    }
+    consent = content_hash([[name, version.hash, found] for name, (version, found) in lost.items()])
+    if not lost or spec.allow_unproven == consent:
+        return None
+    effects = [
+        f"{name_version(version)} has another definition now, so its records would be misread"
+        if found
+        else f"{name_version(version)} is no longer listed, so its records would be unreadable"
+        for version, found in lost.values()
+    ]
+    return Problem(
+        Reason.SCHEMA_INCOMPATIBLE,
+        f"in spec.schema, {join_some(list(dict.fromkeys(effects)), _SHOWN)}. Keep each earlier definition with its id"
+        " in schema.versions, and give a new definition a new id. If this corrects a mistake, or `kubectl sluice topic"
+        f" verify` finds no such records, set schema.allowUnproven: {consent!r}",
+    )
+
+
+def compare_versions(
+    spec: TopicSchema, new: SchemaText, latest: Sequence[SchemaVersion], older: Sequence[SchemaVersion]
+) -> SchemaVerdict:
+    """Compare a new version with ``latest``, and by ``spec.against`` with ``older``, in the directions of the spec."""
+    verdict = SchemaVerdict()
+    if spec.compatibility is Compatibility.NONE:
+        return verdict
+    seen = {new}
+    for version in (*latest, *(reversed(older) if spec.against in (Against.ALL, Against.RETAINED) else ())):
+        if version.text in seen and version in latest:
+            continue
+        seen.add(version.text)
+        for problem in _compare_pair(spec, new, version, verdict.warnings):
+            if version not in latest and spec.against is Against.RETAINED:
+                verdict.unless_gone.append((version, problem))
+            else:
+                verdict.refusals.append(problem)
+    # One refusal is enough to act on, and no consent helps against a breaking change.
+    verdict.refusals = sorted(verdict.refusals, key=lambda problem: problem.reason is Reason.SCHEMA_UNPROVEN)[:1]
+    verdict.warnings = list(dict.fromkeys(verdict.warnings))[:_SHOWN]
+    return verdict
+
+
+def _compare_pair(spec: TopicSchema, new: SchemaText, old: SchemaVersion, notes: list[str]) -> Iterator[Problem]:
+    mode, name = spec.compatibility or Compatibility.BACKWARD, name_version(old)
+    directions = {Compatibility.BACKWARD: (new, old.text), Compatibility.FORWARD: (old.text, new)}
+    for direction, (reader, writer) in directions.items():
+        if mode not in (direction, Compatibility.FULL):
+            continue
+        found = {kind: [d for d in _list_differences(reader, writer) if d.verdict is kind] for kind in ChangeVerdict}
+        notes += [f"spec.schema: {_describe([note])}" for note in found[ChangeVerdict.NOTE]]
+        claim = f"{direction.lower()} compatible with {name}"
+        if breaking := found[ChangeVerdict.BREAKING]:
+            yield Problem(
+                Reason.SCHEMA_INCOMPATIBLE,
+                f"the new schema isn't {claim}: {_describe(breaking)}. Make a compatible change, or migrate the"
+                " records to another topic with a ReplayJob. To allow any change, set schema.compatibility: None",
+            )
+        elif (unknown := found[ChangeVerdict.UNKNOWN]) and spec.allow_unproven != hash_text(new):
+            yield Problem(
+                Reason.SCHEMA_UNPROVEN,
+                f"Sluice can't tell whether the new schema is {claim}: {_describe(unknown)}. If you have checked"
+                f" it, set schema.allowUnproven: {hash_text(new)!r}",
+            )
+
+
+@lru_cache(1024)
+def _list_differences(reader: SchemaText, writer: SchemaText) -> Sequence[SchemaDifference]:
+    if reader.format != writer.format:
+        formats = " and ".join(sorted((reader.format, writer.format)))
+        return [SchemaDifference(ChangeVerdict.BREAKING, "", f"{formats} can't read each other's values")]
+    try:
+        return compile_schema(reader).compare(compile_schema(writer))
+    except ValueError as error:
+        return [SchemaDifference(ChangeVerdict.UNKNOWN, "", f"one of the two can't be compiled: {error}")]
+
+
+def _describe(differences: Sequence[SchemaDifference]) -> str:
+    parts = [
+        (f"at {one.field}, " if one.field else "")
+        + one.reason
+        + (f" (example: {one.example[:_LONGEST_EXAMPLE]})" if one.example else "")
+        for one in differences[:_SHOWN]
+    ]
+    more = len(differences) - _SHOWN
+    return "; ".join(parts) + (f"; and {more} more" if more > 0 else "")
+
+
+def warn_of_misreading(spec: TopicSchema) -> str | None:
+    """The warning for an Avro schema by which values of another version are decoded without an error."""
+    if spec.format is not SchemaFormat.AVRO or spec.versioned or spec.schema_id is not None:
+        return None
+    effect = "so Avro values of another version can be misread"
+    if spec.framing is Framing.CONFLUENT:
+        return f"spec.schema accepts any schema id, {effect}: set schema.registry, or schemaId and versions"
+    if spec.compatibility is not None:
+        return None
+    return (
+        f"spec.schema ignores a schema id in the header __value_schema_id, {effect}: set framing: Confluent with"
+        " schema.registry or versions. If the records have no id, set schema.compatibility to end this warning"
+    )

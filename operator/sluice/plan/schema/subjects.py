@@ -1,0 +1,108 @@
+"""Subjects in a registry: their references, their levels, and the Topic that may register in each."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
+from typing import Any, Final
+
+from sluice.api.choices import SchemaFormat
+from sluice.api.objects import Body, Cluster, Key, key_of
+from sluice.api.schema import Against, Compatibility, RegistryUse, TopicSchema
+from sluice.plan.ownership import allows_namespace, name_in_kafka
+from sluice.plan.schema.texts import SchemaText, SchemaVersion
+from sluice.plan.tenant.prefixes import Tenancy, TenantLimits
+from sluice.plan.tenant.used_names import NameKind, UsedName
+
+_PROTOBUF_IMPORT: Final = re.compile(r"""//[^\n]*|/\*.*?\*/|\bimport\s*(?:public|weak)?\s*["']([^"']+)["']""", re.S)
+
+
+def list_direct_imports(text: SchemaText) -> list[str]:
+    """The names among ``text.imports`` that its definition itself refers to, in the order of their first use."""
+    imports = dict(text.imports)
+    if not imports:
+        return []
+    if text.format == SchemaFormat.PROTOBUF:
+        names: Iterable[str] = _PROTOBUF_IMPORT.findall(text.definition)
+    else:
+        try:
+            parsed = json.loads(text.definition)
+            names = list(_list_types(parsed, "") if text.format == SchemaFormat.AVRO else _list_files(parsed, imports))
+        except (ValueError, RecursionError):
+            return []  # the registry says what is wrong
+    return [name for name in dict.fromkeys(names) if imports.get(name, text.definition) != text.definition]
+
+
+def _list_types(part: Any, namespace: str) -> Iterator[str]:
+    if isinstance(part, str):
+        yield from (part, f"{namespace}.{part}")
+    elif isinstance(part, list):
+        for item in part:
+            yield from _list_types(item, namespace)
+    elif isinstance(part, dict):
+        if "fields" in part:
+            namespace = str(part.get("name")).rpartition(".")[0] or part.get("namespace") or namespace
+        yield from _list_types([part.get(key) for key in ("type", "fields", "items", "values")], namespace)
+
+
+def _list_files(part: Any, names: Iterable[str]) -> Iterator[str]:
+    if isinstance(part, dict) and isinstance(reference := part.get("$ref"), str):
+        file = reference.partition("#")[0]
+        tail = "/" + re.sub(r"^(\.\.?/)+", "", file)
+        yield from [file] if file in names else (name for name in names if f"/{name}".endswith(tail))
+    for item in part.values() if isinstance(part, dict) else part if isinstance(part, list) else ():
+        yield from _list_files(item, names)
+
+
+def apply_options(version: SchemaVersion, spec: TopicSchema) -> SchemaVersion:
+    """A registry's version with the Topic's options. One that lacks the Topic's message is read by its first."""
+    name = re.escape((spec.message or "").rpartition(".")[2])
+    message = spec.message if re.search(rf"\bmessage\s+{name}\b", version.text.definition) else None
+    return replace(version, text=replace(version.text, message=message, checks_formats=spec.check_formats))
+
+
+def choose_level(spec: TopicSchema) -> str | None:
+    """The level that a registering Topic gives its subject; None leaves the level as it is."""
+    if spec.compatibility is None or spec.registry is not RegistryUse.REGISTER:
+        return None
+    transitive = spec.against is Against.ALL and spec.compatibility is not Compatibility.NONE
+    return spec.compatibility.upper() + ("_TRANSITIVE" if transitive else "")
+
+
+def is_tighter(level: str, present: str | None) -> bool:
+    """Whether a level demands all that the present one does. The registry's default (None) may demand anything."""
+
+    def list_demands(name: str) -> set[str]:
+        return set(name.replace("FULL", "BACKWARD_FORWARD").split("_")) - {"NONE"}
+
+    return list_demands(level) >= list_demands(present or "FULL_TRANSITIVE")
+
+
+def explain_foreign_subject(limits: TenantLimits | None, subject: str) -> str | None:
+    """The reason that a namespace may not use a subject, or None."""
+    name = UsedName(NameKind.SUBJECT, subject, "of spec.schema or one of its references")
+    if limits is not None and subject.startswith(":"):
+        return f"{name} names a context of the registry, for which spec.tenants has no prefixes: use a plain subject"
+    return None if limits is None or limits.allows(name) else limits.explain_refusal(name)
+
+
+def name_import_subject(limits: TenantLimits | None, name: str) -> str:
+    """The subject of a new import: its name, as with Confluent's serializers, behind a tenant's prefix if needed."""
+    return name if limits is None or name.startswith(limits.own) else limits.own[0] + name
+
+
+def find_registering_topics(bodies: Iterable[Body], cluster: Cluster) -> dict[str, Key]:
+    """The Topic that registers in each subject: the one that has done so before, else the oldest."""
+    claims, tenancy = [], Tenancy(cluster)
+    for body in bodies:
+        schema, metadata = body["spec"].get("schema") or {}, body["metadata"]
+        if schema.get("registry") != RegistryUse.REGISTER or not allows_namespace(cluster, metadata["namespace"]):
+            continue
+        subject = schema.get("subject") or f"{name_in_kafka(body)}-value"
+        if tenancy.refusal(body) is None and not explain_foreign_subject(tenancy.of(metadata["namespace"]), subject):
+            status = (body.get("status") or {}).get("schema") or {}
+            has_it = (status.get("subject"), status.get("registry")) == (subject, RegistryUse.REGISTER)
+            claims.append((not has_it, metadata["creationTimestamp"], key_of(body), subject))
+    return {subject: key for _, _, key, subject in sorted(claims, reverse=True)}
