@@ -29,7 +29,15 @@ _SETTLE: Final = 0.2
 """Seconds for which events of owned objects are gathered: one change of a pod is often several events."""
 Body = Mapping[str, Any]
 
-_CLUSTER_SETTINGS: Final = ("external", "allowedNamespaces", "tenants", "replayPolicy", "retention", "keys", "schemaRegistry")
+_CLUSTER_SETTINGS: Final = (
+    "external",
+    "allowedNamespaces",
+    "tenants",
+    "replayPolicy",
+    "retention",
+    "keys",
+    "schemaRegistry",
+)
 _DEADLINES: Final = (("ca", "signsAt"), ("certificates", "signsAt"), ("clientsCa", "formerTrustedUntil"))
 """Fields of ``status.keys`` with the times by which clients have to be restarted."""
 

@@ -11,6 +11,7 @@ from sluice.api.objects import KINDS
 from sluice.engine.cluster.encryption import check_encryption
 from sluice.engine.cluster.pod_templates import list_template_trials, run_template_trials
 from sluice.handlers.admission import INVALID, admit_or_refuse
+from sluice.handlers.schemas import admit_schema
 from sluice.plan.cluster.spec_conflicts import warn_of_unapplied_fields
 from sluice.plan.user.ineffective_acls import check_user_acls
 
@@ -35,6 +36,9 @@ async def validate(body: kopf.Body, memo: Any, **kwargs: Any) -> None:
     refused: list[str] = []
     if body["kind"] == "User":
         refused, warnings = check_user_acls(body, kwargs.get("old"))
+        kwargs["warnings"] += warnings
+    elif body["kind"] == "Topic":
+        refused, warnings = await admit_schema(body, kwargs.get("old"))
         kwargs["warnings"] += warnings
     elif body["kind"] == "MessagingCluster":
         kwargs["warnings"] += warn_of_unapplied_fields(body)

@@ -153,7 +153,9 @@ class RegistryClient:
             live = await self._list_numbers(subject, "")
             numbers = sorted({*live, *await self._list_numbers(subject, "?deleted=true")})
             if len(numbers) > MAX_VERSIONS:
-                raise RegistryRefusedError(f"has more than {MAX_VERSIONS} versions of {subject}, which is Sluice's limit")
+                raise RegistryRefusedError(
+                    f"has more than {MAX_VERSIONS} versions of {subject}, which is Sluice's limit"
+                )
             memory = self._memory.setdefault(subject, SubjectMemory())
             # A subject that was deleted for good and created again has the same numbers.
             last = max(memory.versions.keys() & numbers, default=None)
@@ -278,7 +280,9 @@ class RegistryClient:
         try:
             text = SchemaText(_FORMATS[answer.get("schemaType") or "AVRO"], str(answer["schema"]))
             guid = answer["guid"].lower() if answer.get("guid") else None
-            references = [(str(r["name"]), str(r["subject"]), int(r["version"])) for r in answer.get("references") or ()]
+            references = [
+                (str(r["name"]), str(r["subject"]), int(r["version"])) for r in answer.get("references") or ()
+            ]
             return RegisteredVersion(
                 SchemaVersion(text, int(answer["id"]), guid, int(answer["version"])), tuple(references)
             )
@@ -300,7 +304,9 @@ class RegistryClient:
             return None
         words = " ".join(str(error.get("message") or "no reason given").split())[:_MOST_QUOTED]
         if status == 401:
-            raise RegistryDownError(f"refuses the credentials ({words}): correct the Secret of schemaRegistry.secretName")
+            raise RegistryDownError(
+                f"refuses the credentials ({words}): correct the Secret of schemaRegistry.secretName"
+            )
         if status in (400, 403, 409, 413, 422):
             raise RegistryRefusedError(f"refuses the request for subject {subject} (status {status}): {words}")
         if status < 400 or status == 404:

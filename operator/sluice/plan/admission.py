@@ -17,9 +17,21 @@ from pydantic import ValidationError
 from sluice.api.archive import ArchiveSpec
 from sluice.api.base import ClusterReference, Model, problems
 from sluice.api.cluster import MessagingClusterSpec, Role
-from sluice.api.objects import KINDS, Body, Cluster, DeletedTopic, Key, Resource, cluster_key, key_of, ready_condition
+from sluice.api.objects import (
+    KINDS,
+    Body,
+    Cluster,
+    DeletedTopic,
+    Key,
+    Resource,
+    cluster_key,
+    key_of,
+    known_status,
+    ready_condition,
+)
 from sluice.api.reading import breaks_own_rules, read
 from sluice.api.replay import ReplayJobSpec
+from sluice.api.schema import TopicSchema
 from sluice.api.topic import TopicSpec
 from sluice.api.user import UserSpec
 from sluice.plan.archive.expiry import explain_shorter_keep
@@ -31,12 +43,13 @@ from sluice.plan.cluster.volumes import quantity_bytes
 from sluice.plan.maintenance_windows import list_window_errors
 from sluice.plan.ownership import allows_namespace
 from sluice.plan.replay.planning import range, redrive, selection
-from sluice.plan.schema import schema
+from sluice.plan.schema.compatibility import check_schema_change
 from sluice.plan.spec_mistakes import explain_default_replicas, find_spec_mistakes
 from sluice.plan.tenant.admission import list_name_refusals, refuse_own_namespace
 from sluice.plan.tenant.prefixes import explain_refused_external, fold_topic_name
 from sluice.plan.text import format_count
 from sluice.plan.topic import retention_classes
+from sluice.plan.topic.verification import find_retained_ids
 from sluice.plan.user.refusal import explain_foreign_user, explain_refused_name
 from sluice.plan.window import admission as window_admission
 from sluice.versions import KAFKA_VERSIONS
@@ -121,6 +134,25 @@ def find_warnings(body: Body, old_body: Body | None, view: ClusterView) -> list[
     return warnings
 
 
+def check_topic_schema(body: Body, old_body: Body | None, now: datetime.datetime) -> tuple[list[str], list[str]]:
+    """The refusals and warnings for a Topic's schema. Not in `list_refusals`, since compiling may take seconds."""
+    if "deletionTimestamp" in body["metadata"]:
+        return [], []
+    old_body = _drop_if_moved(body, old_body)
+    status = known_status(KINDS["Topic"], old_body or {})
+    verdict = check_schema_change(_read_schema(body), _read_schema(old_body or {}), status)
+    retained = find_retained_ids(status, now)
+    waits = [verdict.describe_wait()] if verdict.unless_gone and retained is None else []
+    return [problem.message for problem in verdict.list_refusals(retained)], [*waits, *verdict.warnings]
+
+
+def _read_schema(body: Body) -> TopicSchema | None:
+    try:
+        return read(TopicSchema, (body.get("spec") or {}).get("schema") or {})[0]
+    except ValidationError:  # there is none, or `list_refusals` reports it
+        return None
+
+
 def _drop_if_moved(body: Body, old_body: Body | None) -> Body | None:
     """The former object; None if its ``clusterRef`` is being corrected, since it is new to that cluster."""
     before, after = (((version or {}).get("spec") or {}).get("clusterRef") for version in (old_body, body))
@@ -202,9 +234,6 @@ def _check_topic(body: Body, old_body: Body | None, spec: TopicSpec, view: Clust
                 f"topic name {name} collides with {other_name} of {other.key}: Kafka's metric names don't "
                 "distinguish . from _, so Kafka refuses the second topic. Set another name in spec.topicName"
             )
-    same_schema = old_body is not None and old_body["spec"].get("schema") == body["spec"].get("schema")
-    if spec.schema_ is not None and not same_schema and (problem := schema.find_schema_error(spec.schema_)) is not None:
-        yield problem
     if (
         view.cluster
         and (problem := retention_classes.check_topic_class(old_body, body, spec, view.cluster)) is not None

@@ -23,7 +23,7 @@ from sluice.plan.topic.changes import kafka_name
 
 _FIELDS_OF_THE_TOPIC: Final = (
     *("topicName", "topicId", "origin", "partitions", "replicas", "retention", "configKeys", "ignoredConfig"),
-    *("retentionGeneration", "shortening", "retentionWatch", "deletionWindow", "floors"),
+    *("retentionGeneration", "shortening", "retentionWatch", "deletionWindow", "floors", "schema"),
 )
 
 

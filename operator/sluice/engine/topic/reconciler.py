@@ -27,6 +27,7 @@ from sluice.engine.topic.ownership import check_tenant, claim_names
 from sluice.engine.topic.retention_checks import RetentionWatcher, check_ceilings, list_unwatched_conditions
 from sluice.engine.topic.retention_classes import TopicClasses
 from sluice.engine.topic.scan import TopicScan
+from sluice.engine.topic.schemas import SchemaCheck
 from sluice.engine.topic.status import write_topic_status
 from sluice.engine.topic.windows_and_floors import add_floors_and_windows, add_restored_status
 from sluice.kafka.errors import KafkaRefusedError
@@ -51,6 +52,7 @@ def topic_steps(context: Context, watcher: RetentionWatcher) -> list[AnyStep[Top
         watcher.check_records,  # after the changes: only a retention that Kafka has taken lets Sluice delete records
         check_ceilings,
         report_left_out,
+        SchemaCheck(),
         # A check that no other step needs is a `ReportingStep`, and goes here.
         for_each(write_topic_status),  # last: it has the reports of all steps, and gives each Topic its result
     ]

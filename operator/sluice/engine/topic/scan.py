@@ -11,6 +11,7 @@ from sluice.engine.runtime.conditions import make_condition
 from sluice.engine.runtime.first_steps import ClusterScan
 from sluice.engine.runtime.steps import StepReport
 from sluice.plan.kafka_types import ClusterDescription, Reassignment, TopicDescription
+from sluice.plan.problem import Problem
 from sluice.plan.settings.overrides import Override
 from sluice.plan.topic.changes import ObservedTopic, TopicChanges
 from sluice.plan.topic.retention_checks import RetentionVerdict
@@ -31,6 +32,7 @@ class TopicScan(ClusterScan[Topic]):
         described: the topics that exist afterwards.
         passes_wanted: the Topics whose retained versions a full pass has to find.
         verdicts: findings about records, for their Events.
+        schema_problems: why schemas aren't accepted.
     """
 
     declared: dict[Key, TopicSpec] = field(init=False)
@@ -44,6 +46,7 @@ class TopicScan(ClusterScan[Topic]):
     described: dict[Key, TopicDescription] = field(init=False)
     passes_wanted: set[Key] = field(default_factory=set, init=False)
     verdicts: dict[Key, list[RetentionVerdict]] = field(default_factory=dict, init=False)
+    schema_problems: dict[Key, Problem] = field(default_factory=dict, init=False)
 
     def report_verdicts(
         self, key: Key, verdicts: Sequence[RetentionVerdict], fields: Mapping[str, object] | None = None

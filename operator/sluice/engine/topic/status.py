@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
+from sluice.api.base import ConditionType
 from sluice.api.objects import Topic
 from sluice.api.reading import read_what_is_known
 from sluice.api.reasons import Reason
@@ -48,7 +49,7 @@ async def write_topic_status(scan: TopicScan, topic: Topic) -> Outcome:
         Exception: any other failure of the plan; the status stays as it is then.
     """
     context, plan, found = scan.context, scan.applied[topic.key], scan.described.get(topic.key)
-    error, problem = scan.failures.get(topic.key), plan.problem
+    error, problem = scan.failures.get(topic.key), plan.problem or scan.schema_problems.get(topic.key)
     if error is not None and not isinstance(error, ConfigRefusedError):
         raise error
     if error is not None and (planned := scan.plans[topic.key].problem) is not None:
@@ -103,7 +104,9 @@ async def write_topic_status(scan: TopicScan, topic: Topic) -> Outcome:
     _publish_verdicts(context, topic, scan.verdicts.get(topic.key, ()), written)
     if error is not None:
         raise error
-    again = WATCH_SECONDS if reported else None
+    # Without a registry, a schema changes only with the spec.
+    fixed = () if topic.spec.schema_ and topic.spec.schema_.registry else (ConditionType.SCHEMA_READY,)
+    again = WATCH_SECONDS if any(condition.type not in fixed for condition in reported) else None
     if problem is not None:
         raise problem_to_error(problem, again)
     return Outcome(requeue_after=REASSIGNMENT_SECONDS if moving else again)

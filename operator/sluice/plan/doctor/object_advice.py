@@ -46,6 +46,7 @@ _PODS: Final = "kubectl -n {namespace} get pods -l sluice.dev/cluster={name} -o 
 _ROUTES: Final = "kubectl -n {namespace} describe tlsroutes -l sluice.dev/cluster={name}"
 _THROUGH_GATEWAY: Final = "clients that connect through the Gateway"
 _SPEC: Final = "the object, until its spec is corrected"
+_NEW_SCHEMA: Final = "the new version of the schema; the topic itself is still managed"
 _UNDER_WAY: Final = "the latest change, until it is complete"
 _REST: Final = "the rest of the replay; records copied so far stay in the target, each once"
 _ERASURE: Final = "the erasure: the topic may still have the key"
@@ -146,6 +147,12 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
     Reason.TOO_FEW_BROKERS: Advice(Severity.ERROR, _SPEC),
     Reason.REASSIGNING: Advice(Severity.WARNING, _UNDER_WAY, transient=True),
     Reason.SCHEMA_INVALID: Advice(Severity.ERROR, "replays that validate records with this schema"),
+    Reason.SCHEMA_INCOMPATIBLE: Advice(Severity.ERROR, _NEW_SCHEMA),
+    Reason.SCHEMA_UNPROVEN: Advice(Severity.ERROR, _NEW_SCHEMA),
+    Reason.SCHEMA_NOT_REGISTERED: Advice(Severity.WARNING, "replays that need the topic's schema"),
+    Reason.SCHEMA_UNVERSIONED: Advice(Severity.WARNING, "nothing, but replays can misread values of another version"),
+    Reason.REGISTRY_UNREACHABLE: Advice(Severity.WARNING, "new versions of schemas, and new replays that need them"),
+    Reason.REGISTRY_REFUSED: Advice(Severity.ERROR, _NEW_SCHEMA),
     Reason.HELD: Advice(
         Severity.NOTE,
         "one change of the topic, or its deletion, until its last hold ends",
@@ -263,6 +270,8 @@ def diagnose_object(body: Body, now: datetime) -> Iterator[DoctorFinding]:
     for promise in filter(None, map(conditions.get, ("KeptUntilConsumed", "FloorKept", "CeilingKept", "OffsetsKept"))):
         if promise["reason"] not in (Reason.KEPT, ready["reason"]):
             yield from _diagnose_condition(key, promise, now)
+    if (schema := conditions.get("SchemaReady")) and schema["status"] != "True" and schema["reason"] != ready["reason"]:
+        yield from _diagnose_condition(key, schema, now)
     if (principals := conditions.get("PrincipalsManaged")) is not None:
         yield from _diagnose_condition(key, principals, now)
     if key.kind == "MessagingCluster" and ready["status"] == "True":

@@ -39,6 +39,31 @@ class SchemaVerdict:
     refusals: list[Problem] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
     unless_gone: list[tuple[SchemaVersion, Problem]] = field(default_factory=list)
+    guids: frozenset[str | None] = frozenset()
+    """Those of all versions that were compared."""
+
+    def list_refusals(self, retained: frozenset[int | str] | None) -> list[Problem]:
+        """The refusals, given the ids and GUIDs that the topic's records have, if a full pass has found them."""
+        if self.refusals or retained is None:
+            return self.refusals
+        unnamed = any(isinstance(name, str) and name not in self.guids for name in retained)
+        for version, problem in self.unless_gone:
+            if not retained.isdisjoint((version.id, version.guid)):
+                why = "still has records"
+            elif unnamed and version.guid is None:
+                why = "may be the version of records with an unknown GUID"
+            else:
+                continue
+            return [replace(problem, message=f"{name_version(version)} {why}, and {problem.message}")]
+        return []
+
+    def describe_wait(self) -> str:
+        """The message while it isn't known whether the versions of ``unless_gone`` have records."""
+        names = join_some(list(dict.fromkeys(name_version(version) for version, _ in self.unless_gone)))
+        return (
+            f"the new schema is accepted only if the topic and its archives have no records of {names}. Sluice reads"
+            " them to find out: see status.verification"
+        )
 
 
 def hash_text(text: SchemaText) -> str:
@@ -113,8 +138,9 @@ def _find_accepted(
     else:
         accepted, candidates = stored or describe_declared(old), [list_declared_versions(old)[-1]]
     if stored is not None and stored.accepted is not None:
-        candidates.append(SchemaVersion(make_text(new, stored.accepted), stored.id))
-        return accepted, replace(candidates[-1], text=replace(candidates[-1].text, message=stored.accepted.message))
+        text = replace(make_text(new, stored.accepted), message=stored.accepted.message)
+        candidates.append(SchemaVersion(text, stored.id))
+        return accepted, next((v for v in candidates if hash_text(v.text) == accepted.hash), candidates[-1])
     return accepted, next((version for version in candidates if hash_text(version.text) == accepted.hash), None)
 
 
@@ -186,7 +212,7 @@ def compare_versions(
     spec: TopicSchema, new: SchemaText, latest: Sequence[SchemaVersion], older: Sequence[SchemaVersion]
 ) -> SchemaVerdict:
     """Compare a new version with ``latest``, and by ``spec.against`` with ``older``, in the directions of the spec."""
-    verdict = SchemaVerdict()
+    verdict = SchemaVerdict(guids=frozenset(version.guid for version in (*latest, *older)) | {spec.schema_guid})
     if spec.compatibility is Compatibility.NONE:
         return verdict
     seen = {new}

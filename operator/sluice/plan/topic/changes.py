@@ -15,7 +15,6 @@ from sluice.api.topic import DEFAULT_PARTITIONS, DEFAULT_REPLICAS, NO_UNCLEAN_EL
 from sluice.plan.kafka_types import Broker, ConfigValue, NewTopic, PartitionDescription, Reassignment, TopicDescription
 from sluice.plan.problem import Problem
 from sluice.plan.replicas.replication_factor import Placement, place_replicas
-from sluice.plan.schema import schema
 from sluice.plan.text import format_count, name_items
 from sluice.plan.topic.adoption import TopicSize, describe_needed_consent
 from sluice.plan.topic.config_changes import config_changes, describe_ignored_keys, wanted_config
@@ -268,11 +267,7 @@ def _spec_problem(spec: TopicSpec) -> Problem | None:
             Reason.UNCLEAN_ELECTION_REFUSED,
             f"spec.{NO_UNCLEAN_ELECTION}. Until then the topic uses its cluster's default",
         )
-    if spec.schema_ is None or (problem := schema.find_schema_error(spec.schema_)) is None:
-        return None
-    return Problem(
-        Reason.SCHEMA_INVALID, f"{problem}. Until it is corrected, replays that ask for validation are refused"
-    )
+    return None
 
 
 def _ignored_problem(name: str, keys: Iterable[str], config: Mapping[str, ConfigValue]) -> Problem | None:

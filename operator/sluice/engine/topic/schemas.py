@@ -1,0 +1,219 @@
+"""The step that checks a Topic's schema, and follows or registers it in the cluster's registry."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from contextlib import AsyncExitStack
+from typing import Final
+
+from sluice.api.base import ConditionType
+from sluice.api.objects import Key, Topic
+from sluice.api.reasons import Reason
+from sluice.api.schema import Against, RegistryUse, SchemaStatus, TopicSchema, VersionStatus
+from sluice.engine.runtime.bulk import call_each
+from sluice.engine.runtime.conditions import make_condition
+from sluice.engine.runtime.errors import ChangedError, UserError, WaitingError
+from sluice.engine.runtime.finalizers import read_fresh
+from sluice.engine.runtime.schemas import RegistryConnection, explain_registry_error, find_current_version
+from sluice.engine.runtime.steps import DepartureReason, ReportingStep, Reports, StepReport
+from sluice.engine.topic.scan import TopicScan
+from sluice.kafka.schema_registry import RegisteredVersion, RegistryClient, RegistryError
+from sluice.plan.problem import Problem
+from sluice.plan.read_only import describe_pending_changes, is_read_only
+from sluice.plan.schema import compatibility
+from sluice.plan.schema.compatibility import SchemaVerdict, hash_text, name_version
+from sluice.plan.schema.subjects import choose_level, find_registering_topics, is_tighter
+from sluice.plan.schema.texts import SchemaText, SchemaVersion, make_text
+from sluice.plan.text import join_some
+from sluice.plan.topic.changes import kafka_name
+from sluice.plan.topic.verification import find_retained_ids
+
+_READY: Final = ConditionType.SCHEMA_READY
+_UNDECIDED: Final = (Reason.REGISTRY_UNREACHABLE, Reason.PROGRESSING)
+
+
+class SchemaCheck(ReportingStep[Topic, TopicScan]):
+    """Reports ``SchemaReady``. A spec's schema that isn't accepted also becomes the problem of ``Ready``."""
+
+    fields = ("schema_",)
+    conditions = (_READY,)
+
+    def __init__(self) -> None:
+        self._verdicts: dict[Key, tuple[tuple[str, int], SchemaVerdict]] = {}
+
+    def wants(self, topic: Topic, /) -> bool:
+        """Whether the Topic has a schema, or had one."""
+        return topic.spec.schema_ is not None or topic.status.schema_ is not None
+
+    async def leave(self, key: Key, topic: Topic | None, why: DepartureReason, /) -> None:
+        """Forget the Topic. Its subject stays."""
+        self._verdicts.pop(key, None)
+
+    async def run(self, scan: TopicScan, /) -> Reports:
+        """Check each schema. The Topics that use the registry share its connections."""
+        async with AsyncExitStack() as stack:
+            registry: RegistryConnection | WaitingError | None = None
+            owners: dict[str, Key] = {}
+            if any(topic.spec.schema_ and topic.spec.schema_.registry for topic in scan.resources):
+                bodies = scan.context.index.of_cluster(scan.cluster.key, "Topic")
+                owners = find_registering_topics(bodies, scan.cluster)
+                try:
+                    registry = await stack.enter_async_context(scan.context.schemas.open_registry(scan.cluster))
+                except WaitingError as error:
+                    registry = error
+            reports = await call_each(scan.resources, lambda topic: self._check(scan, topic, registry, owners))
+        return dict(zip((topic.key for topic in scan.resources), reports, strict=True))
+
+    async def _check(
+        self, scan: TopicScan, topic: Topic, registry: RegistryConnection | WaitingError | None, owners: dict[str, Key]
+    ) -> StepReport:
+        if (spec := topic.spec.schema_) is None:
+            return _report(scan, topic, None)
+        version = topic.uid, topic.generation
+        if topic.key not in self._verdicts or self._verdicts[topic.key][0] != version:
+            checked = await asyncio.to_thread(compatibility.check_schema_change, spec, None, topic.status)
+            self._verdicts[topic.key] = version, checked
+        verdict = self._verdicts[topic.key][1]
+        try:
+            verdict.unless_gone = [] if _is_accepted(topic, spec) else verdict.unless_gone
+            _require_acceptance(scan, topic, verdict)
+            if spec.registry is None or registry is None:
+                status = compatibility.describe_declared(spec) if compatibility.is_enforced(spec) else None
+                return _report(scan, topic, status, verdict.warnings)
+            if isinstance(registry, WaitingError):
+                raise registry
+            return await _sync_subject(scan, topic, spec, registry.make_client(topic.namespace), owners)
+        except ChangedError:
+            raise
+        except RegistryError as error:
+            return _report_problem(scan, topic, spec, explain_registry_error(scan.cluster, error))
+        except (UserError, WaitingError) as error:
+            return _report_problem(scan, topic, spec, error)
+
+
+def _is_accepted(topic: Topic, spec: TopicSchema) -> bool:
+    """Whether the spec's definition was accepted before."""
+    stored = topic.status.schema_
+    return stored is not None and (spec.definition is None or stored.hash == hash_text(make_text(spec)))
+
+
+def _require_acceptance(scan: TopicScan, topic: Topic, verdict: SchemaVerdict) -> None:
+    """Raise the verdict's refusal, or ask for a full pass if the versions in the log decide."""
+    retained = find_retained_ids(topic.status, scan.context.clock()) if verdict.unless_gone else None
+    for problem in verdict.list_refusals(retained):
+        raise UserError(problem.reason, problem.message)
+    if verdict.unless_gone and retained is None:
+        scan.passes_wanted.add(topic.key)
+        raise WaitingError(Reason.PROGRESSING, verdict.describe_wait())
+
+
+async def _sync_subject(
+    scan: TopicScan, topic: Topic, spec: TopicSchema, client: RegistryClient, owners: dict[str, Key]
+) -> StepReport:
+    """Find the Topic's version in its subject, check it if it is another one now, and register what is missing."""
+    subject, stored = spec.subject_for(kafka_name(topic)), topic.status.schema_
+    registers = spec.registry is RegistryUse.REGISTER and owners.get(subject, topic.key) == topic.key
+
+    def permit(written: str) -> None:
+        if (owner := owners.get(written, topic.key)) != topic.key:
+            remedy = "change the schema there, or set another schema.subject"
+            raise UserError(Reason.CONFLICT, f"{owner} registers in subject {written}, which lacks this text: {remedy}")
+
+    current, versions = await find_current_version(client, subject, spec)
+    if current is None and spec.registry is RegistryUse.FOLLOW:
+        lack = "no version" if spec.definition is None else "no version with this definition and these imports"
+        remedy = "register it, correct schema.subject, or set schema.registry: Register"
+        raise WaitingError(Reason.SCHEMA_NOT_REGISTERED, f"subject {subject} has {lack}: {remedy}")
+    text, notes = current.text if current else make_text(spec), []
+    if current is None:
+        permit(subject)
+    if current is None or (stored is not None and stored.id != current.id):
+        verdict = await asyncio.to_thread(_compare_with_subject, spec, text, current, stored, versions)
+        _require_acceptance(scan, topic, verdict)
+        notes = verdict.warnings
+    level = choose_level(spec) if registers else None
+    present = await client.read_level(subject) if level else None
+    changes = [f"register a version in subject {subject}"] if current is None else []
+    changes += [f"set the compatibility level of subject {subject} to {level}"] if level != present else []
+    if changes and is_read_only(scan.cluster):
+        raise WaitingError(Reason.READ_ONLY, describe_pending_changes(changes))
+    if changes:
+        await read_fresh(scan.context, topic)
+    # Loosen first, and tighten last: the registry checks the new version by the looser of the two levels.
+    if level and level != present and not is_tighter(level, present):
+        await client.write_level(subject, present := level)
+    if current is None:
+        current, versions = await client.register(subject, text, permit), await client.read_subject(subject)
+    if level and level != present:
+        await client.write_level(subject, level)
+    listed = [VersionStatus(version=v.number, id=v.id, guid=v.guid) for v in (one.version for one in versions)]
+    status = SchemaStatus(
+        version=current.number,
+        id=current.id,
+        guid=current.guid,
+        hash=hash_text(text),
+        subject=subject,
+        registry=RegistryUse.REGISTER if registers else RegistryUse.FOLLOW,
+        versions=listed,
+    )
+    ids = {version.id for version in listed}
+    if lost := [name_version(v) for v in (stored.versions if stored else ()) if v.id not in ids and v.id is not None]:
+        message = f"subject {subject} doesn't have {join_some(lost)}, so replays can't read such records any more"
+        scan.context.events.publish(topic, "Warning", "SchemaVersionsLost", message)
+    return _report(scan, topic, status, notes)
+
+
+def _compare_with_subject(
+    spec: TopicSchema,
+    text: SchemaText,
+    found: SchemaVersion | None,
+    stored: SchemaStatus | None,
+    versions: Sequence[RegisteredVersion],
+) -> SchemaVerdict:
+    """Compare with the Topic's former version, and a text that the subject lacks also with the subject's latest."""
+    live = [one.version for one in versions if not one.is_deleted]
+    latest = [one.version for one in versions if stored and one.version.id == stored.id][-1:]
+    # The records of a soft-deleted version stay in the log.
+    others = [one.version for one in versions] if spec.against is Against.RETAINED else live
+    return compatibility.compare_versions(spec, text, latest if found else [*live[-1:], *latest], others)
+
+
+def _report(scan: TopicScan, topic: Topic, status: SchemaStatus | None, notes: Sequence[str] = ()) -> StepReport:
+    context, stored = scan.context, topic.status.schema_
+    number = {(topic.namespace, topic.name): status.version} if status and status.version else {}
+    if number or stored:
+        context.metrics.replace(topic.key, context.metrics.schema_version, dict(number))
+    if topic.spec.schema_ and (warning := compatibility.warn_of_misreading(topic.spec.schema_)):
+        return _report_failing(scan, topic, status, Reason.SCHEMA_UNVERSIONED, warning)
+    if status is None:
+        return StepReport({"schema_": None})
+    message = f"the current schema is {name_version(status)}" if status.version else "the definition is accepted"
+    message += f" of subject {status.subject}" if status.subject else ""
+    if stored is None or (stored.id, stored.hash) != (status.id, status.hash):
+        context.events.publish(topic, "Normal", Reason.SCHEMA_ACCEPTED, ". ".join([message, *notes]))
+    if status.subject and status.version != status.versions[-1].version:
+        message += f", which also has the later {name_version(status.versions[-1])}"
+    if status.subject and status.guid is None:
+        message += ". The registry gives no GUIDs, so records with a GUID in a header count as invalid"
+    return StepReport({"schema_": status}, [make_condition(_READY, True, Reason.SCHEMA_ACCEPTED, message)])
+
+
+def _report_problem(scan: TopicScan, topic: Topic, spec: TopicSchema, error: UserError | WaitingError) -> StepReport:
+    """Keep the accepted status. The Topic stays ready if its spec was applied, and only the registry has a problem."""
+    in_registry = error.reason is Reason.REGISTRY_UNREACHABLE or spec.definition is None
+    if in_registry and _is_accepted(topic, spec):
+        return _report_failing(scan, topic, topic.status.schema_, error.reason, error.message)
+    message = f"{error.message}. The topic itself is still managed"
+    scan.schema_problems[topic.key] = Problem(error.reason, message, waiting=isinstance(error, WaitingError))
+    condition = make_condition(_READY, None if error.reason in _UNDECIDED else False, error.reason, error.message)
+    return StepReport({"schema_": topic.status.schema_}, [condition])
+
+
+def _report_failing(
+    scan: TopicScan, topic: Topic, status: SchemaStatus | None, reason: Reason, message: str
+) -> StepReport:
+    if not any(one.type == _READY and one.reason == reason for one in topic.status.conditions):
+        scan.context.events.publish(topic, "Warning", reason, message)
+    condition = make_condition(_READY, None if reason in _UNDECIDED else False, reason, message)
+    return StepReport({"schema_": status}, [condition])
