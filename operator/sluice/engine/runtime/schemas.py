@@ -156,9 +156,9 @@ class TopicSchemas:
                 key_versions=tuple(one.version for one in keys),
                 registry=cluster.spec.schema_registry and cluster.spec.schema_registry.url.rstrip("/"),
             )
-        elif is_enforced(spec) and (stored := (topic.get("status") or {}).get("schema")):
-            if (loss := find_lost_versions(spec, read_what_is_known(SchemaStatus, stored))) is not None:
-                raise UserError(loss.reason, f"the schema of {key_of(topic)} is refused: {loss.message}")
+        stored = read_what_is_known(SchemaStatus, (topic.get("status") or {}).get("schema") or {})
+        if stored and is_enforced(spec) and (loss := find_lost_versions(spec, stored)) is not None:
+            raise UserError(loss.reason, f"the schema of {key_of(topic)} is refused: {loss.message}")
         try:
             return await asyncio.to_thread(_compile_versions, schema)
         except ValueError as error:

@@ -1,4 +1,4 @@
-"""Topics that follow or register their subjects, over HTTP. ``SLUICE_TEST_REGISTRY`` runs these with a real registry."""
+"""Topics that follow or register their subjects, over HTTP. ``SLUICE_TEST_REGISTRY`` names a real registry."""
 
 from __future__ import annotations
 

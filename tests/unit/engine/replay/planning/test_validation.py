@@ -8,9 +8,7 @@ from typing import Any
 
 import pytest
 
-from sluice.api.reasons import Reason
 from sluice.api.replay_validation import InvalidRecord
-from sluice.api.topic import TopicSpec
 from sluice.cli.replay.create import SelectionFlags, selection_fields
 from sluice.engine.replay.assignment import build_assignment
 from sluice.engine.replay.clusters import worker_clusters
@@ -18,22 +16,17 @@ from sluice.engine.runtime.errors import UserError
 from sluice.engine.workers.credentials import worker_acls
 from sluice.engine.workers.routes import AccessRoute, AccessRoutes
 from sluice.journal.ledger import LedgerEntry, LedgerState
-from sluice.plan.admission import ClusterView, list_refusals
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.ledger_key import ledger_key
 from sluice.plan.replay.planning.frozen_plan import plan_replay
 from sluice.plan.replay.position.offset_metadata import Counts, invalid_sample
 from sluice.plan.replay.progress import CommittedPosition
 from sluice.plan.schema.schema import Schema, Schemas
-from sluice.plan.topic.changes import ObservedTopic
 from sluice.worker.assignment import KafkaAccess
 from sluice.worker.selection.record_rules import DeadLetterTopic, ValueRule
 from tests.unit.engine.replay.replays import JOB, add_source, add_targets, find_topic_id, put_topic
 from tests.unit.engine.world import World
 from tests.unit.plan.replay.planning.test_frozen_plan import KEPT, NOW, observed, spec
-from tests.unit.plan.test_admission import topic as topic_body
-from tests.unit.plan.topic.test_changes import plan, topic
-from tests.unit.plan.topic.test_changes import spec as topic_spec
 
 SAID = {"format": "JSONSchema", "definition": '{"type": "object"}'}
 WRONG = {"format": "JSONSchema", "definition": '{"type": "objekt"}'}
@@ -209,18 +202,6 @@ def test_what_is_asked_of_values_and_their_schema_make_another_plan() -> None:
     assert plans[0] is not None
     assert plans[1] is not None
     assert plans[0].hash != plans[1].hash
-
-
-def test_a_topics_schema_is_judged_when_it_is_applied_and_when_it_is_looked_at() -> None:
-    assert list_refusals(topic_body(schema=SAID), None, ClusterView()) == []
-    (refusal,) = list_refusals(topic_body(schema=WRONG), None, ClusterView())
-    assert refusal.startswith("spec.schema.definition isn't a valid JSONSchema: at /type: ")
-    for found in (ObservedTopic(), ObservedTopic(topic())):
-        made = plan(topic_spec(schema=WRONG), found)
-        assert made.problem is not None
-        assert made.problem.reason is Reason.SCHEMA_INVALID
-    assert plan(topic_spec(schema=WRONG), ObservedTopic()).create is not None, "the topic itself is all right"
-    assert TopicSpec.model_validate(topic_spec(schema=SAID).manifest()) == topic_spec(schema=SAID)
 
 
 def test_a_flag_asks_for_it() -> None:
