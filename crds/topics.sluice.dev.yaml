@@ -342,7 +342,8 @@ spec:
                     minLength: 1
                     type: string
                     description: Consent to a version whose compatibility Sluice can neither prove nor disprove. Set it to
-                      the version's hash, which the refusal shows.
+                      the version's hash, which the refusal shows. The refusal of a version that is dropped or corrected shows
+                      a hash for this field too.
                   checkFormats:
                     description: 'JSON Schema: whether the keyword `format`, such as `date-time`, is checked. Confluent''s
                       serializers don''t check it.'
@@ -535,6 +536,12 @@ spec:
                   subject:
                     type: string
                     description: Subject in the cluster's registry.
+                  registry:
+                    description: Whether the Topic registers in the subject.
+                    enum:
+                    - Follow
+                    - Register
+                    type: string
                   versions:
                     description: All versions, oldest first, including those soft-deleted in the registry.
                     items:
