@@ -26,13 +26,12 @@ from sluice.api.objects import (
     Resource,
     cluster_key,
     key_of,
-    known_status,
     ready_condition,
 )
-from sluice.api.reading import breaks_own_rules, read
+from sluice.api.reading import breaks_own_rules, read, read_what_is_known
 from sluice.api.replay import ReplayJobSpec
 from sluice.api.schema import TopicSchema
-from sluice.api.topic import TopicSpec
+from sluice.api.topic import TopicSpec, TopicStatus
 from sluice.api.user import UserSpec
 from sluice.plan.archive.expiry import explain_shorter_keep
 from sluice.plan.archive.spec_checks import list_archive_mistakes
@@ -139,7 +138,7 @@ def check_topic_schema(body: Body, old_body: Body | None, now: datetime.datetime
     if "deletionTimestamp" in body["metadata"]:
         return [], []
     old_body = _drop_if_moved(body, old_body)
-    status = known_status(KINDS["Topic"], old_body or {})
+    status = read_what_is_known(TopicStatus, (old_body or {}).get("status") or {}) or TopicStatus()
     verdict = check_schema_change(_read_schema(body), _read_schema(old_body or {}), status)
     retained = find_retained_ids(status, now)
     waits = [verdict.describe_wait()] if verdict.unless_gone and retained is None else []

@@ -154,7 +154,7 @@ class TopicSchemas:
                 schema_id=current.id,
                 versions=tuple({v.id: v for v in (*(one.version for one in versions), current)}.values()),
                 key_versions=tuple(one.version for one in keys),
-                registry=cluster.spec.schema_registry and cluster.spec.schema_registry.url.rstrip("/"),
+                registry=cluster.spec.schema_registry.url.rstrip("/") if cluster.spec.schema_registry else None,
             )
         stored = read_what_is_known(SchemaStatus, (topic.get("status") or {}).get("schema") or {})
         if stored and is_enforced(spec) and (loss := find_lost_versions(spec, stored)) is not None:

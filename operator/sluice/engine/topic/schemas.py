@@ -181,9 +181,9 @@ def _compare_with_subject(
 
 def _report(scan: TopicScan, topic: Topic, status: SchemaStatus | None, notes: Sequence[str] = ()) -> StepReport:
     context, stored = scan.context, topic.status.schema_
-    number = {(topic.namespace, topic.name): status.version} if status and status.version else {}
-    if number or stored:
-        context.metrics.replace(topic.key, context.metrics.schema_version, dict(number))
+    if status or stored:
+        number, labels = status.version if status else None, (topic.namespace, topic.name)
+        context.metrics.replace(topic.key, context.metrics.schema_version, {labels: number} if number else {})
     if topic.spec.schema_ and (warning := compatibility.warn_of_misreading(topic.spec.schema_)):
         return _report_failing(scan, topic, status, Reason.SCHEMA_UNVERSIONED, warning)
     if status is None:
