@@ -57,7 +57,7 @@ def register(app: typer.Typer) -> None:
     add_commands(rotation, user=rotate, cluster=rotate_cluster)
     add_commands(add_group(app, "revoke", "Take credentials away at once."), user=revoke)
     add_commands(add_group(app, "erasure", "Follow and approve erasures of keys."), watch, approve)
-    add_commands(add_group(app, "topic", "Act on the records of a topic."), erase, restore)
+    add_commands(add_group(app, "topic", "Act on the records of a topic."), erase, restore, verify)
     groups = add_group(app, "group", "Show and manage consumer groups. To move one, use replay create --rewind.")
     add_commands(groups, show, snapshot, snapshots)
 
@@ -348,6 +348,25 @@ def restore(
     from sluice.cli.topic_restore import run_restore
 
     raise typer.Exit(run_restore(topic, output.value if output else None, timeout, namespace, context))
+
+
+def verify(
+    topic: Annotated[str, typer.Argument(metavar="TOPIC", help="Name of the Topic, or its name in Kafka.")],
+    output: Annotated[
+        ManifestFormat | None, typer.Option("--output", "-o", help="Print the result in a machine-readable format.")
+    ] = None,
+    timeout: Seconds = 3600,
+    namespace: Namespace = None,
+    context: Context = None,
+) -> None:
+    """Have the operator read all committed records: versions of the schema, writers, and keys in two partitions.
+
+    Exit code 0 if the topic is sound, and 1 if it has problems or can't be read. Exit code 3 if records are unread or
+    leave a question open, or if the operator reads on after --timeout.
+    """
+    from sluice.cli.topic_verify import run_verify
+
+    raise typer.Exit(run_verify(topic, output.value if output else None, timeout, namespace, context))
 
 
 def show(name: GroupName, output: StatusOutput = None, namespace: Namespace = None, context: Context = None) -> None:

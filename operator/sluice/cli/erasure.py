@@ -71,7 +71,9 @@ async def run_erasure_approve(kube: Kube, name: str, plan: str | None, reason: s
 
 async def create_erasure(kube: Kube, namespace: str, request: ErasureRequest) -> str:
     """Create the Erasure, and then the Secret as its dependent, so that no key is left behind; returns the name."""
-    topic = await _find_topic(kube, namespace, request.topic)
+    topic = await find_topic(
+        kube, namespace, request.topic, "create the Erasure from a manifest, which names the cluster"
+    )
     name = request.name or f"{topic['metadata']['name'][:40].rstrip('.-')}-{secrets.token_hex(3)}"
     secret = f"{name[:230].rstrip('.-')}-key-{secrets.token_hex(3)}"
     spec = {"clusterRef": topic["spec"]["clusterRef"], "topic": name_in_kafka(topic), "secretName": secret}
@@ -97,8 +99,8 @@ async def create_erasure(kube: Kube, namespace: str, request: ErasureRequest) ->
     return name
 
 
-async def _find_topic(kube: Kube, namespace: str, name: str) -> Mapping[str, Any]:
-    """The Topic with this object name or Kafka name. End the command if there is none, or several."""
+async def find_topic(kube: Kube, namespace: str, name: str, remedy: str) -> Mapping[str, Any]:
+    """The Topic with this object name or Kafka name. End the command if there is none, or several (``remedy``)."""
     topics = [
         body
         for body in await kube.list(API_VERSION, "Topic", namespace)
@@ -111,7 +113,7 @@ async def _find_topic(kube: Kube, namespace: str, name: str) -> Mapping[str, Any
         )
     if len(topics) > 1:
         names = ", ".join(sorted(body["metadata"]["name"] for body in topics))
-        fail(f"{name} can mean each of the Topics {names}: create the Erasure from a manifest, which names the cluster")
+        fail(f"{name} can mean each of the Topics {names}: {remedy}")
     return topics[0]
 
 

@@ -143,6 +143,17 @@ class Metrics:
             "Waiting dead letters that arrived in the last hour.",
             [*_OF_GROUP, "topic"],
         )
+        self.topic_sampled = bulk_gauge(
+            "sluice_topic_sampled_records",
+            "Records in the last sample of a Topic with `delivery` or `partitioner`, by the kind of their writer: Plain"
+            " (without idempotence), Idempotent, Transactional.",
+            ["namespace", "name", "writer"],
+        )
+        self.topic_misplaced = bulk_gauge(
+            "sluice_topic_misplaced_records",
+            "Records in the last sample of a Topic that its `partitioner` would put into another partition.",
+            ["namespace", "name"],
+        )
         self.follower_lag = gauge(
             "sluice_replication_lag_records",
             "Records by which a broker's follower replicas of a topic are behind, in the partition where it is most.",

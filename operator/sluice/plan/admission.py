@@ -74,6 +74,11 @@ class ClusterView:
     former_cluster: Key | None = None
     """The MessagingCluster that the object referred to before this write, if that differs and exists."""
 
+    @property
+    def brokers(self) -> int | None:
+        """The number of the cluster's brokers, if that is known."""
+        return broker_count(self.cluster) if self.cluster else None
+
 
 def list_refusals(body: Body, old_body: Body | None, view: ClusterView) -> list[str]:
     """The reasons to refuse the creation or update of an object, each with its remedy; empty to admit it.
@@ -121,13 +126,13 @@ def list_refusals(body: Body, old_body: Body | None, view: ClusterView) -> list[
             refusals += filter(None, [explain_refused_external(view.cluster, body["metadata"]["namespace"], spec)])
     if view.former_cluster is not None:
         refusals.append(f"clusterRef can't be changed, because {view.former_cluster} exists: create another object")
-    return refusals + find_spec_mistakes(body, old_body, view.cluster, view.windows).refusals
+    return refusals + find_spec_mistakes(body, old_body, view.cluster, view.windows, view.brokers).refusals
 
 
 def find_warnings(body: Body, old_body: Body | None, view: ClusterView) -> list[str]:
     """Admission warnings for an object that is allowed, but probably isn't what its author meant."""
     old_body = _drop_if_moved(body, old_body)
-    warnings = find_spec_mistakes(body, old_body, view.cluster, view.windows).warnings
+    warnings = find_spec_mistakes(body, old_body, view.cluster, view.windows, view.brokers).warnings
     if body["kind"] == "Topic" and view.cluster is not None:
         warnings += explain_default_replicas(body, old_body, broker_count(view.cluster))
     return warnings

@@ -11,16 +11,19 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
+from sluice.api.choices import Delivery
 from sluice.api.duration import MILLISECONDS, count_days, find_ambiguous_durations, milliseconds
 from sluice.api.objects import KINDS, OLDER_THAN_CRDS, Cluster, DeletedTopic, Resource
 from sluice.api.reading import read_what_is_known
 from sluice.api.topic import DEFAULT_REPLICAS
 from sluice.api.topic_settings import normalize_settings
 from sluice.api.user import AuthenticationType
+from sluice.plan.cluster.broker_config import dynamic_config
 from sluice.plan.cluster.listeners import listener_problem
 from sluice.plan.group.dead_letters import find_own_topic_problem
 from sluice.plan.text import format_count
 from sluice.plan.topic.config_validation import find_doubtful_limits, find_faults
+from sluice.plan.topic.delivery import REPLICATED, explain_unsafe_replication
 from sluice.plan.user.ineffective_acls import find_range_problems
 from sluice.versions import DEFAULT_KAFKA_VERSION, KAFKA_VERSIONS
 
@@ -48,7 +51,11 @@ class SpecMistakes:
 
 
 def find_spec_mistakes(
-    body: Part, old: Part | None, cluster: Cluster | None, windows: Sequence[DeletedTopic] = ()
+    body: Part,
+    old: Part | None,
+    cluster: Cluster | None,
+    windows: Sequence[DeletedTopic] = (),
+    brokers: int | None = None,
 ) -> SpecMistakes:
     """Find mistakes that the CRD accepts, such as misspelt settings. ``windows``: DeletedTopics of a Topic's name."""
     mistakes, spec, before = SpecMistakes(), body.get("spec") or {}, (old or {}).get("spec") or {}
@@ -62,6 +69,7 @@ def find_spec_mistakes(
     match body["kind"]:
         case "Topic":
             _check_config(mistakes, spec, accepted, cluster)
+            _check_delivery(mistakes, body, accepted, cluster, brokers)
             mistakes.warnings += _find_misread_units(spec, before, "spec.{}")
         case "MessagingCluster":
             had = {class_.get("name"): class_ for class_ in _list_classes(before)}
@@ -109,6 +117,24 @@ def _check_config(mistakes: SpecMistakes, spec: Part, accepted: Iterable[Part], 
         is_new = (fault.name, config[fault.name]) not in stored
         mistakes.add(f"spec.config: {fault.sentence}{doubt}", refuses=is_certain and is_new)
     mistakes.warnings += [f"spec.config: {sentence}" for sentence in find_doubtful_limits(config)]
+
+
+def _check_delivery(
+    mistakes: SpecMistakes, body: Part, accepted: Iterable[Part], cluster: Cluster | None, brokers: int | None
+) -> None:
+    """Refuse new settings that are unsafe for ``delivery``. A cluster that may have one broker gets a warning."""
+    is_own = cluster is not None and cluster.spec.external is None
+    defaults = dynamic_config(cluster.spec.config, brokers) if cluster and is_own and brokers else {}
+    usual = (body.get("status") or {}).get("replicas") or DEFAULT_REPLICAS
+
+    def explain(spec: Part) -> str | None:
+        if spec.get("delivery") not in REPLICATED:
+            return None
+        replicas = min(spec.get("replicas") or usual, brokers or DEFAULT_REPLICAS)
+        return explain_unsafe_replication(Delivery(spec["delivery"]), replicas, defaults | _read_config(spec), brokers)
+
+    problem = explain(body.get("spec") or {})
+    mistakes.add(problem, refuses=(brokers or 0) > 1 and problem not in map(explain, accepted))
 
 
 def _find_known_version(cluster: Cluster | None) -> str | None:

@@ -77,6 +77,8 @@ class TopicRoute:
     max_batch_bytes: int
     by_key: int | None = None
     schemas: Schemas | None = None
+    partitioner: str | None = None
+    """The hash of keys, unless it is Murmur2."""
 
     def as_json(self) -> dict[str, Any]:
         """Serialize the route, without fields that aren't set."""
@@ -217,6 +219,9 @@ class Assignment:
         del value["rules"]
         if (rules := self.rules.as_json()) is not None:
             value["rules"] = rules
+        for way in value["redrive"]["ways"] if self.redrive else ():
+            if way["partitioner"] is None:
+                del way["partitioner"]
         for optional in _OPTIONAL:
             if not value[optional]:
                 del value[optional]

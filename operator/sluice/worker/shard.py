@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
+from sluice.api.choices import Partitioner
 from sluice.kafka.record_errors import PositionLostError
 from sluice.kafka.records.leader_epochs import UNKNOWN, LeaderEpochs
 from sluice.kafka.replay_positions import Position
@@ -155,4 +156,5 @@ def choose_routing(assignment: Assignment, s: Slice) -> Routing | None:
     partitioning = assignment.partitioning_of(s)
     if partitioning is None or partitioning.by_key is None:
         return None
-    return KeyRouting(partitioning.by_key, s.partition % partitioning.by_key)
+    partitioner = Partitioner(assignment.routes[s.topic].partitioner or Partitioner.MURMUR2)
+    return KeyRouting(partitioning.by_key, s.partition % partitioning.by_key, partitioner)

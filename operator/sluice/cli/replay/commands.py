@@ -192,6 +192,10 @@ def create(
         bool,
         typer.Option("--accept-reordering", help="Accept that old values may come after newer ones in the target."),
     ] = False,
+    allow_repeats_in: Annotated[
+        list[str] | None,
+        typer.Option(metavar="TOPIC", help="Deliver records again in this AtMostOnce topic; can be repeated."),
+    ] = None,
     run_id: Annotated[
         str | None, typer.Option(help="A new id of your choice, to repeat a replay that was completed or cancelled.")
     ] = None,
@@ -294,6 +298,7 @@ def create(
         dead_letters_of,
         archive,
         topic_id,
+        allow_repeats_in=tuple(allow_repeats_in or ()),
     )
     raise typer.Exit(run_create(request, output.value if output else None, namespace, context, yes=yes))
 

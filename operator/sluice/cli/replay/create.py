@@ -80,6 +80,7 @@ class ReplayFlags:
     dead_letters_of: str | None = None
     archive: str | None = None
     topic_id: str | None = None
+    allow_repeats_in: tuple[str, ...] = ()
     now: datetime = field(default_factory=lambda: datetime.now(UTC))
     """Time of the command, from which a Rewind's ``6h`` counts back."""
 
@@ -201,6 +202,8 @@ def replay_manifest(request: ReplayFlags) -> dict[str, Any]:
         spec["ordering"] = "AcceptReordering"
     if request.skip_superseded:
         spec["ordering"] = "SkipSuperseded"
+    if request.allow_repeats_in:
+        spec["allowRepeatsIn"] = sorted(set(request.allow_repeats_in))
     if request.dry_run:
         spec["dryRun"] = True
     if request.run_id is not None:

@@ -32,7 +32,7 @@ _PLAN_SECONDS: Final = 20.0
 _POLL_SECONDS: Final = 0.5
 _TTL_SECONDS: Final = 60
 """Seconds after which the operator deletes a dry run that this command couldn't delete any more."""
-_DRY_RUN_FIELDS: Final = ("clusterRef", "mode", "source", "target", "redrive", "rewind", "runId")
+_DRY_RUN_FIELDS: Final = ("clusterRef", "mode", "source", "target", "redrive", "rewind", "runId", "allowRepeatsIn")
 
 
 async def plan_dry_run(kube: Kube, body: Mapping[str, Any]) -> ReplayJob:

@@ -23,7 +23,7 @@ from sluice.kafka.feature_support import require_support
 from sluice.kafka.record_errors import CorruptBatchError, DoubtError, ReplayError
 from sluice.kafka.records.batch import HEADER_BYTES, RecordBatch, split_batches
 from sluice.kafka.records.compression import inspect_decompressed
-from sluice.kafka.records.records import Record, content_of, each_record, key_and_value, write_batch
+from sluice.kafka.records.records import ERASURE_HEADER, Record, content_of, each_record, key_and_value, write_batch
 from sluice.kafka.wire.brokers import BrokerConnections
 from sluice.kafka.wire.reading import OffsetRange, read_range
 from sluice.kafka.wire.single_requests import connect_to_topic, produce_batch, to_kafka_error
@@ -118,7 +118,8 @@ class ErasureReader:
         Raises:
             KafkaError: some tombstones may be written, and others not.
         """
-        batch = write_batch([Record(0, int(self._context.clock().timestamp() * 1000), content_of(key, None))])
+        now_ms = int(self._context.clock().timestamp() * 1000)
+        batch = write_batch([Record(0, now_ms, content_of(key, None, ERASURE_HEADER))])
         written = []
         async with self._connect(topic, "writing to") as cluster:
             for number in partitions:

@@ -108,6 +108,7 @@ def _build_topics(
             committed_as,
             limits.get(topic.target, 0),
             by_key=topic.target_partitions if plan.topics else None,
+            partitioner=(plan.partitioners or {}).get(topic.target),
             schemas=schemas[number] if schemas[number] != schemas[0] else None,
         )
         for number, (topic, committed_as) in enumerate(zip(topic_plans(job.spec, plan), positions, strict=True))
@@ -126,8 +127,11 @@ def build_redrive_rules(job: ReplayJob, plan: ReplayPlan, limits: Mapping[str, i
     if job.spec.mode is not Mode.REDRIVE:
         return None
     redrive = job.spec.redrive
+    declared = plan.partitioners or {}
     ways = tuple(
-        RedriveRoute(to.origin, to.target, to.target_id, to.partitions, limits[to.target], to.origin_id)
+        RedriveRoute(
+            to.origin, to.target, to.target_id, to.partitions, limits[to.target], to.origin_id, declared.get(to.target)
+        )
         for to in plan.destinations or ()
     )
     return RedriveRules(redrive.format.value, ways, redrive.max_replays, redrive.on_unroutable is OnUnroutable.SKIP)

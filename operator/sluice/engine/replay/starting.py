@@ -22,6 +22,7 @@ from sluice.engine.replay.clusters import ReplayClusters, workers_of
 from sluice.engine.replay.identity import ledger_key_of, positions_of, publish_replay_event
 from sluice.engine.replay.outcomes import complete_by_earlier_specs
 from sluice.engine.replay.planning.changed_spec import check_order, check_still_waiting, hashes_of
+from sluice.engine.replay.planning.delivery import find_at_most_once
 from sluice.engine.replay.planning.estimate import estimate_dry_run, explain_no_estimate
 from sluice.engine.replay.planning.frozen_plan import make_frozen_plan, recheck_plan, refresh_entry_warnings
 from sluice.engine.replay.planning.residency import explain_residency_breach
@@ -42,6 +43,7 @@ from sluice.plan.replay import reports
 from sluice.plan.replay.consents import has_same_consents, hash_consents
 from sluice.plan.replay.control import wanted_state
 from sluice.plan.replay.planning.changed_spec import AlreadyCopied
+from sluice.plan.replay.planning.delivery import explain_missing_consent
 from sluice.plan.replay.planning.frozen_plan import empty_plan
 from sluice.plan.replay.planning.plan_input import DEFAULT_MAX_BATCH_BYTES
 from sluice.plan.replay.planning.redrive import is_redrive_from_waiting, source_topic
@@ -163,6 +165,7 @@ async def recheck(job: ReplayJob, current: ReplayPass) -> ReplayReport | None:
     """Check a plan just before its start: refuse the replay, or freeze an updated plan; None if nothing changed."""
     context, entry = current.context, current.entry
     why = explain_residency_breach(context, job, everywhere=entry.lasting is not None)
+    why = why or explain_missing_consent(job.spec, find_at_most_once(context, job, written_topics(job.spec)))
     why = why or await check_still_waiting(context, current.kafkas.target, job, entry.plan)
     if why is None:
         entry, why = await recheck_plan(context, current.kafkas, job, entry)

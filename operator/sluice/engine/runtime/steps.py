@@ -47,10 +47,12 @@ class StepReport:
     Attributes:
         fields: values by the Python names of fields of the kind's status.
         conditions: made with `conditions.make_condition`; the writer of the status fills in their times.
+        again: for Topics, seconds until the step has to run again; None: the usual interval, if it has conditions.
     """
 
     fields: Mapping[str, object] = field(default_factory=dict)
     conditions: Sequence[Condition] = ()
+    again: float | None = None
 
 
 Reports = Mapping[Key, StepReport | Outcome | Exception | None]

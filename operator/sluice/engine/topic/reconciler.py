@@ -21,6 +21,7 @@ from sluice.engine.runtime.steps import (
 from sluice.engine.topic.apply import apply_topic_plans, count_shortenings, plan_topics
 from sluice.engine.topic.archives import report_left_out
 from sluice.engine.topic.deletion import finalize_topics
+from sluice.engine.topic.delivery import LogSampler, ReplicationCheck
 from sluice.engine.topic.drift_scan import DriftScan
 from sluice.engine.topic.observation import observe_topics
 from sluice.engine.topic.ownership import check_tenant, claim_names
@@ -29,6 +30,7 @@ from sluice.engine.topic.retention_classes import TopicClasses
 from sluice.engine.topic.scan import TopicScan
 from sluice.engine.topic.schemas import SchemaCheck
 from sluice.engine.topic.status import write_topic_status
+from sluice.engine.topic.verification import TopicVerifier
 from sluice.engine.topic.windows_and_floors import add_floors_and_windows, add_restored_status
 from sluice.kafka.errors import KafkaRefusedError
 
@@ -53,7 +55,10 @@ def topic_steps(context: Context, watcher: RetentionWatcher) -> list[AnyStep[Top
         check_ceilings,
         report_left_out,
         SchemaCheck(),
+        ReplicationCheck(),
+        LogSampler(context),
         # A check that no other step needs is a `ReportingStep`, and goes here.
+        TopicVerifier(context).report_passes,  # after the steps that ask for a pass
         for_each(write_topic_status),  # last: it has the reports of all steps, and gives each Topic its result
     ]
 

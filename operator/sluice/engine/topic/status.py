@@ -106,7 +106,8 @@ async def write_topic_status(scan: TopicScan, topic: Topic) -> Outcome:
         raise error
     # Without a registry, a schema changes only with the spec.
     fixed = () if topic.spec.schema_ and topic.spec.schema_.registry else (ConditionType.SCHEMA_READY,)
-    again = WATCH_SECONDS if any(condition.type not in fixed for condition in reported) else None
+    watching = [one for one in reports if one.again or any(condition.type not in fixed for condition in one.conditions)]
+    again = min((one.again or WATCH_SECONDS for one in watching), default=None)
     if problem is not None:
         raise problem_to_error(problem, again)
     return Outcome(requeue_after=REASSIGNMENT_SECONDS if moving else again)

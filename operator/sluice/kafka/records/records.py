@@ -15,6 +15,8 @@ from sluice.kafka.records.compression import NONE, compress, decompress
 
 _MAX_VARINT_BYTES: Final = 10
 _BYTES: Final = [bytes([value]) for value in range(0x80)]
+ERASURE_HEADER: Final = b"\x1csluice-erasure\0"
+"""The encoded header, with an empty value, by which checks of a topic's writers know an Erasure's tombstones."""
 
 
 class Record(NamedTuple):
@@ -127,14 +129,13 @@ def key_and_value(content: memoryview) -> tuple[bytes | None, bytes | None]:
     return key, value
 
 
-def content_of(key: bytes | None, value: bytes | None) -> memoryview:
-    """Encode a key and a value as the content of a record without headers."""
+def content_of(key: bytes | None, value: bytes | None, *headers: bytes) -> memoryview:
+    """Encode a key and a value as the content of a record; ``headers`` are encoded already."""
     data = bytearray()
     for field in (key, value):
         data += varint(-1 if field is None else len(field))
         data += field or b""
-    data.append(0)
-    return memoryview(data)
+    return memoryview(data + varint(len(headers)) + b"".join(headers))
 
 
 def _field(content: memoryview, position: int) -> tuple[bytes | None, int]:

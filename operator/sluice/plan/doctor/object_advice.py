@@ -53,6 +53,7 @@ _ERASURE: Final = "the erasure: the topic may still have the key"
 _ARCHIVING: Final = "archiving, and replays and restores from this archive"
 _NEW_POINTS: Final = "new restore points: a disaster would cost all records since the last one"
 _WRITER: Final = "kubectl -n {namespace} logs -l sluice.dev/archive={name} --tail=50 --prefix"
+_VERIFY: Final = "kubectl sluice topic verify {name} -n {namespace}"
 
 ADVICE: Final[Mapping[Reason, Advice]] = {
     Reason.PROGRESSING: Advice(Severity.WARNING, _UNDER_WAY, transient=True),
@@ -170,6 +171,13 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
     Reason.OPEN_TRANSACTION: Advice(Severity.WARNING, "consumers with read_committed, until the transaction ends"),
     Reason.DEAD_LETTERS_DELETED: Advice(Severity.WARNING, "a Redrive of the dead letters that Kafka has deleted"),
     Reason.TIERED_STORAGE: Advice(Severity.WARNING, "the class's atMost: tiered storage may keep records for longer"),
+    Reason.UNSAFE_REPLICATION: Advice(Severity.WARNING, "spec.delivery: a broker's loss can lose acknowledged records"),
+    Reason.NOT_IDEMPOTENT: Advice(Severity.WARNING, "spec.delivery: records can be lost or reordered", _VERIFY),
+    Reason.NOT_TRANSACTIONAL: Advice(Severity.WARNING, "spec.delivery: records can be written twice", _VERIFY),
+    Reason.WRONG_PARTITIONER: Advice(Severity.WARNING, "the order of each key that two writers use", _VERIFY),
+    Reason.UNKNOWN_PARTITIONER: Advice(Severity.NOTE, "the check that each key has one partition", _VERIFY),
+    Reason.PARTITIONS_ADDED: Advice(Severity.NOTE, "the order of each key across the change", _VERIFY),
+    Reason.NO_EVIDENCE: Advice(Severity.NOTE, "the check of spec.delivery or spec.partitioner"),
     Reason.FUTURE_RECORDS: Advice(
         Severity.WARNING, "records dated far ahead: Kafka keeps the records after them too long"
     ),
@@ -272,6 +280,12 @@ def diagnose_object(body: Body, now: datetime) -> Iterator[DoctorFinding]:
             yield from _diagnose_condition(key, promise, now)
     if (schema := conditions.get("SchemaReady")) and schema["status"] != "True" and schema["reason"] != ready["reason"]:
         yield from _diagnose_condition(key, schema, now)
+    for check in filter(None, map(conditions.get, ("ReplicationFits", "WritersFit", "KeysFit"))):
+        if check["reason"] not in (Reason.KEPT, Reason.PROGRESSING, ready["reason"]):
+            for finding in _diagnose_condition(key, check, now):
+                is_unread = check["reason"] in (Reason.KAFKA_REFUSED, Reason.KAFKA_UNREACHABLE)
+                blocks = ADVICE[Reason.NO_EVIDENCE].blocks
+                yield replace(finding, severity=Severity.WARNING, blocks=blocks) if is_unread else finding
     if (principals := conditions.get("PrincipalsManaged")) is not None:
         yield from _diagnose_condition(key, principals, now)
     if key.kind == "MessagingCluster" and ready["status"] == "True":

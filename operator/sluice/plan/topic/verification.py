@@ -1,17 +1,37 @@
-"""The full pass over a topic's records: when one is due, and which versions of the schema it has shown to be gone."""
+"""The full pass over a topic's records: when one is due, its result, and the versions that it has shown to be gone."""
 
 from __future__ import annotations
 
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from typing import Final
 
 from sluice.api.archive import VERIFY_ANNOTATION
+from sluice.api.choices import Partitioner
 from sluice.api.objects import Topic
-from sluice.api.topic import TopicStatus
+from sluice.api.schema import Against
+from sluice.api.topic import TopicSpec, TopicStatus
+from sluice.api.topic_verification import (
+    MAX_KEYS,
+    MAX_SCHEMA_IDS,
+    MAX_WRITERS,
+    OffsetInPartition,
+    SeenVersion,
+    SeenWriter,
+    SplitKey,
+    VerificationResult,
+    WriterKind,
+)
+from sluice.plan.text import format_count
+from sluice.plan.topic.delivery import assess_writers, is_unfit
+from sluice.plan.topic.partitioners import HASHES, WriterTally, assess_keys, choose_baseline, explain_writers, name_fit
 
 TRUSTED_FOR: Final = timedelta(hours=6)
 """Time for which a pass tells which versions are retained. Records expire, and old writers may come back."""
 _RETRY_AFTER: Final = timedelta(minutes=30)
+_MOST_UNREAD: Final = 10
 
 
 def find_retained_ids(status: TopicStatus, now: datetime) -> frozenset[int | str] | None:
@@ -34,3 +54,92 @@ def is_pass_due(topic: Topic, now: datetime, *, for_schema: bool) -> bool:
         return True
     has_just_failed = run.result is not None and bool(run.result.unread) and now - run.completion_time < _RETRY_AFTER
     return for_schema and not has_just_failed and find_retained_ids(topic.status, now) is None
+
+
+def reads_archives(spec: TopicSpec) -> bool:
+    """Whether a pass also searches the cluster's archives for versions."""
+    return spec.schema_ is not None and spec.schema_.against is Against.RETAINED
+
+
+@dataclass
+class LogCounts:
+    """Counts of the records that were read. Fields are as in `VerificationResult`.
+
+    ``versions`` has the records of the log, and those of archives, by schema id or GUID; None is for no frame.
+    """
+
+    versions: tuple[Counter[int | str | None], Counter[int | str | None]] | None = None
+    has_more_versions: bool = False
+    records: int = 0
+    writers: dict[tuple[int | None, WriterKind], WriterTally] = field(default_factory=dict)
+    keys: int = 0
+    one_key_in: int = 1
+    split_keys: int = 0
+    split_examples: list[tuple[tuple[int, int], tuple[int, int]]] = field(default_factory=list)
+
+
+def sum_up_pass(
+    spec: TopicSpec, partitions: int, counts: LogCounts, unread: Sequence[str], archives: list[str] | None
+) -> VerificationResult:
+    """The result of a pass that couldn't read what ``unread`` says."""
+    baseline = choose_baseline(spec.partitioner)
+    writers = sorted(counts.writers.values(), key=lambda w: (not is_unfit(w, spec.delivery), -w.misplaced, -w.records))
+    explain_writers(writers, baseline, partitions)
+    verdicts = [assess_writers(writers, spec.delivery)] if spec.delivery and writers else []
+    verdicts += [assess_keys(writers, baseline, partitions)] if spec.partitioner in HASHES and writers else []
+    problems = [verdict.message for verdict in verdicts if verdict.is_true is False]
+    doubts = [verdict.message for verdict in verdicts if verdict.is_true is None]
+    doubts += [] if writers or unread else ["the topic has no records to judge"]
+    share = f"one key in {counts.one_key_in}"
+    if counts.split_examples:
+        number = format_count(max(counts.split_keys * counts.one_key_in, len(counts.split_examples)), "key", "are")
+        number = number if counts.one_key_in == 1 else f"by a sample of {share}, about {number}"
+        problems.append(
+            f"{number} in more than one partition, which breaks their order. To repair it, replay the topic into a new"
+            " one with target.partitioning: ByKey"
+        )
+    elif counts.one_key_in > 1 and any(writer.misplaced for writer in writers):  # else one hash places all keys
+        doubts.append(f"the topic has over {MAX_KEYS:,} keys, so only {share} was searched for in other partitions")
+    if counts.has_more_versions:
+        unread = [
+            f"values name over {MAX_SCHEMA_IDS} schema ids, and others weren't counted: check the framing",
+            *unread,
+        ]
+    in_log, archived = counts.versions or (Counter(), Counter())
+    versions = [
+        SeenVersion.model_validate(
+            {"id" if isinstance(name, int) else "guid": name, "records": in_log[name], "archived": archived[name]}
+        )
+        for name in sorted({*in_log, *archived} - {None}, key=lambda name: str(name).rjust(36))
+    ]
+    return VerificationResult(
+        problems=problems,
+        doubts=doubts,
+        unread=[*unread[:_MOST_UNREAD], *([f"and {more} more"] if (more := len(unread) - _MOST_UNREAD) > 0 else [])],
+        records=counts.records,
+        archives=archives,
+        versions=None if counts.versions is None else versions,
+        unframed=in_log[None],
+        writers=[_describe_writer(writer, baseline, partitions) for writer in writers[:MAX_WRITERS]],
+        other_writers=len(writers[MAX_WRITERS:]),
+        keys=counts.keys,
+        one_key_in=counts.one_key_in,
+        split_keys=counts.split_keys,
+        split_examples=[SplitKey(first=_place(one), second=_place(other)) for one, other in counts.split_examples],
+    )
+
+
+def _describe_writer(writer: WriterTally, baseline: Partitioner, partitions: int) -> SeenWriter:
+    usual = [baseline.value] if writer.keyed and partitions > 1 else []
+    return SeenWriter(
+        producer_id=writer.producer_id,
+        kind=writer.kind,
+        records=writer.records,
+        example=_place(writer.example),
+        misplaced=writer.misplaced,
+        partitioners=[name_fit(fit, partitions) for fit in writer.fits] or usual,
+    )
+
+
+def _place(place: tuple[int, int]) -> OffsetInPartition:
+    return OffsetInPartition(partition=place[0], offset=place[1])

@@ -8,13 +8,13 @@ from itertools import repeat
 from typing import Final
 
 import numpy as np
-from kafka.partitioner.default import murmur2
 from numpy.typing import NDArray
 
 from sluice.api.replay_marks import COUNT_HEADER, JOB_HEADER
 from sluice.kafka.records.codec import Ints, Mask
 from sluice.kafka.records.columns import RecordColumns
 from sluice.kafka.records.headers import Header, header_prefix, read_headers
+from sluice.kafka.records.key_hashes import hash_keys
 from sluice.plan.replay.planning.expressions import compile_regex
 from sluice.worker.selection.record_rules import BytesMatch, HeaderRule, RecordRules
 
@@ -24,12 +24,8 @@ TestAll = Callable[[bytes, Ints, Ints], Mask]
 
 _REMEMBERED: Final = 16_384
 """Keys come again and again, and an expression costs more than looking a key up."""
-_HASHED_TOGETHER: Final = 256
-"""Bytes of a key; longer ones, which are rare, are hashed one by one."""
 _WORD: Final = 8
 """Bytes that are compared as one number."""
-_M: Final = np.uint32(0x5BD1E995)
-_SEED: Final = 0x9747B28C
 
 
 class RecordMatcher:
@@ -159,38 +155,3 @@ def _by_hash(columns: RecordColumns, among: Mask, start: int, end: int) -> Mask:
     hashes = hash_keys(columns, rows)
     shares = (hashes.astype(np.uint64) * np.uint64(100)) >> np.uint64(32)
     return _only(rows, (shares >= start) & (shares < end), len(columns))
-
-
-def hash_keys(columns: RecordColumns, asked: Ints) -> NDArray[np.uint32]:
-    """The full 32-bit murmur2 hash of the keys of the records ``asked``, as in Kafka's default partitioner."""
-    sizes = columns.key_sizes[asked]
-    hashes = np.zeros(len(asked), np.uint32)
-    short = np.nonzero(sizes <= _HASHED_TOGETHER)[0]
-    hashes[short] = _murmur2(np.frombuffer(columns.data, np.uint8), columns.keys[asked[short]], sizes[short])
-    for index in np.nonzero(sizes > _HASHED_TOGETHER)[0].tolist():
-        at = int(columns.keys[asked[index]])
-        hashes[index] = murmur2(columns.data[at : at + int(sizes[index])]) & 0xFFFFFFFF
-    return hashes
-
-
-def _murmur2(data: NDArray[np.uint8], at: Ints, sizes: Ints) -> NDArray[np.uint32]:
-    hashes = np.uint32(_SEED) ^ sizes.astype(np.uint32)
-    words = sizes // 4
-    for word in range(int(words.max()) if len(words) else 0):
-        rows = np.nonzero(words > word)[0]
-        k = _little(data, at[rows] + 4 * word, 4) * _M
-        k = (k ^ (k >> np.uint32(24))) * _M
-        hashes[rows] = (hashes[rows] * _M) ^ k
-    for left in (1, 2, 3):
-        rows = np.nonzero(sizes % 4 == left)[0]
-        hashes[rows] = (hashes[rows] ^ _little(data, at[rows] + 4 * words[rows], left)) * _M
-    hashes = (hashes ^ (hashes >> np.uint32(13))) * _M
-    return hashes ^ (hashes >> np.uint32(15))
-
-
-def _little(data: NDArray[np.uint8], at: Ints, size: int) -> NDArray[np.uint32]:
-    """Little-endian numbers of ``size`` bytes."""
-    numbers = np.zeros(len(at), np.uint32)
-    for byte in range(size):
-        numbers |= data[at + byte].astype(np.uint32) << np.uint32(8 * byte)
-    return numbers

@@ -213,6 +213,8 @@ class RedriveRoute:
     partitions: int
     max_batch_bytes: int
     origin_id: str | None = None
+    partitioner: str | None = None
+    """The hash of keys whose partition the target lacks, unless it is Murmur2."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import replace
 from enum import IntEnum
@@ -10,19 +11,19 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
-from sluice.api.choices import DeadLetterFormat
+from sluice.api.choices import DeadLetterFormat, Partitioner
 from sluice.kafka.records.codec import Ints
 from sluice.kafka.records.columns import RecordColumns
 from sluice.kafka.records.headers import read_headers
+from sluice.kafka.records.key_hashes import hash_for_partitions
 from sluice.plan.record_redaction import quote_record_text
 from sluice.plan.replay.position.offset_metadata import MOST_SAMPLES, invalid_sample
 from sluice.plan.schema.compiled import Violation
 from sluice.worker.errors import InvalidRecordError
 from sluice.worker.selection.dead_letter_origin import RecordOrigin, format_of, read_origin, read_original_time
 from sluice.worker.selection.header_changes import count_replays
-from sluice.worker.selection.key_and_header_match import hash_keys
 from sluice.worker.selection.record_rules import RedriveRules, ValueRule
-from sluice.worker.selection.routing import POSITIVE, RoutedRecords
+from sluice.worker.selection.routing import RoutedRecords
 from sluice.worker.selection.schema_validation import Wrong, compile_validators
 from sluice.worker.selection.share_group_originals import MissingOriginal, OriginalRestorer
 
@@ -65,6 +66,7 @@ class RedriveRouting:
         firsts = [0, *accumulate(way.partitions for way in rules.ways)]
         self.destinations: int = firsts[-1]
         self._ways = {way.origin: (first, way.partitions) for way, first in zip(rules.ways, firsts, strict=False)}
+        self._partitioners = {way.origin: Partitioner(way.partitioner or Partitioner.MURMUR2) for way in rules.ways}
         origin_ids = {way.origin: way.origin_id for way in rules.ways if way.origin_id is not None}
         self.originals = OriginalRestorer(origin_ids) if origin_ids else None
         self._limits = [way.max_batch_bytes for way in rules.ways for _ in range(way.partitions)]
@@ -148,22 +150,25 @@ class RedriveRouting:
         if letter.lack in (MissingOriginal.GONE, MissingOriginal.YOUNGER):
             return UnroutedReason.UNRESOLVABLE
         first, count = self._ways[origin.topic]
-        return first + origin.partition if origin.partition < count else first
+        if origin.partition < count:
+            return first + origin.partition
+        return UnroutedReason.UNROUTABLE if self._partitioners[origin.topic] is Partitioner.CUSTOM else first
 
     def _by_key(self, columns: RecordColumns, chosen: Ints, letters: Sequence[_Letter], destinations: Ints) -> None:
         """Choose target partitions by key where the original partition isn't there any more."""
-        moved: list[tuple[int, int, int, int]] = []
+        moved: dict[Partitioner, list[tuple[int, int, int, int]]] = defaultdict(list)
         for index, letter in enumerate(letters):
             if destinations[index] >= 0 and letter.origin is not None:
                 first, count = self._ways[letter.origin.topic]
                 if letter.origin.partition >= count:
-                    moved.append((index, first, count, letter.origin.partition))
-        if not moved:
-            return
-        hashes = hash_keys(columns, chosen[[index for index, *_ in moved]])
-        for (index, first, count, partition), hashed in zip(moved, hashes.tolist(), strict=True):
-            keyed = columns.key_sizes[chosen[index]] >= 0
-            destinations[index] = first + ((hashed & POSITIVE) if keyed else partition) % count
+                    moved[self._partitioners[letter.origin.topic]].append(
+                        (index, first, count, letter.origin.partition)
+                    )
+        for partitioner, some in moved.items():
+            hashes = hash_for_partitions(columns, chosen[[index for index, *_ in some]], partitioner)
+            for (index, first, count, partition), hashed in zip(some, hashes.tolist(), strict=True):
+                keyed = columns.key_sizes[chosen[index]] >= 0
+                destinations[index] = first + (hashed if keyed else partition) % count
 
     def _wrong(self, columns: RecordColumns, chosen: Ints, destinations: Ints) -> Wrong:
         """The ``chosen`` records that violate the schema of their target topic."""
@@ -190,6 +195,10 @@ class RedriveRouting:
         topic = origin.topic[:_LONGEST_NAME]
         if origin.topic not in self._ways:
             return f"it comes from topic {quote_record_text(topic)}, which isn't in spec.redrive.topics"
+        if letter.lack not in (MissingOriginal.GONE, MissingOriginal.YOUNGER):
+            return (
+                f"its target has no partition {origin.partition}, and partitioner: Custom, so Sluice can't choose one"
+            )
         pointer = f"it points to offset {origin.offset} of {topic}-{origin.partition}"
         if letter.lack is MissingOriginal.YOUNGER:
             return f"{pointer}, where there is a newer record: the topic was deleted and created again since then"

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final, Protocol
+from typing import TYPE_CHECKING, Protocol
 
+from sluice.api.choices import Partitioner
 from sluice.plan.replay.position.offset_metadata import InvalidSample
 from sluice.plan.schema.compiled import Violation
 
@@ -13,10 +14,6 @@ if TYPE_CHECKING:
     from sluice.kafka.records.codec import Ints
     from sluice.kafka.records.columns import RecordColumns
     from sluice.worker.selection.share_group_originals import OriginalRestorer
-
-
-POSITIVE: Final = 0x7FFFFFFF
-"""Mask that Kafka's partitioner applies to a hash."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,10 +58,11 @@ class Routing(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class KeyRouting:
-    """Routes by the key's murmur2 hash, as Kafka's default partitioner. Keyless records go to ``otherwise``."""
+    """Routes by the key's hash, as clients with that partitioner do. Keyless records go to ``otherwise``."""
 
     destinations: int
     otherwise: int
+    partitioner: Partitioner = Partitioner.MURMUR2
     originals: None = None
 
     def limit(self, destination: int) -> int | None:
@@ -74,10 +72,9 @@ class KeyRouting:
         """Target partitions of the ``chosen`` records; every record gets one."""
         import numpy as np  # which a replay of whole batches does without
 
-        from sluice.worker.selection.key_and_header_match import hash_keys
+        from sluice.kafka.records.key_hashes import hash_for_partitions
 
         target_partitions = np.full(len(chosen), self.otherwise, np.int64)
         keyed = np.nonzero(columns.key_sizes[chosen] >= 0)[0]
-        hashes = hash_keys(columns, chosen[keyed]) & np.uint32(POSITIVE)
-        target_partitions[keyed] = hashes.astype(np.int64) % self.destinations
+        target_partitions[keyed] = hash_for_partitions(columns, chosen[keyed], self.partitioner) % self.destinations
         return RoutedRecords(columns, chosen, target_partitions)

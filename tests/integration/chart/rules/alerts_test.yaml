@@ -779,6 +779,32 @@ tests:
           - {labels: '{alertname="SluiceRetentionPromiseBroken", name="late"}', value: 1}
           - {labels: '{alertname="SluiceRetentionPromiseBroken", name="ahead"}', value: 1}
           - {labels: '{alertname="SluiceHoldBroken", name="broken"}', value: 1}
+  - name: 'a writer that one sample has seen alarms for an hour, and a custom partitioner or an empty log never'
+    interval: 1m
+    input_series:
+      - series: 'sluice_object_condition_failing{kind="Topic",namespace="demo",name="plain",type="WritersFit",status="False",reason="NotIdempotent"}'
+        values: '1x4 stale'
+      - series: 'sluice_object_condition_failing{kind="Topic",namespace="demo",name="split",type="KeysFit",status="False",reason="WrongPartitioner"}'
+        values: '1x4 stale'
+      - series: 'sluice_object_condition_failing{kind="Topic",namespace="demo",name="single",type="ReplicationFits",status="False",reason="UnsafeReplication"}'
+        values: '1x30 stale'
+      - series: 'sluice_object_condition_failing{kind="Topic",namespace="demo",name="closed",type="KeysFit",status="Unknown",reason="KafkaRefused"}'
+        values: '1x30 stale'
+      - series: 'sluice_object_condition_failing{kind="Topic",namespace="demo",name="custom",type="KeysFit",status="Unknown",reason="UnknownPartitioner"}'
+        values: '1x90'
+      - series: 'sluice_object_condition_failing{kind="Topic",namespace="demo",name="empty",type="WritersFit",status="Unknown",reason="NoEvidence"}'
+        values: '1x90'
+    promql_expr_test:
+      - expr: count by (alertname, name) (ALERTS{alertname=~"SluiceDeliveryNotKept|SluiceKeysSplit", alertstate="firing"})
+        eval_time: 25m
+        exp_samples:
+          - {labels: '{alertname="SluiceDeliveryNotKept", name="plain"}', value: 1}
+          - {labels: '{alertname="SluiceDeliveryNotKept", name="single"}', value: 1}
+          - {labels: '{alertname="SluiceDeliveryNotKept", name="closed"}', value: 1}
+          - {labels: '{alertname="SluiceKeysSplit", name="split"}', value: 1}
+      - expr: count(ALERTS{alertname=~"SluiceDeliveryNotKept|SluiceKeysSplit"})
+        eval_time: 70m
+        exp_samples: []
   - name: 'a disk in balance, whose old segments go as new ones come, alarms nobody; one that is nearly full does'
     interval: 1m
     input_series:

@@ -5,14 +5,17 @@ from __future__ import annotations
 from collections import defaultdict
 from dataclasses import replace
 
+import numpy as np
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from kafka.partitioner.default import murmur2
 
 from sluice.api.choices import DeadLetterFormat
-from sluice.kafka.records.headers import read_headers
-from sluice.kafka.records.records import varint
+from sluice.kafka.records.batch import split_batches
+from sluice.kafka.records.columns import BatchColumns, scan_columns
+from sluice.kafka.records.headers import prefix_length, read_headers
+from sluice.kafka.records.records import Record, content_of, varint, write_batch
 from sluice.kafka.records.rows import read_row
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.offset_metadata import MOST_SAMPLES, Counts
@@ -35,6 +38,7 @@ from sluice.worker.selection.record_rules import (
 from sluice.worker.selection.redriving import RedriveRouting
 from sluice.worker.selection.selected_batches import OutputBatch
 from sluice.worker.shard import Shard, choose_routing
+from tests.unit.engine.topic.keyed_logs import HASHES
 from tests.unit.kafka.records.test_batches import CODECS, Row
 from tests.unit.worker.copying import register_destinations
 from tests.unit.worker.selection.test_opened_batches import LIMIT, Laid, keys, log_bytes, logs, rows_of
@@ -445,3 +449,18 @@ def test_the_timestamp_of_the_original_comes_back_where_a_header_has_it(format_,
     letter = (b"k", b"v", [*headers_of(format_, RecordOrigin("orders", 0)), *times], 9000)
     (sent,) = rows_of(redriven([Laid([letter], 0)], replace(RULES, format=format_.value)))
     assert sent[3] == expected
+
+
+@pytest.mark.parametrize("partitioner", ["Murmur2", "CRC32", "FNV1a", "Custom"])
+def test_a_letter_whose_partition_is_gone_goes_by_the_declared_partitioner(partitioner: str) -> None:
+    sent = [b"", b"\xff" * 300, *(b"key-%d" % 7**number for number in range(30))]
+    headers = [prefix_length(n.encode()) + prefix_length(v) for n, v in headers_of(CONNECT, RecordOrigin("orders", 9))]
+    batch = write_batch([Record(0, 0, content_of(key, b"v", *headers)) for key in sent])
+    columns = scan_columns(BatchColumns.of(list(split_batches(batch, "dlq-0"))), "dlq-0")
+    by = RedriveRouting(replace(RULES, ways=(replace(WAYS[0], partitioner=partitioner),)), "dlq-0")
+    routed = by.route(columns, np.arange(len(sent)))
+    if partitioner == "Custom":
+        assert routed.unroutable == len(sent)
+        assert "partitioner: Custom" in str(routed.samples[0])
+    else:
+        assert routed.destinations.tolist() == [HASHES[partitioner](key) % 3 for key in sent]

@@ -13,6 +13,7 @@ from sluice.concurrent_tasks import run_concurrently
 from sluice.engine.replay.archive import explain_large_scan, find_archived_source
 from sluice.engine.replay.clusters import ReplayClusters
 from sluice.engine.replay.planning.changed_spec import add_waiting_start, subtract_earlier_copies, take_over_ranges
+from sluice.engine.replay.planning.delivery import find_declared_delivery
 from sluice.engine.replay.planning.live_writers import has_new_writes
 from sluice.engine.replay.planning.observation import known_snapshots, observe_replay
 from sluice.engine.replay.planning.residency import boundary_of
@@ -101,6 +102,7 @@ async def _observe_sources(
         keep_ms = trim_delay_ms(observation.target.id, context.index.list("Topic"))
         schemas = schemas_of(context, part, everywhere=everywhere)
         boundary = boundary_of(context, part, everywhere=everywhere, unknown=archived.regions if archived else None)
+        observation = replace(observation, declared=find_declared_delivery(context, part))
         return replace(observation, target_keep_ms=keep_ms, schemas=schemas, boundary=boundary)
 
     return await run_concurrently(*map(observe, parts))

@@ -24,6 +24,7 @@ from sluice.engine.replay.approval import check_approvals
 from sluice.engine.replay.audit import ReplayAudit
 from sluice.engine.replay.control import report_requests
 from sluice.engine.replay.identity import ledger_key_of
+from sluice.engine.replay.planning.delivery import find_at_most_once
 from sluice.engine.runtime.finalizers import read_fresh
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.tenants import find_tenant_error
@@ -41,6 +42,7 @@ from sluice.plan.group.snapshot_choice import NoSnapshot
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.ownership import find_owners
 from sluice.plan.replay.control import ControlAct, apply_control_tokens, wanted_state
+from sluice.plan.replay.planning.delivery import explain_missing_consent
 from sluice.plan.replay.planning.plan_input import milliseconds
 from sluice.plan.replay.reports import ReplayReport, report_failed, report_suspended
 from sluice.plan.replay.rewind import new_positions
@@ -225,6 +227,9 @@ class RewindSteps:
             if planned.plan is None:
                 return report_rewind_refused(job, planned.refusal or "")
             plan = planned.plan
+        back = {move.place.topic for move in plan.moved if move.before is None or move.shift < 0}
+        if (why := explain_missing_consent(job.spec, find_at_most_once(self._context, job, back))) is not None:
+            return report_rewind_refused(job, why)
         if job.spec.dry_run:
             return report_rewind_planned(job, plan, self._context.clock(), [f"{who}: {_STOP_THEM}"] if who else [])
         current = await read_fresh(self._context, job)

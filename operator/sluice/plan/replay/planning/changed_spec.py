@@ -179,6 +179,7 @@ def _plan_continuation(
         ],
         # Keys stay with the partitions that they were sent to, though there may be more by now.
         "target_partitions": last.plan.target_partitions,
+        "partitioners": last.plan.partitioners,
         "warnings": [
             _describe_continuation(own, base.offsets - offsets, base.offsets, runs),
             *_merge_warnings(whole, base),

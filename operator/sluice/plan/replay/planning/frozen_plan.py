@@ -18,7 +18,15 @@ from sluice.plan.group.snapshot_choice import Snapshots
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.ledger_key import record_settings
 from sluice.plan.replay.parallelism_change import assign_shards
-from sluice.plan.replay.planning import archive, key_memory, range, range_and_target_warnings, redrive, selection
+from sluice.plan.replay.planning import (
+    archive,
+    delivery,
+    key_memory,
+    range,
+    range_and_target_warnings,
+    redrive,
+    selection,
+)
 from sluice.plan.replay.planning import target as replay_target
 from sluice.plan.replay.planning.plan_input import (
     DEFAULT_MAX_BATCH_BYTES,
@@ -126,7 +134,8 @@ class _FrozenTopic:
             *(f"{of}{warning}" for warning in range_and_target_warnings.future_warnings(view, self.ranges)),
             *range_and_target_warnings.key_warnings(self.spec, view),
             *range_and_target_warnings.config_warnings(view),
-            *redrive.routing_warnings(self.spec, list(self.ranges), view.target),
+            *redrive.routing_warnings(self.spec, list(self.ranges), view.target, view.declared.partitioners),
+            *delivery.list_delivery_warnings(self.spec, view.declared, view.source, view.target),
             *selection.warn_of_no_schema(self.spec, view.target.name, view.schemas),
             *selection.warn_of_versions(self.spec, view.target.name, view.schemas),
             *view.notes,
@@ -152,6 +161,7 @@ def plan_replay(spec: ReplayJobSpec, observed: Sequence[PlanInput], now: datetim
     known = {view.target.name: view.target for view in first.split_by_target()} | dict(first.origins)
     messages = selection.selection_warnings(spec) + key_memory.key_memory_warnings(_count_keys(frozen, partitions))
     messages += [text for source in frozen for text in source.list_warnings(now)]
+    hashes = [delivery.choose_partitioners(part, found.declared) for part, found in parts]
     plan = ReplayPlan(
         hash="",
         planned_at=now.replace(microsecond=0),
@@ -170,6 +180,7 @@ def plan_replay(spec: ReplayJobSpec, observed: Sequence[PlanInput], now: datetim
         partitions=partitions,
         residency=None if others else topics[0].residency,
         target_partitions=None if others else topics[0].target_partitions,
+        partitioners=dict(sorted(pair for some in hashes for pair in some.items())) or None,
         warnings=list(dict.fromkeys(messages)),
     )
     limits = [int(found.target_config.get("max.message.bytes", DEFAULT_MAX_BATCH_BYTES)) for found in observed]
@@ -264,6 +275,7 @@ def _count_keys(frozen: Sequence[_FrozenTopic], partitions: Sequence[PartitionRa
 def _hashed_content(spec: ReplayJobSpec, plan: ReplayPlan) -> dict[str, Any]:
     # Fields of later releases are hashed only if they are set, so that older plans keep their hashes.
     later = {*_SCHEMAS, "dead_letter_topic_id", "target_partitions", "destinations", "residency", "topics", "archive"}
+    later |= {"partitioners"}
     left_out = {"hash", "planned_at", "warnings", "partitions", "sharing"} | {n for n in later if not getattr(plan, n)}
     content = plan.model_dump(mode="json", exclude=left_out) | record_settings(spec) | redrive.hashed_routing(spec)
     content["partitions"] = [_hashed_partition(partition) for partition in plan.partitions]
@@ -321,6 +333,7 @@ def _explain_refusal(spec: ReplayJobSpec, observed: PlanInput) -> str | None:
         )
     return (
         selection.explain_bad_selection(spec)
+        or delivery.explain_refused_delivery(spec, observed.declared)
         or selection.explain_missing_schema(spec, target.name, observed.schemas)
         or selection.explain_undecodable(spec, observed.schemas)
         or replay_target.explain_reordering(spec, target.name, observed.target_config, observed.target_writers)
@@ -363,6 +376,6 @@ def present_warnings(spec: ReplayJobSpec, plan: ReplayPlan, observed: Sequence[P
             messages += range_and_target_warnings.age_warnings(view, ranges, now)
             messages += [f"{of}{text}" for text in range_and_target_warnings.future_warnings(view, ranges)]
             messages += range_and_target_warnings.config_warnings(view)
-            messages += redrive.routing_warnings(part, list(ranges), view.target)
+            messages += redrive.routing_warnings(part, list(ranges), view.target, plan.partitioners or {})
             messages += view.notes
     return list(dict.fromkeys([*messages, *key_memory.key_memory_warnings(remembered)]))

@@ -11,6 +11,7 @@ from sluice.api.replay_plan import PlannedArchive
 from sluice.plan.archive.commits import Gap
 from sluice.plan.group.snapshot_choice import Snapshots
 from sluice.plan.kafka_types import TopicDescription, TransactionDescription
+from sluice.plan.replay.planning.delivery import DeclaredDelivery
 from sluice.plan.replay.planning.range_end import RangeTail
 from sluice.plan.replay.planning.residency import ANYWHERE, RegionBoundary
 from sluice.plan.schema.schema import NO_SCHEMAS, Schemas
@@ -163,6 +164,7 @@ class PlanInput:
     shared_kafka_id: str | None = None
     """Id of the Kafka cluster that is both the source's and the target's, though the spec names two."""
     boundary: RegionBoundary = ANYWHERE
+    declared: DeclaredDelivery = field(default_factory=DeclaredDelivery)
     schemas: Schemas = NO_SCHEMAS
     """The schemas in the source's and the target's Topic, as far as the replay needs them."""
 

@@ -120,10 +120,12 @@ def explain_refused_routing(
     return replay_target.explain_refused_target(spec.target, wanted, source, target, archived=spec.archive is not None)
 
 
-def routing_warnings(spec: ReplayJobSpec, wanted: Sequence[int], target: TopicDescription) -> list[str]:
+def routing_warnings(
+    spec: ReplayJobSpec, wanted: Sequence[int], target: TopicDescription, partitioners: Mapping[str, str]
+) -> list[str]:
     """Warnings about the routing of records to the target."""
     if spec.mode is not Mode.REDRIVE:
-        return replay_target.partitioning_warnings(spec.target, wanted, target)
+        return replay_target.partitioning_warnings(spec.target, wanted, target, partitioners.get(target.name))
     messages = [
         (
             "every consumer group of the target topic receives the redriven records, not only the group that "

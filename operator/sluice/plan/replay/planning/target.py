@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from sluice.api.base import ClusterReference
+from sluice.api.choices import Partitioner
 from sluice.api.replay import Mode, Ordering, ReplayJobSpec
 from sluice.api.replay_target import Target, TargetPartitioning
 from sluice.plan.kafka_types import TopicDescription
@@ -135,13 +136,20 @@ def explain_refused_target(
     )
 
 
-def partitioning_warnings(target: Target, wanted: Sequence[int], found: TopicDescription) -> list[str]:
+def partitioning_warnings(
+    target: Target, wanted: Sequence[int], found: TopicDescription, partitioner: str | None
+) -> list[str]:
     """Warnings that distributing by key, or merging partitions, changes the order or place of records."""
     if target.partitioning is TargetPartitioning.BY_KEY:
+        by = (
+            "Kafka's default partitioner"
+            if partitioner in (None, Partitioner.MURMUR2)
+            else f"its Topic's {partitioner}"
+        )
         return [
             (
                 f"records are distributed by key over the {format_count(len(found.partitions), 'partition')} that topic"
-                f" {found.name} has now, as by Kafka's default partitioner. Records of a key stay in order if they come"
+                f" {found.name} has now, as by {by}. Records of a key stay in order if they come"
                 " from one source partition. Producers with another partitioner write the same key to another"
                 " partition of the target (spec.target.partitioning)"
             )

@@ -1,0 +1,108 @@
+"""``kubectl sluice topic verify``: requests a full pass by an annotation, follows it in the status, and prints it."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Iterator
+from typing import Final
+
+from sluice.api.archive import VERIFY_ANNOTATION
+from sluice.api.base import PAUSED_ANNOTATION
+from sluice.api.objects import Topic, ready_condition
+from sluice.api.topic_verification import VerificationResult, WriterKind
+from sluice.cli.archive.terminal import INCOMPLETE, escape_controls, print_note, show_progress
+from sluice.cli.erasure import find_topic
+from sluice.cli.kubectl_flags import fail
+from sluice.cli.kubernetes import annotate_resource, get_resource, new_request_token, with_kubernetes
+from sluice.cli.printing import format_output
+from sluice.kube.client import Kube
+from sluice.plan.text import format_count
+
+_POLL_SECONDS: Final = 1.0
+_KINDS: Final = {
+    WriterKind.PLAIN: "without idempotence",
+    WriterKind.IDEMPOTENT: "idempotent",
+    WriterKind.TRANSACTIONAL: "in transactions",
+}
+
+
+async def verify_topic(kube: Kube, name: str, output: str | None, seconds: float, namespace: str) -> int:
+    """Have a topic read in full, or follow the pass that is under way, and print the result."""
+    name = (await find_topic(kube, namespace, name, "set the annotation sluice.dev/verify on one of them"))["metadata"][
+        "name"
+    ]
+    topic: Topic = await get_resource(kube, "Topic", namespace, name)
+    if topic.paused:
+        fail(f"{name} is paused: remove its annotation {PAUSED_ANNOTATION} first")
+    before = topic.status.verification
+    if _is_idle(topic):
+        await annotate_resource(kube, topic, {VERIFY_ANNOTATION: new_request_token()})
+    else:
+        print_note(f"{name}: following the verification that was asked for earlier")
+    end, run = time.monotonic() + seconds, before
+    with show_progress(f"verifying {name}") as show:
+        while run is None or run.result is None or run == before or not _is_idle(topic):
+            percent = run.percent if run is not None and run.result is None else None
+            if time.monotonic() >= end:
+                why = f"is at {percent} %" if percent is not None else f"hasn't begun. {_describe_wait(topic)}"
+                return print_note(f"{name}: the verification {why}. Run this command again to follow it", INCOMPLETE)
+            show(percent)
+            await asyncio.sleep(_POLL_SECONDS)
+            topic = await get_resource(kube, "Topic", namespace, name)
+            run = topic.status.verification
+    result = run.result
+    is_unreadable = bool(result.unread) and not result.records
+    code = 1 if result.problems or is_unreadable else INCOMPLETE if result.unread or result.doubts else 0
+    if output is not None:
+        print(format_output({"sound": code == 0, **result.model_dump(mode="json", by_alias=True)}, output))
+        return code
+    for label, text in _list_facts(result):
+        print(escape_controls(f"{label + ':' if label else '':<12}{text}"))
+    verdict = {0: "is sound", 1: "has problems", INCOMPLETE: "shows no problem, but isn't proven sound"}[code]
+    print(f"{name} {verdict if result.problems or not is_unreadable else 'could not be read'}")
+    return code
+
+
+run_verify = with_kubernetes(verify_topic)
+
+
+def _is_idle(topic: Topic) -> bool:
+    run, request = topic.status.verification, topic.annotations.get(VERIFY_ANNOTATION)
+    return not request if run is None else run.result is not None and (request or run.request) == run.request
+
+
+def _describe_wait(topic: Topic) -> str:
+    if (run := topic.status.verification) is not None and run.result is None:
+        return "It waits for those of other topics"
+    ready = ready_condition({"status": topic.status.manifest()})
+    return (
+        f"The Topic isn't ready: {ready['message']}"
+        if ready.get("status") == "False"
+        else "Check that the operator runs"
+    )
+
+
+def _list_facts(result: VerificationResult) -> Iterator[tuple[str, str]]:
+    archives = f", and Archive {', '.join(result.archives)} for versions" if result.archives else ""
+    yield "Read", format_count(result.records, "committed record") + archives
+    for seen in result.versions or ():
+        archived = f", {seen.archived:,} archived" if result.archives else ""
+        named = f"id {seen.id}" if seen.guid is None else f"GUID {seen.guid}"
+        yield "Version", f"{named}: {format_count(seen.records, 'record')}{archived}"
+    if result.unframed:
+        yield "Version", f"none: {format_count(result.unframed, 'value')} without a schema id"
+    for writer in result.writers:
+        who = "several" if writer.producer_id is None else f"producer {writer.producer_id}"
+        who = "no producer id" if writer.kind is WriterKind.PLAIN else who
+        keys = f", partitioner {' and '.join(writer.partitioners)}" if writer.partitioners else ""
+        place = f"partition {writer.example.partition}, offset {writer.example.offset}"
+        yield "Writer", f"{who}: {format_count(writer.records, 'record')}, {_KINDS[writer.kind]}{keys} ({place})"
+    if result.other_writers:
+        yield "Writer", f"at least {result.other_writers:,} more"
+    share = f" (one in {result.one_key_in})" if result.one_key_in > 1 else ""
+    yield "Keys", f"{result.keys:,}{share}, of which {result.split_keys:,} in more than one partition"
+    for key in result.split_examples:
+        yield "", " and ".join(f"partition {at.partition}, offset {at.offset}" for at in (key.first, key.second))
+    for label, texts in (("Not read", result.unread), ("Unknown", result.doubts), ("Problem", result.problems)):
+        yield from ((label, text) for text in texts)

@@ -1,0 +1,244 @@
+"""The conditions of topics with ``delivery`` or ``partitioner``: from their settings, and from samples of their logs.
+
+A sample has the newest records of some partitions. All topics share one rate of reading, and wait for their turns.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Final
+
+from sluice.api.base import Condition, ConditionType
+from sluice.api.objects import Key, Topic
+from sluice.api.reasons import Reason
+from sluice.api.topic_verification import WriterKind
+from sluice.engine.runtime.bulk import call_each
+from sluice.engine.runtime.conditions import make_condition
+from sluice.engine.runtime.reconciler import Context
+from sluice.engine.runtime.steps import DepartureReason, ReportingStep, Reports, StepReport
+from sluice.engine.topic.retention_checks import unknown_reason_of
+from sluice.engine.topic.scan import TopicScan
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.errors import KafkaError, KafkaUnreachableError
+from sluice.kafka.record_errors import CorruptBatchError
+from sluice.observability.metrics import Labels
+from sluice.plan.kafka_types import TopicDescription, TopicPartition
+from sluice.plan.own_topic_settings import IN_SYNC, UNCLEAN
+from sluice.plan.text import format_count
+from sluice.plan.topic.delivery import REPLICATED, assess_replication, assess_writers
+from sluice.plan.topic.partitioners import (
+    CUSTOM_VERDICT,
+    HASHES,
+    DeliveryVerdict,
+    WriterTally,
+    assess_keys,
+    choose_baseline,
+    explain_writers,
+)
+
+SAMPLE_SECONDS: Final = 300.0
+_RETRY_SECONDS: Final = 60.0
+_SETTINGS_SECONDS: Final = 900.0
+_PARTITIONS: Final = 16
+_OFFSETS: Final = 100
+_BYTES: Final = 64 * 1024
+"""A sample's partitions, and the offsets and bytes of each. A larger batch is read whole."""
+_SECONDS_A_TOPIC: Final = 0.4
+_SECONDS_A_PARTITION: Final = 0.1
+_BYTES_A_SECOND: Final = 1024 * 1024
+_BURST_SECONDS: Final = 15.0
+"""The price of a sample in time, and how much unused time is saved up."""
+_TIMEOUT_SECONDS: Final = 10.0
+_NOT_CREATED: Final = DeliveryVerdict(None, Reason.NO_EVIDENCE, "the topic doesn't exist in Kafka yet")
+_WAITING: Final = DeliveryVerdict(None, Reason.PROGRESSING, "the topic waits for its turn to be sampled")
+_TRUTH: Final = {"True": True, "False": False}
+_UNCHECKED: Final = (
+    Reason.KAFKA_UNREACHABLE,
+    Reason.CLUSTER_NOT_READY,
+    Reason.CLUSTER_NOT_FOUND,
+    Reason.CLUSTER_REFUSES_NAMESPACE,
+    Reason.OUTSIDE_TENANT,
+    Reason.CONFLICT,
+)
+"""Reasons for which a Topic doesn't reach these steps."""
+
+_Verdicts = Mapping[ConditionType, DeliveryVerdict]
+
+
+def _report(context: Context, topic: Topic, verdicts: _Verdicts, again: float) -> StepReport:
+    """A report with the verdicts as conditions. One that is newly false gets an Event."""
+    before = {(condition.type, condition.reason) for condition in topic.status.conditions}
+    for type_, verdict in verdicts.items():
+        if verdict.is_true is False and (type_, verdict.reason) not in before:
+            context.events.publish(topic, "Warning", verdict.reason, verdict.message)
+    return StepReport(conditions=[make_condition(type_, *verdict) for type_, verdict in verdicts.items()], again=again)
+
+
+class _DeliveryStep(ReportingStep[Topic, TopicScan]):
+    def list_unknown_conditions(self, topic: Topic, reason: Reason, why: str, /) -> list[Condition]:
+        """Its true conditions as ``Unknown``, if the error keeps the step from running."""
+        if reason not in _UNCHECKED:
+            return []
+        true = {condition.type for condition in topic.status.conditions if condition.status == "True"}
+        return [make_condition(type_, None, reason, why) for type_ in self.conditions if type_ in true]
+
+
+class ReplicationCheck(_DeliveryStep):
+    """Reports ``ReplicationFits`` by the settings in Kafka, wherever they come from."""
+
+    conditions = (ConditionType.REPLICATION_FITS,)
+
+    def wants(self, topic: Topic, /) -> bool:
+        """Whether the Topic's guarantee demands replication."""
+        return topic.spec.delivery in REPLICATED
+
+    async def run(self, scan: TopicScan, /) -> Reports:
+        """Read the settings of all topics in one request."""
+        described = {topic.key: found for topic in scan.resources if (found := scan.described.get(topic.key))}
+        configs = await scan.admin.each_topic_config({found.name: [IN_SYNC, UNCLEAN] for found in described.values()})
+        reports: dict[Key, StepReport | Exception] = {}
+        for topic in scan.resources:
+            verdict = _NOT_CREATED
+            if (found := described.get(topic.key)) is not None and topic.spec.delivery is not None:
+                if found.name in configs.errors:
+                    reports[topic.key] = configs.errors[found.name]
+                    continue
+                values = configs.found.get(found.name, {}).items()
+                config = {key: setting.value for key, setting in values if setting.value is not None}
+                replicas = min(len(partition.replicas) for partition in found.partitions)
+                verdict = assess_replication(topic.spec.delivery, replicas, config, len(scan.brokers.brokers))
+            reports[topic.key] = _report(scan.context, topic, {self.conditions[0]: verdict}, _SETTINGS_SECONDS)
+        return reports
+
+
+@dataclass
+class _TopicSample:
+    """A topic's last sample, for the id, partitions and spec in ``subject``. Times are Unix seconds.
+
+    ``due``: the time of the next one; with ``has_turn``, its share of the rate is reserved.
+    """
+
+    subject: object
+    due: float = 0.0
+    has_turn: bool = False
+    rounds: int = 0
+    verdicts: _Verdicts = field(default_factory=dict)
+
+
+class LogSampler(_DeliveryStep):
+    """Reports ``WritersFit`` and ``KeysFit``. After a restart, the conditions stay until the topic has its turn."""
+
+    conditions = (ConditionType.WRITERS_FIT, ConditionType.KEYS_FIT)
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self._samples: dict[Key, _TopicSample] = {}
+        self._free_at = 0.0
+
+    def wants(self, topic: Topic, /) -> bool:
+        """Whether the Topic has one of the fields, or had."""
+        return bool(topic.spec.delivery or topic.spec.partitioner) or topic.key in self._samples
+
+    async def leave(self, key: Key, _topic: Topic | None, _why: DepartureReason, /) -> None:
+        """Forget the Topic's sample."""
+        self._forget(key)
+
+    def _forget(self, key: Key) -> None:
+        self._samples.pop(key, None)
+        self._measure(key, None)
+
+    async def run(self, scan: TopicScan, /) -> Reports:
+        """Sample the topics whose turn it is, and repeat the last verdicts of the others."""
+        reports = await call_each(scan.resources, lambda topic: self._check(scan, topic), limit=4)
+        return {topic.key: report for topic, report in zip(scan.resources, reports, strict=True)}
+
+    async def _check(self, scan: TopicScan, topic: Topic) -> StepReport:
+        spec, found, now = topic.spec, scan.described.get(topic.key), self._context.clock().timestamp()
+        types = [ConditionType.WRITERS_FIT] if spec.delivery else []
+        types += [ConditionType.KEYS_FIT] if spec.partitioner in HASHES else []
+        custom = {ConditionType.KEYS_FIT: CUSTOM_VERDICT} if spec.partitioner not in (None, *HASHES) else {}
+        if found is None or not types:
+            self._forget(topic.key)
+            verdicts = dict.fromkeys(types, _NOT_CREATED) | custom
+            return _report(self._context, topic, verdicts, _SETTINGS_SECONDS) if verdicts else StepReport()
+        subject = found.id, len(found.partitions), spec.delivery, spec.partitioner
+        if (sample := self._samples.get(topic.key)) is None:
+            sample = self._samples[topic.key] = _TopicSample(subject, verdicts=_read_verdicts(topic, types, found))
+        elif sample.subject != subject:
+            sample.subject, sample.verdicts, sample.due = subject, {}, sample.due if sample.has_turn else 0.0
+        if sample.due <= now and not sample.has_turn:
+            price = _SECONDS_A_TOPIC + _SECONDS_A_PARTITION * min(len(found.partitions), _PARTITIONS)
+            sample.due, sample.has_turn = max(self._free_at, now - _BURST_SECONDS), True
+            self._free_at = sample.due + price
+        if sample.due <= now:
+            sample.has_turn, sample.rounds, sample.due = False, sample.rounds + 1, now + SAMPLE_SECONDS
+            try:
+                sample.verdicts = await self._sample(scan.admin, topic, found, sample.rounds)
+            except (KafkaError, CorruptBatchError, TimeoutError) as error:
+                sample.verdicts, sample.due = dict.fromkeys(types, _explain_unread(error)), now + _RETRY_SECONDS
+                self._measure(topic.key, None)
+        verdicts = {type_: sample.verdicts.get(type_, _WAITING) for type_ in types} | custom
+        return _report(self._context, topic, verdicts, sample.due - now)
+
+    async def _sample(self, admin: KafkaAdmin, topic: Topic, found: TopicDescription, rounds: int) -> _Verdicts:
+        from sluice.engine.topic.log_tally import LogTally
+
+        spec, count, topics = topic.spec, len(found.partitions), {found.name: found}
+        tally = LogTally(baseline := choose_baseline(spec.partitioner), count)
+        async with asyncio.timeout(_TIMEOUT_SECONDS):
+            places = [TopicPartition(found.name, partition.id) for partition in found.partitions]
+            starts, ends = await admin.earliest_offsets(places, topics), await admin.stable_offsets(places, topics)
+            filled = [place for place in places if starts[place] < ends[place]]
+            first = (rounds - 1) * _PARTITIONS % max(1, len(filled))
+            chosen = sorted([*filled[first:], *filled[:first]][:_PARTITIONS])
+            for place in chosen:  # one by one: only the first batch of an answer may exceed its size
+                start = max(starts[place], ends[place] - _OFFSETS)
+                answer = await admin.each_sample({place: (start, _BYTES)}, topics, wait_ms=500)
+                if place in answer.errors:
+                    raise answer.errors[place]
+                part = answer.found[place]
+                self._free_at += len(part.batches) / _BYTES_A_SECOND
+                data = memoryview(part.batches)
+                if await asyncio.to_thread(tally.add, data, part.aborted, place.partition, start, ends[place]) == start:
+                    raise KafkaUnreachableError(f"the leader returns no records of {place} from offset {start} on")
+        writers = list(tally.counts.writers.values())
+        verdicts = {ConditionType.WRITERS_FIT: assess_writers(writers, spec.delivery)} if spec.delivery else {}
+        if spec.partitioner in HASHES:
+            await asyncio.to_thread(explain_writers, writers, baseline, count)
+            verdicts[ConditionType.KEYS_FIT] = assess_keys(writers, baseline, count)
+        self._measure(topic.key, writers, with_keys=spec.partitioner in HASHES)
+        read = (
+            f"Sluice read {format_count(tally.counts.records, 'committed record')} near the ends of {len(chosen)} of"
+            f" {format_count(count, 'partition')}; kubectl sluice topic verify reads all"
+        )
+        read = read if chosen else "The topic has no committed records"
+        return {type_: verdict._replace(message=f"{verdict.message}. {read}") for type_, verdict in verdicts.items()}
+
+    def _measure(self, key: Key, writers: list[WriterTally] | None, *, with_keys: bool = False) -> None:
+        metrics, labels = self._context.metrics, (key.namespace, key.name)
+        records: dict[Labels, float] = {
+            (*labels, kind.value): sum(w.records for w in writers or () if w.kind is kind) for kind in WriterKind
+        }
+        metrics.replace(key, metrics.topic_sampled, {} if writers is None else records)
+        misplaced: dict[Labels, float] = {labels: sum(writer.misplaced for writer in writers or ())}
+        metrics.replace(key, metrics.topic_misplaced, misplaced if with_keys else {})
+
+
+def _read_verdicts(topic: Topic, types: list[ConditionType], found: TopicDescription) -> _Verdicts:
+    """The verdicts in the status, if they are about this spec and this topic."""
+    return {
+        ConditionType(one.type): DeliveryVerdict(_TRUTH.get(one.status), Reason(one.reason), one.message)
+        for one in topic.status.conditions
+        if one.type in types and one.reason in set(Reason) and one.observed_generation == topic.generation
+        if topic.status.topic_id == (found.id or None)
+    }
+
+
+def _explain_unread(error: Exception) -> DeliveryVerdict:
+    why = str(error) or f"Kafka didn't answer within {_TIMEOUT_SECONDS:g} s"
+    reason = Reason.KAFKA_REFUSED if isinstance(error, CorruptBatchError) else Reason.KAFKA_UNREACHABLE
+    if isinstance(error, KafkaError):
+        reason, why = unknown_reason_of(error), error.message
+    return DeliveryVerdict(None, reason, f"Sluice can't sample the topic's records: {why}")

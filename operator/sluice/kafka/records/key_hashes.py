@@ -1,0 +1,84 @@
+"""The hashes by which Kafka's clients choose the partition of a key, for many records at once."""
+
+from __future__ import annotations
+
+import zlib
+from typing import Final
+
+import numpy as np
+from kafka.partitioner.default import murmur2
+from numpy.typing import NDArray
+
+from sluice.api.choices import Partitioner
+from sluice.kafka.records.codec import Ints
+from sluice.kafka.records.columns import RecordColumns
+
+_HASHED_TOGETHER: Final = 256
+"""Bytes of a key; longer ones, which are rare, are hashed one by one."""
+_M: Final = np.uint32(0x5BD1E995)
+_SEED: Final = 0x9747B28C
+_FNV_BASIS: Final = 0x811C9DC5
+_FNV_PRIME: Final = 0x01000193
+
+
+def hash_for_partitions(columns: RecordColumns, asked: Ints, partitioner: Partitioner) -> Ints:
+    """For each record ``asked``, the number whose remainder by the topic's partitions is its partition."""
+    begins, sizes = columns.keys[asked], np.maximum(columns.key_sizes[asked], 0)
+    match partitioner:
+        case Partitioner.MURMUR2:
+            return hash_keys(columns, asked).astype(np.int64) & 0x7FFFFFFF
+        case Partitioner.CRC32:
+            keys = map(columns.data.__getitem__, map(slice, begins.tolist(), (begins + sizes).tolist()))
+            return np.fromiter(map(zlib.crc32, keys), np.int64, len(asked))
+        case Partitioner.FNV1A:  # the absolute value, where Java masks the sign
+            return np.abs(_fnv1a(columns.data, begins, sizes).view(np.int32).astype(np.int64))
+    raise ValueError("Sluice doesn't know the hash of a custom partitioner")
+
+
+def _fnv1a(data: bytes, at: Ints, sizes: Ints) -> NDArray[np.uint32]:
+    hashes, view = np.full(len(at), _FNV_BASIS, np.uint32), np.frombuffer(data, np.uint8)
+    rows = np.flatnonzero(sizes <= _HASHED_TOGETHER)
+    for byte in range(int(sizes[rows].max(initial=0))):
+        rows = rows[sizes[rows] > byte]
+        hashes[rows] = (hashes[rows] ^ view[at[rows] + byte]) * np.uint32(_FNV_PRIME)
+    for row in np.flatnonzero(sizes > _HASHED_TOGETHER).tolist():
+        hashed = _FNV_BASIS
+        for byte in data[at[row] : at[row] + sizes[row]]:
+            hashed = (hashed ^ byte) * _FNV_PRIME & 0xFFFFFFFF
+        hashes[row] = hashed
+    return hashes
+
+
+def hash_keys(columns: RecordColumns, asked: Ints) -> NDArray[np.uint32]:
+    """The full 32-bit murmur2 hash of the keys of the records ``asked``, as in Kafka's default partitioner."""
+    sizes = columns.key_sizes[asked]
+    hashes = np.zeros(len(asked), np.uint32)
+    short = np.nonzero(sizes <= _HASHED_TOGETHER)[0]
+    hashes[short] = _murmur2(np.frombuffer(columns.data, np.uint8), columns.keys[asked[short]], sizes[short])
+    for index in np.nonzero(sizes > _HASHED_TOGETHER)[0].tolist():
+        at = int(columns.keys[asked[index]])
+        hashes[index] = murmur2(columns.data[at : at + int(sizes[index])]) & 0xFFFFFFFF
+    return hashes
+
+
+def _murmur2(data: NDArray[np.uint8], at: Ints, sizes: Ints) -> NDArray[np.uint32]:
+    hashes = np.uint32(_SEED) ^ sizes.astype(np.uint32)
+    words = sizes // 4
+    for word in range(int(words.max()) if len(words) else 0):
+        rows = np.nonzero(words > word)[0]
+        k = _little(data, at[rows] + 4 * word, 4) * _M
+        k = (k ^ (k >> np.uint32(24))) * _M
+        hashes[rows] = (hashes[rows] * _M) ^ k
+    for left in (1, 2, 3):
+        rows = np.nonzero(sizes % 4 == left)[0]
+        hashes[rows] = (hashes[rows] ^ _little(data, at[rows] + 4 * words[rows], left)) * _M
+    hashes = (hashes ^ (hashes >> np.uint32(13))) * _M
+    return hashes ^ (hashes >> np.uint32(15))
+
+
+def _little(data: NDArray[np.uint8], at: Ints, size: int) -> NDArray[np.uint32]:
+    """Little-endian numbers of ``size`` bytes."""
+    numbers = np.zeros(len(at), np.uint32)
+    for byte in range(size):
+        numbers |= data[at + byte].astype(np.uint32) << np.uint32(8 * byte)
+    return numbers

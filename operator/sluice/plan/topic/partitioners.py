@@ -1,0 +1,161 @@
+"""The partitioner that explains where a writer's keys are, and whether a topic's records fit the declared one."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass, field
+from typing import Final, NamedTuple
+
+from sluice.api.choices import Partitioner
+from sluice.api.reasons import Reason
+from sluice.api.topic_verification import WriterKind
+from sluice.plan.text import format_count, join_some
+
+HASHES: Final = (Partitioner.MURMUR2, Partitioner.CRC32, Partitioner.FNV1A)
+MOST_EVIDENCE: Final = 64
+"""Misplaced keys that are kept of a writer: those with the lowest hashes, which is a fair sample."""
+_BY_CHANCE: Final = 1e-5
+"""Highest probability with which a custom partitioner is taken for a known one."""
+_MOST_EXPLAINED: Final = 20
+_DEFAULT_OF: Final = {
+    Partitioner.MURMUR2: "Java's default",
+    Partitioner.CRC32: "librdkafka's default",
+    Partitioner.FNV1A: "Sarama's default",
+}
+
+
+class DeliveryVerdict(NamedTuple):
+    """A condition about a topic's delivery or order. ``is_true`` is its status (None: Unknown)."""
+
+    is_true: bool | None
+    reason: Reason
+    message: str
+
+
+CUSTOM_VERDICT: Final = DeliveryVerdict(
+    None,
+    Reason.UNKNOWN_PARTITIONER,
+    "Sluice doesn't know where a custom partitioner puts a key. To find keys that are in two partitions, run kubectl"
+    " sluice topic verify",
+)
+
+
+class MisplacedKey(NamedTuple):
+    """A key's number by each of `HASHES`, and the partition in which it was found."""
+
+    hashes: tuple[int, ...]
+    partition: int
+
+
+class PartitionerFit(NamedTuple):
+    """A hash, and the number of partitions over which it spreads keys."""
+
+    partitioner: Partitioner
+    partitions: int
+
+    def list_unexplained(self, keys: Collection[MisplacedKey]) -> list[MisplacedKey]:
+        """The keys that it would have put elsewhere."""
+        which = HASHES.index(self.partitioner)
+        return [key for key in keys if key.hashes[which] % self.partitions != key.partition]
+
+
+@dataclass
+class WriterTally:
+    """The records that were read of a producer, or of several (no ``producer_id``).
+
+    Attributes:
+        example: partition and offset of a record; of a misplaced one if there is any.
+        keyed: records whose key is neither null nor empty. Clients spread the others as they like.
+        fits: the partitioners that explain the ``misplaced`` records; None stands for an unknown one.
+    """
+
+    producer_id: int | None
+    kind: WriterKind
+    example: tuple[int, int]
+    records: int = 0
+    keyed: int = 0
+    misplaced: int = 0
+    evidence: list[MisplacedKey] = field(default_factory=list)
+    fits: Sequence[PartitionerFit | None] = ()
+
+    def __str__(self) -> str:
+        several = "writers without a producer id" if self.kind is WriterKind.PLAIN else "further producers"
+        who = several if self.producer_id is None else f"producer {self.producer_id}"
+        return f"{who} (partition {self.example[0]}, offset {self.example[1]})"
+
+
+def choose_baseline(declared: Partitioner | None) -> Partitioner:
+    """The hash by which records count as misplaced."""
+    return declared if declared is not None and declared in HASHES else Partitioner.MURMUR2
+
+
+def explain_writers(writers: Collection[WriterTally], baseline: Partitioner, partitions: int) -> None:
+    """Set ``fits`` of each writer. One with few records is taken to be like others, if all of its records are."""
+    odd = sorted((writer for writer in writers if writer.misplaced), key=lambda writer: -writer.misplaced)
+    pooled = sorted({key for writer in odd for key in writer.evidence})[: 4 * MOST_EVIDENCE]
+    common = [fit for fit in _explain_keys(pooled, baseline, partitions) if fit is not None]
+    for number, writer in enumerate(odd):
+        alike = [fit for fit in common if not fit.list_unexplained(writer.evidence)]
+        own = not alike and number < _MOST_EXPLAINED
+        writer.fits = _explain_keys(writer.evidence, baseline, partitions) if own else alike[:1] or [None]
+
+
+def _explain_keys(keys: Sequence[MisplacedKey], baseline: Partitioner, partitions: int) -> list[PartitionerFit | None]:
+    """Other hashes, and then former numbers of partitions, each if it explains more keys than chance would."""
+    others = [PartitionerFit(partitioner, partitions) for partitioner in HASHES if partitioner is not baseline]
+    former = [PartitionerFit(baseline, count) for count in range(1, partitions)]
+    fits: list[PartitionerFit | None] = []
+    for candidates in (others, former):
+        while keys:
+            left, best = min(((fit.list_unexplained(keys), fit) for fit in candidates), key=lambda pair: len(pair[0]))
+            if _bound_chance(len(keys) - len(left), len(keys), 1 / partitions) * len(candidates) > _BY_CHANCE:
+                break
+            fits, keys = [*fits, best], left
+    return [*fits, None] if keys else fits
+
+
+def _bound_chance(hits: int, tries: int, chance: float) -> float:
+    """Chernoff's bound for the probability of so many hits or more."""
+    share = hits / tries
+    if share <= chance:
+        return 1.0
+    misses = (tries - hits) * math.log((1 - chance) / (1 - share)) if hits < tries else 0.0
+    return math.exp(hits * math.log(chance / share) + misses)
+
+
+def name_fit(fit: PartitionerFit | None, partitions: int) -> str:
+    """A partitioner in words, with its number of partitions unless that is the present one."""
+    if fit is None:
+        return "unknown"
+    over = "" if fit.partitions == partitions else f" over {format_count(fit.partitions, 'partition')}"
+    return f"{fit.partitioner}{over}"
+
+
+def assess_keys(writers: Collection[WriterTally], declared: Partitioner, partitions: int) -> DeliveryVerdict:
+    """Whether the records of explained writers are where a known partitioner puts their keys."""
+    keyed, misplaced = sum(writer.keyed for writer in writers), sum(writer.misplaced for writer in writers)
+    if partitions == 1:
+        message = "the topic has one partition, which keeps all keys in order and shows no writer's partitioner"
+        return DeliveryVerdict(None, Reason.NO_EVIDENCE, message)
+    if not keyed:
+        return DeliveryVerdict(None, Reason.NO_EVIDENCE, "no record with a key was seen")
+    seen = format_count(keyed, "record")
+    if not misplaced:
+        return DeliveryVerdict(True, Reason.KEPT, f"{declared} explains the partition of each of {seen} with a key")
+    where = f"of {seen} with a key, {declared} would put {misplaced:,} into other partitions"
+    found = [(writer, fit) for writer in sorted(writers, key=lambda writer: -writer.misplaced) for fit in writer.fits]
+    if wrong := [
+        f"{fit.partitioner} ({_DEFAULT_OF[fit.partitioner]}) fits {writer}"
+        for writer, fit in found
+        if fit is not None and fit.partitioner is not declared
+    ]:
+        remedy = f"Configure each writer with {declared}, or correct spec.partitioner"
+        return DeliveryVerdict(False, Reason.WRONG_PARTITIONER, f"{where}: {join_some(wrong, 3)}. {remedy}")
+    if unknown := [str(writer) for writer, fit in found if fit is None]:
+        why = "The partitioner is a custom one, partitions were chosen explicitly, or the records are too few to tell"
+        message = f"{where}, and no known partitioner fits {join_some(unknown, 3)}. {why}"
+        return DeliveryVerdict(None, Reason.UNKNOWN_PARTITIONER, message)
+    earlier = join_some([f"{name_fit(fit, partitions)} fits {writer}" for writer, fit in found], 3)
+    why = f"They were written before the topic had {partitions} partitions, or by a writer that uses only some of them"
+    return DeliveryVerdict(None, Reason.PARTITIONS_ADDED, f"{where}: {earlier}. {why}")

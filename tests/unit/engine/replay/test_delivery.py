@@ -1,0 +1,85 @@
+"""Replays into topics whose Topics have ``delivery: AtMostOnce`` or a ``partitioner``."""
+
+import pytest
+
+from sluice.api.choices import Partitioner
+from sluice.worker.shard import choose_routing
+from tests.unit.engine.replay.replays import add_targets, put_topic, start_replay
+from tests.unit.engine.replay.rewind.rewinds import add_rewind
+
+BY_KEY = {"topic": "target", "partitioning": "ByKey"}
+REDRIVE = {
+    "mode": "Redrive",
+    "source": {"topic": "source"},
+    "redrive": {"format": "Connect", "topics": [{"origin": "target"}]},
+    "provenance": "Headers",
+}
+
+
+@pytest.mark.parametrize("spec", [{}, REDRIVE])
+async def test_a_replay_into_an_at_most_once_topic_needs_a_consent_that_names_it(world, spec):
+    put_topic(world, delivery="AtMostOnce")
+    world.job.apply(**spec, allowRepeatsIn=["other"])
+    await world.job.reconcile_until("Refused")
+    assert "spec.allowRepeatsIn: [target]" in world.job.message()
+    await start_replay(world, uid="2", **spec, allowRepeatsIn=["target"])
+    assert any("may get records twice" in warning for warning in world.job.status["plan"]["warnings"])
+
+
+async def test_a_topic_that_becomes_at_most_once_after_the_plan_stops_the_start(world):
+    world.job.apply()
+    await world.job.reconcile()
+    put_topic(world, delivery="AtMostOnce")
+    await world.job.reconcile_until("Refused")
+    assert not world.job.workers()
+
+
+async def test_a_rewind_needs_the_consent_only_to_move_back(world):
+    group = add_rewind(world).rewind
+    put_topic(world, topicName="orders", delivery="AtMostOnce")
+    group.apply()
+    await world.job.reconcile_until("Refused")
+    assert "spec.allowRepeatsIn: [orders]" in world.job.message()
+    await group.complete(uid="2", allowRepeatsIn=["orders"])
+    await group.complete(uid="3", to={"offset": 50})
+    assert group.list_offsets() == [50, 50, 50]
+
+
+async def test_by_key_freezes_the_declared_partitioner_and_murmur2_changes_no_hash(world):
+    hashes = []
+    for number, declared in enumerate(({}, {"partitioner": "Murmur2"}, {"partitioner": "CRC32"})):
+        put_topic(world, **declared)
+        world.job.apply(uid=str(number), target=BY_KEY, dryRun=True)
+        await world.job.reconcile()
+        hashes.append(world.job.status["plan"]["hash"])
+    assert hashes[0] == hashes[1] != hashes[2]
+    world.job.apply(uid="real", target=BY_KEY)
+    await world.job.reconcile()
+    put_topic(world, partitioner="FNV1a")
+    await world.job.reconcile_until("Running")
+    told = world.job.plan_of_workers()
+    assert choose_routing(told, told.slices[0]).partitioner is Partitioner.CRC32
+
+
+async def test_by_key_is_refused_for_a_custom_partitioner_and_a_redrive_is_told_of_it(world):
+    put_topic(world, partitioner="Custom")
+    world.job.apply(target=BY_KEY)
+    await world.job.reconcile_until("Refused")
+    assert "partitioner: Custom" in world.job.message()
+    await start_replay(world, uid="2", **REDRIVE)
+    assert [way.partitioner for way in world.job.plan_of_workers().redrive.ways] == ["Custom"]
+
+
+async def test_workers_of_an_earlier_release_can_read_a_redrive_without_partitioners(world):
+    await start_replay(world, **REDRIVE)
+    assert "partitioner" not in world.job.plan_of_workers().to_json()
+
+
+async def test_preserved_partitions_warn_if_they_would_split_keys(world):
+    add_targets(world, "wide")
+    world.kafka.add_partitions("wide", 6)
+    for name, warns in (("target", False), ("wide", True)):
+        put_topic(world, topicName=name, partitioner="Murmur2")
+        world.job.apply(uid=name, target={"topic": name}, dryRun=True)
+        await world.job.reconcile()
+        assert ("in two partitions" in str(world.job.status["plan"].get("warnings"))) == warns
