@@ -35,6 +35,7 @@ GUID = "0f8fad5b-d9cb-469f-a165-70867728950e"
 def _small_steps(monkeypatch):
     monkeypatch.setattr(verification, "RETRY_SECONDS", 0)
     monkeypatch.setattr(verification, "_FETCH_BYTES", 500)
+    monkeypatch.setattr(verification, "_FETCH_WAIT_MS", 0)
     monkeypatch.setattr(log_tally, "_RECORDS_TOGETHER", 15)
 
 
