@@ -11,7 +11,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import quote, unquote, urldefrag, urljoin
 
-from sluice.plan.schema.compiled import ChangeVerdict, MisfitError, SchemaDifference, Violation
+from sluice.plan.schema.compiled import MisfitError, SchemaDifference, Violation
 from sluice.plan.schema.texts import SchemaText, check_text_limits
 
 if TYPE_CHECKING:
@@ -183,8 +183,10 @@ class JsonSchema:
 
     def compare(self, writer: JsonSchema) -> list[SchemaDifference]:
         """The reasons that this schema rejects values that ``writer`` accepts, and notes."""
-        same = self.text == writer.text
-        return [] if same else [SchemaDifference(ChangeVerdict.UNKNOWN, "value", "the schemas differ")]
+        from sluice.plan.schema.json_comparison import compare_json_schemas  # here, since workers never compare
+
+        parts = [(s.text.checks_formats, json.dumps([s._document, s._imports], sort_keys=True)) for s in (self, writer)]
+        return [] if parts[0] == parts[1] else compare_json_schemas(self, writer)
 
 
 def _parse_document(text: str, subject: str) -> Any:

@@ -1,0 +1,322 @@
+"""A JSON Schema of any draft as a logical formula over a few kinds of conditions, so that two can be compared."""
+
+from __future__ import annotations
+
+import json
+from collections import Counter
+from collections.abc import Hashable, Iterable, Iterator
+from dataclasses import dataclass
+from fractions import Fraction
+from functools import cache, lru_cache
+from itertools import combinations
+from typing import Any, Final
+
+import jsonschema_rs as library
+
+NUMBERS: Final = ("integer", "fraction", "whole")
+"""``whole`` is a number such as 1.0, which is no integer in draft 4."""
+KINDS: Final = ("string", *NUMBERS, "boolean", "null", "object", "array")
+_KINDS_OF_TYPES: Final = {"number": NUMBERS, "integer": ("integer", "whole")}
+_KINDS_OF_SIZES: Final = {"Length": "string", "Items": "array", "Properties": "object"}
+_KEYWORDS_SINCE: Final = {
+    library.Draft6: ("const", "contains", "propertyNames"),
+    library.Draft7: ("if",),
+    library.Draft201909: (
+        *("dependentRequired", "dependentSchemas", "minContains", "maxContains"),
+        *("unevaluatedProperties", "unevaluatedItems", "$recursiveRef"),
+    ),
+    library.Draft202012: ("prefixItems", "$dynamicRef"),
+}
+_MOST_STEPS: Final = 1_000_000
+"""Limit on the work of one comparison: about a second."""
+_NO_FORMAT: Final = "\\ {[ ^"
+"""A string that has none of the formats and encodings that are checked."""
+
+
+class UndecidedError(Exception):
+    """A comparison would take too long."""
+
+
+@dataclass(eq=False, slots=True)
+class Formula:
+    """A condition on a JSON value. It holds for every value that isn't of one of ``kinds``.
+
+    ``op`` is ``all``, ``any``, ``one`` or ``not`` of ``parts``, ``ref`` for a recursive reference, ``opaque`` for a
+    keyword that isn't understood, or a condition that `Formulas.holds` defines. Equal formulas have the same ``key``.
+    """
+
+    op: str
+    arg: Any
+    parts: tuple[Formula, ...]
+    kinds: tuple[str, ...]
+    key: int
+    field: str
+    of_writer: bool
+
+
+def find_kind(value: Any) -> str:
+    """The one of `KINDS` that a parsed value has."""
+    if isinstance(value, float):
+        return "whole" if value.is_integer() else "fraction"
+    return {str: "string", int: "integer", bool: "boolean", dict: "object", list: "array"}.get(type(value), "null")
+
+
+def freeze_value(value: Any) -> Hashable:
+    """A form of a value that is equal for the values that JSON Schema takes as equal."""
+    if isinstance(value, dict):
+        return frozenset((name, freeze_value(part)) for name, part in value.items())
+    if isinstance(value, list):
+        return ("array", *map(freeze_value, value))
+    return ("boolean", value) if isinstance(value, bool) else value
+
+
+@lru_cache(256)
+def _compile_keywords(keywords: str, draft: int) -> library.Validator:
+    classes = {library.Draft4: library.Draft4Validator, library.Draft6: library.Draft6Validator}
+    classes |= {library.Draft7: library.Draft7Validator, library.Draft201909: library.Draft201909Validator}
+    build = classes.get(draft, library.Draft202012Validator)
+    return build(json.loads(keywords), validate_formats=True, offline=True, pattern_options=library.RegexOptions())
+
+
+class Formulas:
+    """The formulas of one comparison, and its budget of steps."""
+
+    def __init__(self) -> None:
+        self._keys: dict[Hashable, int] = {}
+        self._steps = 0
+        self.split_one = cache(self._split_one)
+
+    def spend(self, steps: int = 1) -> None:
+        """Count work. Raises UndecidedError when there was too much."""
+        self._steps += steps
+        if self._steps > _MOST_STEPS:
+            raise UndecidedError
+
+    def make(
+        self, op: str, arg: Any = None, parts: Iterable[Formula] = (), kinds: tuple[str, ...] = KINDS,
+        field: str = "", of_writer: bool = False,
+    ) -> Formula:  # fmt: skip
+        """Build a formula. The ``arg`` of ``enum`` is given as a list of values."""
+        parts = tuple(parts)
+        self.spend(1 + len(parts))
+        if op in ("all", "any", "one") and len(parts) == 1:
+            return parts[0]
+        if op == "enum":
+            arg = {freeze_value(value): value for value in arg}
+        shape = (op, frozenset(arg) if op == "enum" else arg, kinds, *(part.key for part in parts))
+        return Formula(op, arg, parts, kinds, self._keys.setdefault(shape, len(self._keys)), field, of_writer)
+
+    def _split_one(self, one: Formula, holds: bool) -> Formula:
+        """``one`` in terms of the others, in the form that has few cases when it is to hold, or to fail."""
+
+        def join(op: str, *parts: Formula) -> Formula:
+            return self.make(op, None, parts, field=one.field, of_writer=one.of_writer)
+
+        if holds:
+            return join("any", *(join("all", *(p if p is q else join("not", p) for p in one.parts)) for q in one.parts))
+        pairs = join("any", *(join("all", *pair) for pair in combinations(one.parts, 2)))
+        return join("all", join("any", *one.parts), join("not", pairs))
+
+    def holds(self, formula: Formula, value: Any) -> bool:
+        """Evaluate a formula, with at least the work of a validator. Raises NotImplementedError for an opaque one."""
+        self.spend()
+        if (kind := find_kind(value)) not in formula.kinds:
+            return True
+        arg, parts = formula.arg, formula.parts
+        match formula.op:
+            case "all" | "ref" | "any" | "one" | "not":
+                count = sum([self.holds(part, value) for part in parts])
+                return {"any": count > 0, "one": count == 1, "not": count == 0}.get(formula.op, count == len(parts))
+            case "type":
+                return kind in arg
+            case "enum":
+                return freeze_value(value) in arg
+            case "min" | "max":
+                size, (limit, exclusive) = Fraction(str(value)) if kind in NUMBERS else len(value), arg
+                return not exclusive if size == limit else bool(size > limit) == (formula.op == "min")
+            case "multiple":
+                return not Fraction(str(value)) % arg
+            case "text":
+                return _compile_keywords(*arg).is_valid(value)
+            case "required":
+                return arg in value
+            case "property":
+                return arg not in value or self.holds(parts[0], value[arg])
+            case "properties":  # those whose name fits the first part
+                return all([self.holds(parts[1], value[name]) for name in value if self.holds(parts[0], name)])
+            case "item":
+                return arg >= len(value) or self.holds(parts[0], value[arg])
+            case "items":  # from an index on
+                return all([self.holds(parts[0], item) for item in value[arg:]])
+            case "contains":  # at least so many
+                return bool(sum(self.holds(parts[0], item) for item in value) >= arg)
+            case "unique":
+                return len(set(map(freeze_value, value))) == len(value)
+        raise NotImplementedError(formula.op)
+
+
+class FormulaBuilder:
+    """The translation of one schema. ``declared``: how often it declares each name of a property."""
+
+    def __init__(self, formulas: Formulas, *, of_writer: bool, checks_formats: bool) -> None:
+        self._formulas, self._of_writer, self._checks_formats = formulas, of_writer, checks_formats
+        self._references: dict[tuple[str, str], Formula] = {}
+        self._field = ""
+        self.declared: Counter[str] = Counter()
+
+    def _make(self, op: str, *parts: Formula, arg: Any = None, kinds: tuple[str, ...] = KINDS) -> Formula:
+        return self._formulas.make(op, arg, parts, kinds, self._field, self._of_writer)
+
+    def build(self, schema: Any, scope: library.Resolved, step: str = "") -> Formula:
+        """The formula of a schema that stands within ``scope``, at ``step`` from the value of its parent."""
+        if isinstance(schema, bool):
+            return self._make("all" if schema else "any")
+        own_id = schema.get("id" if scope.draft == library.Draft4 else "$id")
+        hidden = scope.draft <= library.Draft7 and "$ref" in schema  # these drafts ignore all that is beside it
+        if isinstance(own_id, str) and not own_id.startswith("#") and not hidden and schema != scope.contents:
+            scope = scope.resolver.lookup(own_id)
+        unknown = {word for draft, words in _KEYWORDS_SINCE.items() if scope.draft < draft for word in words}
+        schema = {word: schema[word] for word in (["$ref"] if hidden else schema) if word not in unknown}
+        outer, self._field = self._field, self._field + step
+        parts = [*self._build_scalars(schema, scope.draft), *self._build_objects(schema, scope)]
+        parts += [*self._build_arrays(schema, scope), *self._build_combinations(schema, scope)]
+        for word, kind in (("unevaluatedProperties", "object"), ("unevaluatedItems", "array")):
+            if word in schema:
+                parts += self._build_unevaluated(self._make("all", *parts), kind, self.build(schema[word], scope, "[]"))
+        formula, self._field = self._make("all", *parts), outer
+        return formula
+
+    def _build_scalars(self, schema: dict[str, Any], draft: int) -> Iterator[Formula]:
+        if "type" in schema:
+            types = schema["type"] if isinstance(schema["type"], list) else [schema["type"]]
+            kinds = _KINDS_OF_TYPES | ({"integer": ("integer",)} if draft == library.Draft4 else {})
+            yield self._make("type", arg=frozenset(kind for name in types for kind in kinds.get(name, [name])))
+        if "enum" in schema:
+            yield self._make("enum", arg=schema["enum"])
+        if "const" in schema:
+            yield self._make("enum", arg=[schema["const"]])
+        for op in ("min", "max"):
+            exclusive = schema.get(f"exclusive{op.title()}imum", False)
+            if f"{op}imum" in schema:
+                yield self._make(op, arg=(Fraction(str(schema[f"{op}imum"])), exclusive is True), kinds=NUMBERS)
+            if not isinstance(exclusive, bool):
+                yield self._make(op, arg=(Fraction(str(exclusive)), True), kinds=NUMBERS)
+            for size, kind in _KINDS_OF_SIZES.items():
+                if op + size in schema:
+                    yield self._make(op, arg=(int(schema[op + size]), False), kinds=(kind,))
+        if "multipleOf" in schema:
+            yield self._make("multiple", arg=Fraction(str(schema["multipleOf"])), kinds=NUMBERS)
+        if "pattern" in schema:
+            yield self._build_pattern(schema["pattern"])
+        checked = [(("contentEncoding", "contentMediaType"), library.Draft7), (("format",), library.Draft202012)]
+        for words, common_draft in checked[: 1 + self._checks_formats]:
+            keywords = {word: schema[word] for word in words if word in schema}
+            if keywords and not _compile_keywords(json.dumps(keywords), draft).is_valid(_NO_FORMAT):
+                yield self._make("text", arg=(json.dumps(keywords), common_draft), kinds=("string",))
+            elif keywords and "format" not in keywords:  # not checked here, but readers decode by it
+                yield self._make("opaque", arg=json.dumps(keywords), kinds=("string",))
+
+    def _build_pattern(self, pattern: str) -> Formula:
+        return self._make("text", arg=(json.dumps({"pattern": pattern}), library.Draft202012), kinds=("string",))
+
+    def _build_objects(self, schema: dict[str, Any], scope: library.Resolved) -> Iterator[Formula]:
+        def make(op: str, arg: Any, *parts: Formula) -> Formula:
+            return self._make(op, *parts, arg=arg, kinds=("object",))
+
+        yield from (make("required", name) for name in schema.get("required", ()))
+        for name, inner in schema.get("properties", {}).items():
+            self.declared[name] += 1
+            yield make("property", name, self.build(inner, scope, f".{name}"))
+        named = [self._make("enum", arg=list(schema.get("properties", ())))]
+        for pattern, inner in schema.get("patternProperties", {}).items():
+            named.append(self._build_pattern(pattern))
+            yield make("properties", "pattern", named[-1], self.build(inner, scope, ".*"))
+        if "additionalProperties" in schema:
+            inner = self.build(schema["additionalProperties"], scope, ".*")
+            yield make("properties", "rest", self._make("not", self._make("any", *named)), inner)
+        if "propertyNames" in schema:
+            wrong = self._make("not", self.build(schema["propertyNames"], scope))
+            yield make("properties", "names", wrong, self._make("any"))
+        for word in ("dependencies", "dependentRequired", "dependentSchemas"):
+            for name, inner in schema.get(word, {}).items():
+                present = self._make("all", self._make("type", arg=frozenset({"object"})), make("required", name))
+                then = self.build({"required": inner} if isinstance(inner, list) else inner, scope)
+                yield self._make("any", self._make("not", present), self._make("all", present, then))
+
+    def _build_arrays(self, schema: dict[str, Any], scope: library.Resolved) -> Iterator[Formula]:
+        def make(op: str, arg: Any, *parts: Formula) -> Formula:
+            return self._make(op, *parts, arg=arg, kinds=("array",))
+
+        first, rest = schema.get("prefixItems", ()), schema.get("items")
+        if isinstance(rest, list):
+            first, rest = rest, schema.get("additionalItems")
+        yield from (make("item", at, self.build(inner, scope, f"[{at}]")) for at, inner in enumerate(first))
+        if rest is not None:
+            yield make("items", len(first), self.build(rest, scope, "[]"))
+        if schema.get("uniqueItems"):
+            yield make("unique", None)
+        if "contains" in schema:
+            inner = self.build(schema["contains"], scope, "[]")
+            yield make("contains", int(schema.get("minContains", 1)), inner)
+            if "maxContains" in schema:
+                too_many = make("contains", int(schema["maxContains"]) + 1, inner)
+                yield self._make("not", self._make("all", self._make("type", arg=frozenset({"array"})), too_many))
+
+    def _build_combinations(self, schema: dict[str, Any], scope: library.Resolved) -> Iterator[Formula]:
+        for op in ("all", "any", "one"):
+            if f"{op}Of" in schema:
+                yield self._make(op, *(self.build(inner, scope) for inner in schema[f"{op}Of"]))
+        if "not" in schema:
+            yield self._make("not", self.build(schema["not"], scope))
+        if "if" in schema:
+            test, then, otherwise = (self.build(schema.get(word, True), scope) for word in ("if", "then", "else"))
+            yield self._make(
+                "any", self._make("all", test, then), self._make("all", self._make("not", test), otherwise)
+            )
+        if "$ref" in schema:
+            if (key := (scope.resolver.base_uri, schema["$ref"])) not in self._references:
+                target = scope.resolver.lookup(schema["$ref"])
+                recursive = self._references[key] = self._make("ref", arg=object())
+                self._references[key] = self.build(target.contents, target)
+                recursive.parts = (self._references[key],)
+            yield self._references[key]
+        if (
+            "$dynamicRef" in schema
+            or "$recursiveRef" in schema
+            or "json-schema.org/" not in schema.get("$schema", "json-schema.org/")
+        ):
+            yield self._make("opaque", arg=object())
+
+    def _build_unevaluated(self, siblings: Formula, kind: str, inner: Formula) -> list[Formula]:
+        """``inner`` for each property or item, unless a sibling that covers it applies and holds."""
+        single, many = ("property", "properties") if kind == "object" else ("item", "items")
+        cases: dict[Any, list[Formula]] = {}
+        patterns, everything = [], []
+        todo: list[tuple[Formula, tuple[Formula, ...]]] = [(siblings, ())]
+        while todo:
+            self._formulas.spend()
+            part, conditions = todo.pop()
+            if part.op in ("all", "any", "one") or (part.op == "ref" and part.parts):
+                todo += [(p, (*conditions, p) if part.op in ("any", "one") else conditions) for p in part.parts]
+            elif part.op == single:
+                cases.setdefault(part.arg, []).append(self._make("all", *conditions))
+            elif part.op == many and part.arg == "pattern" and not conditions:
+                patterns.append(part.parts[0])
+            elif part.op == many and part.arg not in ("pattern", "names"):
+                everything.append(self._make("all", *conditions))
+            elif kind in part.kinds and (
+                part.op in ("ref", "opaque", "contains") or (part.op, part.arg) == (many, "pattern")
+            ):
+                return [self._make("opaque", arg=object())]
+        each = [
+            self._make("any", *conditions, self._make(single, inner, arg=name, kinds=(kind,)))
+            for name, conditions in cases.items()
+            if not any(self._formulas.holds(pattern, name) for pattern in patterns)
+            and all(condition.parts or condition.op != "all" for condition in conditions)
+        ]
+        if kind == "object":
+            unnamed = self._make("not", self._make("any", self._make("enum", arg=list(cases)), *patterns))
+            rest = self._make(many, unnamed, inner, arg="rest", kinds=(kind,))
+        else:
+            rest = self._make(many, inner, arg=len(cases), kinds=(kind,))
+        return [self._make("any", *everything, self._make("all", *each, rest))]

@@ -1,0 +1,120 @@
+"""Protobuf's messages as expressions see them, and back."""
+
+from __future__ import annotations
+
+import math
+from datetime import UTC, datetime, timedelta
+from typing import Any, Final
+
+from google.protobuf import json_format
+
+from sluice.plan.schema.compiled import MisfitError
+
+TIMESTAMP: Final = "google.protobuf.Timestamp"
+DURATION: Final = "google.protobuf.Duration"
+_JSON: Final = {f"google.protobuf.{name}" for name in ("Struct", "Value", "ListValue")}
+_WRAPPERS: Final = {
+    f"google.protobuf.{name}Value"
+    for name in ("Double", "Float", "Int64", "UInt64", "Int32", "UInt32", "Bool", "String", "Bytes")
+}
+_LARGEST_FLOAT: Final = 3.4028235e38
+
+
+def is_map(field: Any) -> bool:
+    """Whether a field's descriptor is that of a map."""
+    return bool(field.message_type and field.message_type.GetOptions().map_entry)
+
+
+def view_message(message: Any) -> Any:
+    """A message as a dict, or as the value that a well-known type stands for.
+
+    A field that can be unset (a message, ``optional``, in a ``oneof``) is then absent, unless it declares a default.
+    """
+    name = message.DESCRIPTOR.full_name
+    try:
+        if name == TIMESTAMP:
+            return message.ToDatetime(UTC)
+        if name == DURATION:
+            return message.ToTimedelta()
+        if name in _JSON:
+            return json_format.MessageToDict(message)
+    except (ValueError, OverflowError, AttributeError, json_format.Error):
+        raise MisfitError(f"a {name} is out of its range") from None
+    if name in _WRAPPERS:
+        return message.value
+    view = {}
+    for field in message.DESCRIPTOR.fields:
+        if field.has_presence and not message.HasField(field.name):
+            if not field.has_default_value or field.containing_oneof:
+                continue
+        value = getattr(message, field.name)
+        if not field.message_type:
+            view[field.name] = list(value) if field.is_repeated else value
+        elif not field.is_repeated:
+            view[field.name] = view_message(value)
+        elif not is_map(field):
+            view[field.name] = [view_message(item) for item in value]
+        elif field.message_type.fields_by_name["value"].message_type:
+            view[field.name] = {key: view_message(value[key]) for key in value}
+        else:
+            view[field.name] = dict(value)
+    return view
+
+
+def fill_message(message: Any, view: Any) -> None:
+    """Set an empty message to what `view_message` returns; null leaves a field unset. Raises MisfitError."""
+    name, fields = message.DESCRIPTOR.full_name, message.DESCRIPTOR.fields_by_name
+    message.SetInParent()
+    if name == TIMESTAMP and isinstance(view, datetime):
+        message.FromDatetime(view)
+    elif name == DURATION and isinstance(view, timedelta):
+        message.FromTimedelta(view)
+    elif name in _JSON:
+        try:
+            json_format.ParseDict(view, message)
+        except (json_format.Error, TypeError, OverflowError):
+            raise MisfitError(f"a {name} can hold only JSON") from None
+    elif name in _WRAPPERS:
+        _fill_field(message, fields["value"], view)
+    elif not isinstance(view, dict):
+        raise MisfitError(f"a {name} can't be made of a value of the type {type(view).__name__}")
+    else:
+        for key, value in view.items():
+            if (field := fields.get(key) if isinstance(key, str) else None) is None:
+                raise MisfitError(f"it has a field that {name} doesn't have")
+            if value is not None or (field.message_type and field.message_type.full_name == "google.protobuf.Value"):
+                if field.containing_oneof and message.WhichOneof(field.containing_oneof.name):
+                    raise MisfitError(f"it sets two fields of the oneof {field.containing_oneof.full_name}")
+                _fill_field(message, field, value)
+
+
+def _fill_field(message: Any, field: Any, value: Any) -> None:
+    target = getattr(message, field.name)
+    try:
+        if not field.is_repeated and field.message_type:
+            fill_message(target, value)
+        elif not field.is_repeated:
+            setattr(message, field.name, _convert_scalar(field, value))
+        elif not isinstance(value, dict if is_map(field) else list):
+            raise TypeError(field.name)
+        elif is_map(field) and (inner := field.message_type.fields_by_name["value"]).message_type is None:
+            target.update({key: _convert_scalar(inner, item) for key, item in value.items()})
+        elif is_map(field):
+            for key, item in value.items():
+                fill_message(target[key], item)
+        elif field.message_type:
+            for item in value:
+                fill_message(target.add(), item)
+        else:
+            target.extend([_convert_scalar(field, item) for item in value])
+    except (TypeError, ValueError, KeyError, OverflowError):
+        raise MisfitError(f"{field.full_name} has a value of another type, or out of its range") from None
+
+
+def _convert_scalar(field: Any, value: Any) -> Any:
+    """Refuse what Protobuf's library would change silently. An enum takes a name too."""
+    if isinstance(value, bool) != (field.type == field.TYPE_BOOL):
+        raise TypeError(field.name)
+    if field.type == field.TYPE_FLOAT and _LARGEST_FLOAT < abs(value) < math.inf:
+        raise OverflowError(field.name)
+    return field.enum_type.values_by_name[value].number if field.enum_type and isinstance(value, str) else value
