@@ -125,7 +125,7 @@ class Formulas:
         arg, parts = formula.arg, formula.parts
         match formula.op:
             case "all" | "ref" | "any" | "one" | "not":
-                count = sum([self.holds(part, value) for part in parts])
+                count = sum(self.holds(part, value) for part in parts)
                 return {"any": count > 0, "one": count == 1, "not": count == 0}.get(formula.op, count == len(parts))
             case "type":
                 return kind in arg
@@ -143,11 +143,11 @@ class Formulas:
             case "property":
                 return arg not in value or self.holds(parts[0], value[arg])
             case "properties":  # those whose name fits the first part
-                return all([self.holds(parts[1], value[name]) for name in value if self.holds(parts[0], name)])
+                return not sum(not self.holds(parts[1], value[name]) for name in value if self.holds(parts[0], name))
             case "item":
                 return arg >= len(value) or self.holds(parts[0], value[arg])
             case "items":  # from an index on
-                return all([self.holds(parts[0], item) for item in value[arg:]])
+                return not sum(not self.holds(parts[0], item) for item in value[arg:])
             case "contains":  # at least so many
                 return bool(sum(self.holds(parts[0], item) for item in value) >= arg)
             case "unique":
@@ -173,8 +173,9 @@ class FormulaBuilder:
             return self._make("all" if schema else "any")
         own_id = schema.get("id" if scope.draft == library.Draft4 else "$id")
         hidden = scope.draft <= library.Draft7 and "$ref" in schema  # these drafts ignore all that is beside it
-        if isinstance(own_id, str) and not own_id.startswith("#") and not hidden and schema != scope.contents:
-            scope = scope.resolver.lookup(own_id)
+        if isinstance(own_id, str) and not own_id.startswith("#") and not hidden:
+            entered = scope.resolver.base_uri.endswith(own_id.strip("./#")) and schema == scope.contents
+            scope = scope if entered else scope.resolver.lookup(own_id)
         unknown = {word for draft, words in _KEYWORDS_SINCE.items() if scope.draft < draft for word in words}
         schema = {word: schema[word] for word in (["$ref"] if hidden else schema) if word not in unknown}
         outer, self._field = self._field, self._field + step

@@ -7,7 +7,8 @@ import re
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from datetime import date
-from functools import cached_property
+from functools import cached_property, reduce
+from operator import getitem
 from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import quote, unquote, urldefrag, urljoin
 
@@ -45,7 +46,7 @@ class JsonSchema:
         self._loads = orjson.loads
         self._document = _parse_document(text.definition, "it")
         self._imports = {name: _parse_document(file, f"the import {name}") for name, file in text.imports}
-        self._bases = [urljoin(_BASE, _find_id(self._document))]
+        self._bases = dict.fromkeys([urljoin(_BASE, _find_id(self._document))])
         self._draft: int | None = None
         try:
             try:
@@ -56,7 +57,9 @@ class JsonSchema:
                 self._draft = jsonschema_rs.Draft7  # as Confluent's registry assumes, in which `items` can be a list
                 self.validator = self._compile()
         except jsonschema_rs.ValidationError as error:
-            raise ValueError(_explain_schema_error(error)) from None
+            files = {"": self._document} | {f"the import {name}: ": file for name, file in self._imports.items()}
+            file = next((name for name, document in files.items() if _has_fault(document, error)), "")
+            raise ValueError(file + _explain_schema_error(error)) from None
 
     def _compile(self) -> Validator:
         import jsonschema_rs as library
@@ -76,10 +79,12 @@ class JsonSchema:
         names += [(_find_id(document), name) for name, document in self._imports.items()]
         for candidate, name in names:
             if unquote(urldefrag(candidate).url) == unquote(address):
-                self._bases = list(
-                    dict.fromkeys([*self._bases, address, urljoin(address, _find_id(self._imports[name]))])
-                )
-                return self._imports[name]
+                self._bases[address] = None
+                document = self._imports[name]
+                if urljoin(address, _find_id(document)).rstrip("#") == address or isinstance(document, bool):
+                    return document
+                # The library can't follow the references of a file that has two addresses.
+                return {word: part for word, part in document.items() if word not in ("$id", "id")}
         raise LookupError(address)
 
     @cached_property
@@ -209,6 +214,12 @@ def _parse_document(text: str, subject: str) -> Any:
 def _find_id(document: Any) -> str:
     found = document.get("$id", document.get("id")) if isinstance(document, dict) else None
     return found if isinstance(found, str) else ""
+
+
+def _has_fault(document: Any, error: ValidationError) -> bool:
+    with suppress(LookupError, TypeError):
+        return bool(reduce(getitem, error.instance_path, document) == error.instance)
+    return False
 
 
 def _explain_schema_error(error: ValidationError) -> str:

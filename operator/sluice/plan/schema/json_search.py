@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import math
-from collections.abc import Container, Hashable, Iterable, Iterator, Sequence
+from collections.abc import Collection, Container, Hashable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from fractions import Fraction
@@ -60,7 +60,8 @@ def _select(facts: Iterable[Claim], op: str, holds: bool = True) -> list[Formula
 
 def _find_range(facts: Sequence[Claim], step: Fraction | int) -> tuple[Any, Any]:
     """The least and greatest multiplier of ``step`` within the limits. With a step of 0, the limits themselves."""
-    low, high = -math.inf, math.inf
+    low: Any = -math.inf
+    high: Any = math.inf
     for formula, holds in facts:
         if formula.op in ("min", "max"):
             limit, exclusive = Fraction(formula.arg[0]) / (step or 1), formula.arg[1] == holds
@@ -158,14 +159,15 @@ class ValueSearch:
         rest = sorted(choices, key=lambda choice: choice[0][0].of_writer)
         best: tuple[_Choice, _Choice] | None = None
         for choice in list(rest):
-            options = [option for option in choice if len(rest) == 1 or is_possible(*option)]
-            if len(rest) > 1 and not all(is_possible(formula, not holds) for formula, holds in options):
+            options = [option for option in choice if is_possible(*option)]
+            if not all(is_possible(formula, not holds) for formula, holds in options):
                 rest.remove(choice)
             elif best is None or len(options) < len(best[1]):
                 best = choice, options
                 if len(options) <= 1:
                     break
-        assert best is not None  # noqa: S101  the last choice is never dropped
+        if best is None:
+            return self._search(kind, known, [], [])
         rest.remove(best[0])
         return _pick_first(self._search(kind, known, rest, [option]) for option in best[1])
 
@@ -247,7 +249,7 @@ class ValueSearch:
                 named.setdefault(formula.arg, []).append((formula.parts[0], holds))
             elif formula.op == "required":
                 named.setdefault(formula.arg, []).extend([] if holds else [(make("any"), True)])
-        if any(rule.parts[0].op != "text" and _has_opaque(rule.parts[0], self._formulas) for rule in rules):
+        if any(_has_opaque(rule.parts[0], self._formulas) for rule in rules):
             return self._try_values([{}], facts)
 
         def find_named(name: str, *more: Claim) -> FoundValue | None:
@@ -264,9 +266,9 @@ class ValueSearch:
             cases = ((False, of_value), (True, [*of_value, (inner, True)]))
             return _pick_first(find_unnamed([*of_name, (selector, fits)], case, left[1:]) for fits, case in cases)
 
-        def find_entry(of_name: list[Claim], of_value: list[Claim], taken: Container[str]) -> FoundValue | None:
+        def find_entry(of_name: list[Claim], of_value: list[Claim], taken: Collection[str]) -> FoundValue | None:
             names = (name for name in named if name not in taken and self._fits(name, of_name))
-            other = [(make("type", frozenset({"string"})), True), (make("enum", [*named, *(taken and value)]), False)]
+            other = [(make("type", frozenset({"string"})), True), (make("enum", [*named, *taken]), False)]
             last = (find_unnamed([*of_name, *other], of_value, rules) for _ in range(1))
             return _pick_first(chain((find_named(name, *of_value) for name in names), last))
 
@@ -280,7 +282,7 @@ class ValueSearch:
             yield from map(find_named, needed)
             for broken in _select(facts, "properties", False):
                 claims = [(broken.parts[0], True)], [(broken.parts[1], False)]
-                if not value or self._fits(value, [(broken, True)]) or doubts:
+                if self._fits(value, [(broken, True)]):
                     yield find_entry(*claims, value) or find_entry(*claims, ())
             while len(value) < low and not doubts:
                 yield find_entry([], [], value)
@@ -350,7 +352,7 @@ def _list_values(kind: str, facts: Sequence[Claim]) -> list[Any] | None:
                 int(v) if isinstance(v, float) else float(v) for v in values if find_kind(v) in ("integer", "whole")
             ]
         return [value for value in values if find_kind(value) == kind]
-    return {"null": [None], "boolean": [False, True]}.get(kind)
+    return [None] if kind == "null" else [False, True] if kind == "boolean" else None
 
 
 def _sample_pattern(formula: Formula) -> list[str]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from base64 import b64decode, b64encode
 from collections.abc import Callable, Iterator, Sequence
-from typing import Any
+from typing import Any, cast
 
 from google.protobuf.descriptor_pb2 import DescriptorProto, FileDescriptorSet
 from google.protobuf.descriptor_pool import DescriptorPool
@@ -50,7 +50,7 @@ class ProtobufSchema:
             raise ValueError(f"it has no message {wanted}; its messages are {', '.join(self._names.values())[:300]}")
         self.indexes = next(indexes for indexes, name in self._names.items() if name == wanted)
         self.message: Any = self._pool.FindMessageTypeByName(wanted)
-        self._class = GetMessageClass(self.message)
+        self._class: Any = GetMessageClass(self.message)
 
     def find_message(self, indexes: Sequence[int]) -> str | None:
         """The full name of the message that a frame's indexes lead to."""
@@ -65,7 +65,7 @@ class ProtobufSchema:
             raise MisfitError(
                 f"the required field {message.FindInitializationErrors()[0].rpartition('.')[2]} is missing"
             )
-        for unknown in UnknownFieldSet(message):  # the parser puts there what doesn't fit its field
+        for unknown in cast(Any, UnknownFieldSet(message)):  # the parser puts there what doesn't fit its field
             if field := self.message.fields_by_number.get(unknown.field_number):
                 raise MisfitError(f"{field.full_name} has a value of another type")
         return message

@@ -30,6 +30,7 @@ _INTEGERS: Final = {
 }
 """The encoding and the values of each type."""
 _SAMPLES: Final[dict[str, Any]] = {"string": "a", "bytes": "/w==", "bool": True, "message": {}, "group": {}}
+_SAMPLES.update({TIMESTAMP: "2026-01-01T00:00:00Z", DURATION: "1s"})
 _MOST_PAIRS: Final = 20_000
 """Limit on the pairs of fields in one comparison."""
 
@@ -213,6 +214,7 @@ def _make_sample(field: Any) -> Any:
     if is_map(field):
         return {"1": _make_sample(field.message_type.fields[1])}
     sample = field.enum_type.values[-1].name if field.enum_type else _SAMPLES.get(_name_type(field), 1)
+    sample = _SAMPLES.get(getattr(field.message_type, "full_name", ""), sample)
     return [sample] if field.is_repeated else sample
 
 

@@ -44,9 +44,9 @@ def view_message(message: Any) -> Any:
         return message.value
     view = {}
     for field in message.DESCRIPTOR.fields:
-        if field.has_presence and not message.HasField(field.name):
-            if not field.has_default_value or field.containing_oneof:
-                continue
+        shows_default = field.has_default_value and not field.containing_oneof
+        if field.has_presence and not shows_default and not message.HasField(field.name):
+            continue
         value = getattr(message, field.name)
         if not field.message_type:
             view[field.name] = list(value) if field.is_repeated else value
@@ -95,7 +95,7 @@ def _fill_field(message: Any, field: Any, value: Any) -> None:
             fill_message(target, value)
         elif not field.is_repeated:
             setattr(message, field.name, _convert_scalar(field, value))
-        elif not isinstance(value, dict if is_map(field) else list):
+        elif type(value) is not (dict if is_map(field) else list):
             raise TypeError(field.name)
         elif is_map(field) and (inner := field.message_type.fields_by_name["value"]).message_type is None:
             target.update({key: _convert_scalar(inner, item) for key, item in value.items()})
