@@ -159,7 +159,8 @@ class MessageComparison:
         names = [named.full_name if named else kind for named, kind in zip(inner, (old, new), strict=True)]
         change = f"the writer's type is {names[0]} and the reader's {names[1]}"
         if not same_encoding or (names[0] != names[1] and {TIMESTAMP, DURATION} & set(names)):
-            return refuse(f"{change}, which reads it as something else")
+            can_be_unset = written.has_presence or written.is_repeated  # else a missing field is a zero or ""
+            return refuse(f"{change}, which reads it as something else", is_set if can_be_unset else lambda _: True)
         if (written.is_repeated and not read.is_repeated) or (is_map(read) and not is_map(written)):
             return refuse("the reader can't hold all values of the writer's field")
         if read.is_repeated and not written.is_repeated and old not in ("string", "bytes", "message", "group"):

@@ -93,9 +93,9 @@ def change_schema(random: Random, schema: dict[str, Any]) -> None:
 
 def test_no_drawn_value_breaks_where_the_comparison_finds_nothing() -> None:
     seen: Counter[str] = Counter()
-    values = [*SCALARS, *(draw_value(Random(seed)) for seed in range(600))]
+    values = [*SCALARS, *(draw_value(Random(seed)) for seed in range(600))]  # noqa: S311
     for seed in range(PAIRS):
-        random = Random(seed)
+        random = Random(seed)  # noqa: S311
         shared = {"definitions": {"shared": draw_schema(random, 0)}}
         old = {"$schema": random.choice(DRAFTS + DRAFTS[3:] * 2), **draw_schema(random, 2), **shared}
         new = copy.deepcopy(old) | ({"$schema": random.choice(DRAFTS)} if seed % 5 == 0 else {})
@@ -116,6 +116,5 @@ def test_no_drawn_value_breaks_where_the_comparison_finds_nothing() -> None:
             new_names = [f'"{note.field.rpartition(".")[2]}":' for note in found]
             for value in filter(writes, values):
                 assert reads(value) or any(name in json.dumps(value) for name in new_names), (seed, old, new, value)
-    print(seen)
     assert min(seen["Breaking"], seen["Compatible"]) > seen.total() / 10
     assert seen["Unknown"] < seen.total() / 20

@@ -155,6 +155,8 @@ def test_only_a_failure_that_the_schema_causes_makes_it_invalid(
         ProtobufSchema(SchemaText("Protobuf", f"// {program}"))
 
 
+LINES = "message L { optional %s n = 1; optional L l = 2; } repeated L a = 1;"
+STATE = "enum E { NEW = 0; %s } optional E a = 1;"
 # A writer's fields, a reader's fields, and the verdicts.
 CHANGES = [
     ("optional int32 a = 1;", "optional int64 a = 1; optional bool b = 2;", {}),
@@ -173,10 +175,10 @@ CHANGES = [
     ("map<string, int64> a = 1;", "map<string, int32> a = 1;", {"a.value": "Breaking"}),
     ("optional .google.protobuf.Duration a = 1;", "optional .google.protobuf.Timestamp a = 1;", {"a": "Breaking"}),
     ("message Euros {} optional Euros a = 1;", "message Cents {} optional Cents a = 1;", {"a": "Unknown"}),
-    (*(f"message L {{ optional {t} n = 1; optional L l = 2; }} repeated L a = 1;" for t in ("float", "double")), {"a.n": "Breaking"}),
-    (*(f"enum E {{ NEW = 0; {v} }} optional E a = 1;" for v in ("SENT = 1;", "LOST = 1; SENT = 2;")), {"a": "Breaking"}),
-    (*(f"enum E {{ NEW = 0; {v} }} optional E a = 1;" for v in ("SENT = 1;", "SHIPPED = 1;")), {"a": "Note"}),
-]  # fmt: skip
+    (LINES % "float", LINES % "double", {"a.n": "Breaking"}),
+    (STATE % "SENT = 1;", STATE % "LOST = 1; SENT = 2;", {"a": "Breaking"}),
+    (STATE % "SENT = 1;", STATE % "SHIPPED = 1;", {"a": "Note"}),
+]
 
 
 @cache

@@ -101,7 +101,12 @@ def assert_read_the_same(written: Any, read: Any) -> None:
             field.number
         ):
             before, after = list_contents(written, field), list_contents(read, other)
-            if field.is_repeated == other.is_repeated or field in dict(written.ListFields()):
+            has_value = field in dict(written.ListFields()) or not (field.has_presence or other.is_repeated)
+            if has_value or (field.type, field.is_repeated, field.number) == (
+                other.type,
+                other.is_repeated,
+                other.number,
+            ):
                 assert before == after
             for number in before if field.enum_type and other.enum_type else ():
                 name = getattr(field.enum_type.values_by_number.get(number), "name", "")
@@ -111,7 +116,7 @@ def assert_read_the_same(written: Any, read: Any) -> None:
 def test_values_are_read_the_same_or_refused_and_refused_only_after_a_breaking_change() -> None:
     seen: Counter[str] = Counter()
     for seed in range(PAIRS // AT_ONCE):
-        random = Random(seed)
+        random = Random(seed)  # noqa: S311
         olds, news = zip(*(draw_pair(random) for _ in range(AT_ONCE)), strict=True)
         writers = compile_each(list(olds), proto2=seed % 2 == 1)
         for writer, reader in zip(writers, compile_each(list(news), proto2=seed % 4 in (1, 2)), strict=True):
