@@ -9,6 +9,7 @@ from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
 from decimal import Decimal
 from io import BytesIO
+from itertools import product
 from typing import Any
 from uuid import UUID
 
@@ -329,3 +330,21 @@ def test_a_fixed_decimal_can_promise_no_billions_either() -> None:
 
 def test_floats_are_little_endian() -> None:
     assert read(avro("float"), struct.pack("<f", 0.5)) == 0.5
+
+
+def test_strings_are_utf8_exactly_where_python_says_so() -> None:
+    edges = [0, 0x7F, 0x80, 0x8F, 0x90, 0x9F, 0xA0, 0xBF, 0xC0, 0xC1, 0xC2, 0xE0, 0xED, 0xEF, 0xF0, 0xF4, 0xF5, 0xFF]
+    schema = avro("string")
+    for first, second, rest in product(edges, edges, [b"", b"a", b"\x80", b"\xbfa", b"\x80\xbf", b"\x80\x80\x80"]):
+        text = b"seven..." + bytes([first, second]) + rest
+        is_valid = text.decode(errors="ignore").encode() == text
+        assert (misfit(schema, number(len(text)) + text) is None) == is_valid, text
+
+
+@pytest.mark.parametrize("precision", [1, 2, 3, 7, 38])
+def test_a_decimal_has_its_digits_however_many_bytes_it_takes(precision: int) -> None:
+    schema, most = avro({"type": "bytes", "logicalType": "decimal", "precision": precision}), 10**precision - 1
+    for value, size in product([0, -1, most, -most, most + 1, -most - 1, most << 8, -most << 8], range(1, 20)):
+        if value.bit_length() < 8 * size:
+            payload = number(size) + value.to_bytes(size, signed=True)
+            assert (misfit(schema, payload) is None) == (abs(value) <= most)

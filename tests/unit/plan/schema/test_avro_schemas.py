@@ -119,3 +119,57 @@ def test_what_is_judged_at_once_and_nested_too_deep_to_be_read_is_no_crash(leaf:
             continue
         with pytest.raises(MisfitError, match="nested too deeply"):
             read(judged, value)
+
+
+def holding(name: str, *types: Any, **more: Any) -> dict[str, Any]:
+    return {
+        "type": "record",
+        "name": name,
+        "fields": [{"name": f"f{n}", "type": t, **more} for n, t in enumerate(types)],
+    }
+
+
+@pytest.mark.parametrize("namespace", [None, "", "my-shop.orders"])
+def test_namespaces_that_registries_hold_are_accepted(namespace: str | None) -> None:
+    assert read(avro(holding("Order", "long") | {"namespace": namespace}), b"\2") == {"f0": 1}
+
+
+def test_types_come_from_imports_in_any_order_and_under_any_name() -> None:
+    currency = {"type": "enum", "name": "shop.Currency", "symbols": ["EUR"]}
+    imports = {
+        "shop.Money": holding("shop.Money", "Currency"),
+        "currency.avsc": currency,
+        "shop.Tax": holding("shop.Tax", currency),
+    }
+    schema = avro(holding("Order", "shop.Money", "shop.Tax", "shop.Currency"), **imports)
+    assert read(schema, b"\0\0\0") == {"f0": {"f0": "EUR"}, "f1": {"f0": "EUR"}, "f2": "EUR"}
+
+
+@pytest.mark.parametrize(
+    ("imports", "told"),
+    [
+        ({}, "at Order.f0: there is no type A; define it before it is named, or add it to imports"),
+        ({"A": holding("A", "strin")}, "in the import A: at A.f0: there is no type strin"),
+        ({"A": holding("A", holding("Order"))}, "there are two types Order"),
+        ({f"A{n}": "int" for n in range(101)}, "more than 100 imports"),
+        ({"A": "x" * 10**6}, "more than 1,000,000 characters"),
+        ({"A" * n: holding("A" * n, "A" * (n + 1)) for n in range(1, 100)}, "nested deeper"),
+    ],
+)
+def test_what_is_wrong_with_imports_is_told(imports: dict[str, Any], told: str) -> None:
+    with pytest.raises(ValueError, match=re.escape(told)):
+        avro(holding("Order", "A"), **imports)
+
+
+@pytest.mark.parametrize(
+    ("of", "default"),
+    [
+        ("long", "x"),
+        (["null", "int"], "null"),
+        ("bytes", "€"),
+        ({"type": "string", "logicalType": "uuid"}, ""),
+        ("Order", {}),
+    ],
+)
+def test_a_default_of_the_wrong_type_is_named_and_the_schema_still_compiles(of: Any, default: Any) -> None:
+    assert "the default of Order.f0 is invalid" in (avro(holding("Order", of, default=default)).default_error or "")
