@@ -86,10 +86,8 @@ class AvroPlan:
 
     def convert(self, payload: bytes) -> bytes:
         """Run the plan over one payload. Raises MisfitError."""
-        run, room = (
-            load_library().avro_one,
-            512 << (len(payload) >> 8).bit_length(),
-        )  # few sizes: ctypes keeps a type for each
+        run = load_library(keeps_lock=True).avro_one
+        room = 512 << (len(payload) >> 8).bit_length()  # few sizes: ctypes keeps a type for each
         while (
             size := run(self.address, payload, len(payload), out := ctypes.create_string_buffer(room), room)
         ) == _NO_ROOM:
@@ -112,9 +110,13 @@ class AvroPlan:
 
 
 @cache
-def load_library() -> ctypes.CDLL:
-    """The compiled library, which only values need: schemas are checked and compared without it."""
-    library = ctypes.CDLL(str(Path(__file__).parents[2] / "kafka" / "records" / "libcodec.so"))
+def load_library(keeps_lock: bool = False) -> ctypes.CDLL:
+    """The compiled library, which only values need: schemas are checked and compared without it.
+
+    ``keeps_lock``: for short calls, after which getting Python's lock back from a busy thread would take far longer.
+    """
+    path = Path(__file__).parents[2] / "kafka" / "records" / "libcodec.so"
+    library = (ctypes.PyDLL if keeps_lock else ctypes.CDLL)(str(path))
     number, address = ctypes.c_int64, ctypes.c_void_p
     library.avro_one.argtypes = (address, address, number, address, number)
     library.avro_many.argtypes = (address, number, address, address, address, number, address, number, address)

@@ -30,8 +30,6 @@ _INT_BYTES: Final = 5
 _LONG_BYTES: Final = 10
 _MOST_STEPS: Final = 500_000
 _LOGICAL: Final = "it doesn't match its logicalType"
-_DEBEZIUM: Final = "io.debezium.time."
-"""Each of these names is another unit, or another origin."""
 _KEY: Final = AvroType("string", "string", "")
 
 
@@ -201,8 +199,7 @@ class AvroResolution:
         if reader.size != writer.size:
             return self._fail(where, f"a fixed of {writer.size} bytes can't be read as one of {reader.size}", path)
         change = f"{writer.label or writer.kind} would be read as {reader.label or reader.kind}"
-        are_known = (reader.logical and writer.logical) or all(_DEBEZIUM in one.label for one in (reader, writer))
-        if reader.label != writer.label and are_known:
+        if reader.label != writer.label and reader.has_known_meaning and writer.has_known_meaning:
             return self._fail(where, f"{change}, which changes the meaning of its values", path)
         if (excess := _find_excess(reader, writer)) is not None:
             limit = f"{reader.precision} digits" if reader.precision else reader.logical or "UTF-8"

@@ -17,6 +17,16 @@ _LOGICAL_TYPES: Final = {
     *(("int", "date"), ("int", "time-millis"), ("long", "time-micros"), ("string", "uuid")),
     *(("long", f"{local}timestamp-{unit}") for local in ("", "local-") for unit in PER_SECOND),
 }
+_DEBEZIUM: Final = {
+    "io.debezium.time.Date": "date",
+    "io.debezium.time.Time": "time-millis",
+    "io.debezium.time.MicroTime": "time-micros",
+    "io.debezium.time.NanoTime": "time-nanos",
+    "io.debezium.time.Timestamp": "timestamp-millis",
+    "io.debezium.time.MicroTimestamp": "timestamp-micros",
+    "io.debezium.time.NanoTimestamp": "timestamp-nanos",
+}
+"""Debezium states units only in Kafka Connect's ``connect.name``. They are compared, and change no value."""
 _WORD: Final = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 _NAMESPACE: Final = re.compile(r"([\w-]+(\.[\w-]+)*)?", re.ASCII)
 """More than the specification allows: registries hold namespaces with hyphens."""
@@ -73,6 +83,11 @@ class AvroType:
     def is_named(self) -> bool:
         """Whether it is a record, enum or fixed."""
         return self.kind in ("record", "enum", "fixed")
+
+    @property
+    def has_known_meaning(self) -> bool:
+        """Whether ``label`` states a meaning that differs from that of every other such label."""
+        return bool(self.logical) or self.label in _DEBEZIUM.values() or self.label.startswith("decimal with")
 
     @property
     def per_second(self) -> int:
@@ -239,8 +254,8 @@ def _add_size(fixed: AvroType, node: dict[str, Any], place: _Place) -> None:
 def _add_meaning(scalar: AvroType, node: dict[str, Any]) -> AvroType:
     """Apply ``logicalType``. As the specification says, one that is unknown or invalid doesn't change the values."""
     meaning, precision, scale = node.get("logicalType"), node.get("precision"), node.get("scale", 0)
-    label = meaning or node.get("connect.name")  # Kafka Connect's name, which is where Debezium states its units
-    scalar.label = f"decimal with scale {scale}" if meaning == "decimal" else label if isinstance(label, str) else ""
+    if isinstance(label := meaning or node.get("connect.name"), str):
+        scalar.label = f"decimal with scale {scale}" if meaning == "decimal" else _DEBEZIUM.get(label, label)
     if not isinstance(meaning, str):
         return scalar
     if (scalar.kind, meaning) in _LOGICAL_TYPES or (meaning == "uuid" and scalar.size == 16):

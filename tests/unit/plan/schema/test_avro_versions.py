@@ -58,6 +58,7 @@ def ranges(*payloads: bytes) -> ByteRanges:
         (order(), order(n=(["null", "int"], {"default": 5})), {}, {"n": 5}),
         (order(n="long"), order(n=["double", "long"]), {"n": 2**62 + 1}, {}),
         (order(id="int"), order(id="int") | {"name": "shop.Sale", "aliases": ["Order"]}, {"id": 7}, {}),
+        (order(n=["long", "double"]), order(n=["double", "long"]), {"n": 2**62 + 1}, {}),
         (order(id="int"), order(id="int") | {"namespace": "shop"}, {"id": 7}, {}),
     ],
 )
@@ -75,6 +76,7 @@ def test_a_compatible_change_keeps_the_values(old: Any, new: Any, value: Any, ad
         (long("timestamp-millis"), long("local-timestamp-millis"), "changes the meaning", 1),
         ({"type": "int", "logicalType": "date"}, long("timestamp-millis"), "changes the meaning", 1),
         (*(long(f"io.debezium.time.{u}Timestamp", "connect.name") for u in ("", "Micro")), "changes the meaning", 1),
+        (long("io.debezium.time.MicroTimestamp", "connect.name"), long("timestamp-millis"), "changes the meaning", 1),
         ("long", "int", "long can't be read as int", 1),
         ("bytes", "string", "the reader takes only UTF-8", "\xff"),
         ("string", {"type": "string", "logicalType": "uuid"}, "the reader takes only uuid", ""),
