@@ -64,6 +64,7 @@ async def test_each_clients_partitioner_is_named_and_a_replay_by_key_repairs_the
     places = await asyncio.to_thread(read_partitions, guarded, source, 3 * len(KEYS))
 
     key, result = await verify(here, "split", source, delivery="ExactlyOnce", partitioner="Murmur2")
+    assert not result.get("unread")
     assert await here.condition(key, "ReplicationFits") == ("False", "UnsafeReplication")
     assert await here.condition(key, "WritersFit") == ("False", "NotTransactional")
     assert await here.condition(key, "KeysFit") == ("False", "WrongPartitioner")

@@ -50,7 +50,7 @@ _SECONDS_A_PARTITION: Final = 0.1
 _BYTES_A_SECOND: Final = 1024 * 1024
 _BURST_SECONDS: Final = 15.0
 """The price of a sample in time, and how much unused time is saved up."""
-_TIMEOUT_SECONDS: Final = 10.0
+_TIMEOUT_SECONDS: Final = 20.0
 _NOT_CREATED: Final = DeliveryVerdict(None, Reason.NO_EVIDENCE, "the topic doesn't exist in Kafka yet")
 _WAITING: Final = DeliveryVerdict(None, Reason.PROGRESSING, "the topic waits for its turn to be sampled")
 _TRUTH: Final = {"True": True, "False": False}

@@ -24,6 +24,7 @@ from sluice.engine.runtime.loop import log_failure
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.steps import Reports, StepReport
 from sluice.engine.topic.scan import TopicScan
+from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError, KafkaUnreachableError
 from sluice.kafka.record_errors import CorruptBatchError
 from sluice.plan.archive.commits import PartitionId
@@ -91,7 +92,7 @@ class TopicPass:
             )
 
     async def _read_log(self, share: int) -> None:
-        admin, topics = await self._context.clusters.admin_of(self._cluster), {self._found.name: self._found}
+        admin, topics = await self._connect(), {self._found.name: self._found}
         places = [TopicPartition(self._found.name, partition.id) for partition in self._found.partitions]
         starts, ends = await admin.each_earliest_offset(places), await admin.each_latest_offset(places)
         errors = starts.errors | ends.errors
@@ -130,7 +131,7 @@ class TopicPass:
     async def _read_batches(
         self, place: TopicPartition, position: int, end: int, topics: dict[str, TopicDescription]
     ) -> int:
-        admin = await self._context.clusters.admin_of(self._cluster)
+        admin = await self._connect()
         topics |= {} if topics else (await admin.each_topic([place.topic])).found
         answer = await admin.each_sample({place: (position, _FETCH_BYTES)}, topics, wait_ms=_FETCH_WAIT_MS)
         if (error := answer.errors.get(place)) is not None:
@@ -177,6 +178,10 @@ class TopicPass:
         counted = await asyncio.to_thread(count)
         await asyncio.sleep(loop.time() - began)
         return counted
+
+    async def _connect(self) -> KafkaAdmin:
+        """The cluster's client, which may have been replaced since the last fetch."""
+        return await self._context.clusters.connect(self._topic.spec.cluster_ref, self._topic.namespace)
 
     def _check_wanted(self) -> None:
         self._context.fence()
