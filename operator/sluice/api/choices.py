@@ -52,6 +52,15 @@ class Partitioner(StrEnum):
     CUSTOM = "Custom"
 
 
+class Conversion(StrEnum):
+    """The way in which the records of one version of a schema get into the target's schema."""
+
+    ID = "Id"
+    RULES = "Rules"
+    EXPRESSION = "Expression"
+    INVALID = "Invalid"
+
+
 class OnInvalid(StrEnum):
     """Policy for a record whose value doesn't match the target's schema."""
 

@@ -97,6 +97,10 @@ class ErasurePlan(Model):
     searched_at: Timestamp = Field(description="Time up to which the search has seen all records.")
     ends: list[int] = Field(default_factory=list, description="Offset up to which each partition was searched.")
     partitions: list[KeyInPartition] = Field(default_factory=list, description="Partitions that have the key.")
+    schema_ids: list[int] | None = Field(
+        default=None,
+        description="Present if the Topic has `schema.keyFraming: Confluent` and the key begins with a schema id: the other ids under which the key was found. It is erased under all of them.",
+    )
 
 
 class RecordPlace(Model):

@@ -105,6 +105,10 @@ class ReplayJobSpec(Model):
             "has(self.allowRepeatsIn) == has(oldSelf.allowRepeatsIn) && (!has(self.allowRepeatsIn) || self.allowRepeatsIn == oldSelf.allowRepeatsIn)",
             "allowRepeatsIn can't be changed after a replay was created: delete it, or create another ReplayJob",
         ),
+        cel(
+            "!has(self.target) || !has(self.target.schema) || self.target.schema == 'Keep' || !has(self.skipPresent) || !has(self.skipPresent.field)",
+            needs.CONVERTS_FIELDS,
+        ),
         cel("self.mode == 'Redrive' || !has(self.source) || !has(self.source.deadLettersOf)", needs.ONLY_REDRIVE),
         cel("self.mode == 'Copy' || !has(self.source) || !has(self.source.archive)", needs.ARCHIVE_NEEDS_COPY),
     )
@@ -234,6 +238,8 @@ class ReplayJobSpec(Model):
         searches = self.ordering is Ordering.SKIP_SUPERSEDED or self.skip_present is not None
         if searches and self.target_ and self.target_.partitioning is not TargetPartitioning.PRESERVE:
             raise ValueError(needs.LOOKS_AT_SAME_PARTITION)
+        if self.converts and self.skip_present and self.skip_present.field:
+            raise ValueError(needs.CONVERTS_FIELDS)
         return self
 
     def _explain_bad_topics(self) -> str | None:
@@ -266,6 +272,11 @@ class ReplayJobSpec(Model):
     def target(self) -> Target:
         """The target of a Copy. Use it only in this mode."""
         return _require_part(self.target_)
+
+    @property
+    def converts(self) -> bool:
+        """Whether it is a Copy that translates schema ids or migrates values."""
+        return self.target_ is not None and self.target_.converts
 
     @property
     def redrive(self) -> Redrive:

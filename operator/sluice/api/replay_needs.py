@@ -12,6 +12,7 @@ ONTO_ITSELF: Final = "dead letters can't go to the topic that they are in: set a
 ONLY_REDRIVE: Final = "source.deadLettersOf works only in mode Redrive: set this mode, or use source.topic instead"
 ARCHIVE_NEEDS_COPY: Final = "source.archive works only in mode Copy: copy the dead letters from the archive into a topic first, and redrive them from there"
 LOOKS_AT_SAME_PARTITION: Final = "ordering: SkipSuperseded and skipPresent can't be used with this target.partitioning: they search the target's partition of the same number, but records go to other partitions. Remove ordering: SkipSuperseded and skipPresent, or set target.partitioning: Preserve"
+CONVERTS_FIELDS: Final = "skipPresent.by: Field can't be used with target.schema: Translate or Migrate, because source and target have different schemas: use by: Provenance or Header"
 SEVERAL_TOPICS: Final = (
     "in mode Copy, each topic of source.topics needs an entry in target.topics, and the other way "
     "round: set a target for each"

@@ -4,12 +4,27 @@ from __future__ import annotations
 
 from pydantic import Field
 
-from sluice.api.base import Model, Timestamp
+from sluice.api.base import Model, Timestamp, omit_default
+from sluice.api.choices import Conversion
 from sluice.api.choices import Partitioner
 from sluice.api.replay_redrive import Destination
 
 Place = tuple[str, int]
 """A partition of a plan: its topic, which is empty where there is only one, and its number."""
+
+
+class SchemaMapping(Model):
+    """A version of the source's schema, and the schema that its records name in the target."""
+
+    key: bool = Field(default=False, description="Whether it is a version of the keys' schema.", json_schema_extra=omit_default())
+    version: int = Field(description="Number of the version.")
+    from_id: int | None = Field(default=None, description="Its schema id in the source.")
+    from_guid: str | None = Field(default=None, description="Its GUID in the source.")
+    to_id: int | None = Field(default=None, description="Schema id in the target.")
+    to_guid: str | None = Field(default=None, description="GUID in the target.")
+    by: Conversion = Field(
+        description="`Id`: only the id changes. `Rules`: values are converted by the format's rules. `Expression`: by an entry of `target.migrations`. `Invalid`: the target doesn't have this schema, so its records are invalid."
+    )
 
 
 class TopicPlan(Model):
@@ -23,11 +38,14 @@ class TopicPlan(Model):
     schema_hash: str | None = Field(default=None, description="With `validation`: hash of the target's schema.")
     source_schema_hash: str | None = Field(
         default=None,
-        description="Hash of the Avro schema with which the source's values are read. Present only with `select.value` or `skipPresent.by: Field`.",
+        description="Hash of the schema with which the source's values are read. Present only with `select.value`, `skipPresent.by: Field` or `target.schema`.",
     )
     target_schema_hash: str | None = Field(
         default=None,
-        description="With `skipPresent.by: Field`: hash of the Avro schema with which the target's values are read.",
+        description="With `skipPresent.by: Field` or `target.schema`: hash of the schema with which the target's values are read or written.",
+    )
+    schema_map: list[SchemaMapping] | None = Field(
+        default=None, description="With `target.schema: Translate` or `Migrate`: what becomes of each version."
     )
     target_partitions: int | None = Field(
         default=None,
@@ -115,11 +133,14 @@ class ReplayPlan(Model):
     )
     source_schema_hash: str | None = Field(
         default=None,
-        description="Hash of the Avro schema with which the source's values are read. The schema is frozen with the plan. Present only with `select.value` or `skipPresent.by: Field`, and only if the source's Topic has an Avro schema.",
+        description="Hash of the schema with which the source's values are read. The schema is frozen with the plan, with all its versions. Present only with `select.value`, `skipPresent.by: Field` or `target.schema`, and only if values can't be read as plain JSON.",
     )
     target_schema_hash: str | None = Field(
         default=None,
-        description="With `skipPresent.by: Field`: hash of the schema with which the target's values are read.",
+        description="With `skipPresent.by: Field` or `target.schema`: hash of the schema with which the target's values are read or written.",
+    )
+    schema_map: list[SchemaMapping] | None = Field(
+        default=None, description="With `target.schema: Translate` or `Migrate`: what becomes of each version."
     )
     dead_letter_topic_id: str | None = Field(
         default=None, description="With `onInvalid: DeadLetter`: Kafka's id of the dead-letter topic."

@@ -76,11 +76,11 @@ class ValueSelection(Model):
     cel: str = Field(
         min_length=1,
         max_length=4096,
-        description="A CEL expression. Records for which it is true are taken. It can use `value` (read as JSON, or as Avro if the source's Topic has an Avro `schema`; `null` for a tombstone), `key` (as UTF-8; `null` if there is none), `headers` (a map of UTF-8), `timestamp` (a timestamp), and `offset` and `partition` of the source.",
+        description="A CEL expression. Records for which it is true are taken. It can use `value` (in the shape of the current `schema` of the source's Topic, or else read as JSON; `null` for a tombstone), `schemaId` and `schemaVersion` (of the version that wrote the value; `null` if unknown), `key` (as UTF-8; `null` if there is none), `headers` (a map of UTF-8), `timestamp` (a timestamp), and `offset` and `partition` of the source.",
     )
     framing: Framing = Field(
         default=Framing.NONE,
-        description="`Confluent`: the JSON comes after a zero byte and a schema id of four bytes. For Avro values, set `framing` in the Topic's schema instead.",
+        description="`Confluent`: the JSON comes after a zero byte and a schema id of four bytes. It isn't needed if the source's Topic has a schema with this `framing`.",
     )
     on_error: OnError = Field(
         default=OnError.FAIL,
@@ -162,7 +162,7 @@ class SkipPresent(Model):
         json_schema_extra=pattern_message(
             "has to be the path of a field, such as value.order.id, or value['order-id'] for other names"
         ),
-        description="With `by: Field`: path of the field, as in CEL: `value.order.id`, or `value['order-id']`. Values are read as JSON, or as Avro if the Topic of the source or of the target has an Avro `schema`. The field has to be a string, bytes or a whole number. Records without it are copied.",
+        description="With `by: Field`: path of the field, as in CEL: `value.order.id`, or `value['order-id']`. Values are read with the `schema` of the source's or the target's Topic, or else as JSON. The field has to be a string, bytes or a whole number. Records without it are copied.",
     )
 
     @model_validator(mode="after")

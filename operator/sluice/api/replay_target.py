@@ -8,6 +8,7 @@ from typing import Final
 from pydantic import Field, model_validator
 
 from sluice.api.base import ClusterReference, Model, cel, pattern_message, rules
+from sluice.api.schema import SchemaId
 from sluice.api.topic import NOT_A_TOPIC_NAME, TOPIC_NAME
 
 RESERVED_TOPICS: Final = ("__", "sluice-")
@@ -18,6 +19,9 @@ _ONE_OR_SEVERAL: Final = (
     "target needs exactly one of the fields topic and topics (for several source topics): set one of them"
 )
 
+_ID_OR_VERSION: Final = "a migration needs exactly one of the fields fromId and fromVersion: set one of them"
+_ONLY_MIGRATE: Final = "target.migrations works only with target.schema: Migrate: set that, or remove the migrations"
+
 
 class TargetPartitioning(StrEnum):
     """Strategy for choosing a record's target partition."""
@@ -25,6 +29,38 @@ class TargetPartitioning(StrEnum):
     PRESERVE = "Preserve"
     BY_KEY = "ByKey"
     EXPLICIT = "Explicit"
+
+
+class TargetSchema(StrEnum):
+    """Treatment of the schemas with which records were written."""
+
+    KEEP = "Keep"
+    TRANSLATE = "Translate"
+    MIGRATE = "Migrate"
+
+
+class Migration(Model):
+    """An expression that converts the values of one version of the source's schema."""
+
+    model_config = rules(cel("has(self.fromId) != has(self.fromVersion)", _ID_OR_VERSION))
+
+    from_id: SchemaId | None = Field(default=None, description="Schema id of the values that are converted.")
+    from_version: int | None = Field(
+        default=None,
+        ge=1,
+        description="Instead of `fromId`: the version's number, as in `status.schema.versions` of the source's Topic. A schema without versions has the number 1.",
+    )
+    cel: str = Field(
+        min_length=1,
+        max_length=4096,
+        description="A CEL expression whose result is the value in the target's current schema. It has the variables of `select.value.cel`; `value` has the shape of the version that wrote it.",
+    )
+
+    @model_validator(mode="after")
+    def _check_version(self) -> Migration:
+        if (self.from_id is None) == (self.from_version is None):
+            raise ValueError(_ID_OR_VERSION)
+        return self
 
 
 class PartitionPair(Model):
@@ -75,6 +111,7 @@ class Target(Model):
             "(self.partitioning == 'Explicit') == (has(self.partition) || has(self.partitions)) && !(has(self.partition) && has(self.partitions))",
             _EXPLICIT_NEEDS,
         ),
+        cel("!has(self.migrations) || (has(self.schema) && self.schema == 'Migrate')", _ONLY_MIGRATE),
     )
 
     cluster_ref: ClusterReference | None = Field(
@@ -111,6 +148,17 @@ class Target(Model):
         description="With `partitioning: Explicit`: the target partition of each source partition that is copied.",
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["source"]},
     )
+    schema_: TargetSchema | None = Field(
+        alias="schema",
+        default=None,
+        description="`Keep`: keys and values are copied unchanged. `Translate`: each schema id is replaced by the id that the same schema has in the target's Topic. `Migrate`: each value is written in the current version of the target's schema. Records that can't be converted are handled as `validation.onInvalid` says. Unless set, records are copied unchanged, with a warning if the target may have another registry.",
+    )
+    migrations: list[Migration] | None = Field(
+        default=None,
+        min_length=1,
+        max_length=20,
+        description="With `schema: Migrate`: expressions for versions that the format's own rules can't convert, or shouldn't.",
+    )
 
     @model_validator(mode="after")
     def _check_choices(self) -> Target:
@@ -119,7 +167,14 @@ class Target(Model):
         is_set = [self.partition is not None, self.partitions is not None]
         if sum(is_set) != (self.partitioning is TargetPartitioning.EXPLICIT):
             raise ValueError(_EXPLICIT_NEEDS)
+        if self.migrations is not None and self.schema_ is not TargetSchema.MIGRATE:
+            raise ValueError(_ONLY_MIGRATE)
         return self
+
+    @property
+    def converts(self) -> bool:
+        """Whether records get other schema ids, or other values."""
+        return self.schema_ in (TargetSchema.TRANSLATE, TargetSchema.MIGRATE)
 
     @property
     def topic(self) -> str:

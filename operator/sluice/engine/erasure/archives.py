@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hmac
 import time
 from collections.abc import Iterator, Mapping
 from contextlib import aclosing
@@ -99,19 +100,25 @@ class ErasureArchives:
         late = filter(None, (self._find(one) for one in found if one.archive_id not in reached))
         return [*copies, *(Copy(where=str(archive.key), why=why) for archive in late)]
 
-    async def search(self, archives: list[ErasureInArchive], reader: ErasureReader, key: bytes) -> bool:
-        """Whether any of these archives shows a record with the key. Raises `UnfinishedError` as the reader does."""
+    async def search(
+        self, archives: list[ErasureInArchive], reader: ErasureReader, key: bytes, *, any_id: bool
+    ) -> list[KeySearch]:
+        """Search these archives up to the key's first record, or with ``any_id`` to their ends, for all of its ids.
+
+        Raises `UnfinishedError` as the reader does.
+        """
+        searches: list[KeySearch] = []
         for one in archives:
             repository = await self._open(one)
             for topic in await repository.catalog.topics():
-                if topic.name == self.erasure.spec.topic and await self._search_topic(
-                    repository, topic.topic_id, reader, key
-                ):
-                    return True
-        return False
+                if topic.name == self.erasure.spec.topic:
+                    searches += await self._search_topic(repository, topic.topic_id, reader, key, any_id=any_id)
+                    if not any_id and any(search.records for search in searches):
+                        return searches
+        return searches
 
     async def find_unhidden(
-        self, one: ErasureInArchive, target: ErasureTarget, ends: Mapping[int, int], admin: KafkaAdmin
+        self, one: ErasureInArchive, target: ErasureTarget, ends: Mapping[int, int], admin: KafkaAdmin, key: bytes
     ) -> dict[PartitionId, int]:
         """These ``ends`` of Kafka's topic and all of earlier topics of its name; nothing if the key is hidden there."""
         catalog = (await self._open(one)).catalog
@@ -124,6 +131,7 @@ class ErasureArchives:
             if topic.name == self.erasure.spec.topic and topic.topic_id != live:
                 places |= {PartitionId(topic.topic_id, number): _ALL_OFFSETS for number in range(topic.partitions)}
         own = [erased for erased in catalog.amendments.erased if erased.erasure == self._id]
+        own = [erased for erased in own if erased.digest == hmac.digest(erased.salt, key, "sha256")]
         return {} if own and all(own[-1].ends.get(place, 0) >= end for place, end in places.items()) else places
 
     async def hide(self, one: ErasureInArchive, ends: Mapping[PartitionId, int], key: bytes) -> int:
@@ -229,12 +237,12 @@ class ErasureArchives:
         return await self.context.archives.open(archive)
 
     async def _search_topic(
-        self, repository: ArchiveRepository, topic_id: str, reader: ErasureReader, key: bytes
-    ) -> bool:
+        self, repository: ArchiveRepository, topic_id: str, reader: ErasureReader, key: bytes, *, any_id: bool
+    ) -> list[KeySearch]:
         known = reader.find_progress(f"{repository.identity.archive_id} {topic_id}")
         for number, extent in (await repository.catalog.extents(topic_id)).items():
             known.setdefault(
-                span := ReplicaSpan(number), KeySearch(span, extent.start, extent.end, self.context.clock())
+                span := ReplicaSpan(number), KeySearch(span, extent.start, extent.end, self.context.clock(), any_id=any_id)
             )
         ranges = {PartitionId(topic_id, span.partition): (s.position, s.end) for span, s in known.items() if not s.done}
         async with aclosing(repository.catalog.chunks(ranges)) as chunks:
@@ -244,13 +252,13 @@ class ErasureArchives:
                     await search_batches(await repository.read_chunk(chunk), search, key, "an archived batch")
                 except CorruptBatchError as error:
                     raise WaitingError(Reason.ARCHIVE_DAMAGED, f"the archive can't be searched: {error}") from error
-                if search.records:
+                if search.records and not any_id:
                     break
                 search.position = chunk.end
                 if time.monotonic() > reader.until:
                     read = sum(min(each.position, each.end) for each in known.values())
                     raise UnfinishedError(100 * read // max(1, sum(each.end for each in known.values())))
-        return any(search.records for search in known.values())
+        return list(known.values())
 
 
 def _list_former_keys(amendments: Amendments, number: int) -> set[KeyId]:

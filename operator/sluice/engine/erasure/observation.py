@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
+from sluice.api.choices import Framing
 from sluice.api.floor import Floor
 from sluice.api.objects import Cluster, Erasure, Key, key_of
 from sluice.api.reasons import Reason
@@ -40,9 +41,12 @@ async def observe_erasure(context: Context, erasure: Erasure, cluster: Cluster, 
     topic = (await admin.each_topic([name])).all().get(name)
     config = (await admin.describe_topic_configs({name: _KEYS})).get(name) if topic else None
     if topic is None or config is None:
-        has_archives = bool(ErasureArchives(context, erasure, cluster).list_all())
         return ErasureTarget(
-            cluster, owner=_owner(context, cluster, name, None), kafka=kafka, has_archives=has_archives
+            cluster,
+            owner=_owner(context, cluster, name, None),
+            kafka=kafka,
+            has_archives=bool(ErasureArchives(context, erasure, cluster).list_all()),
+            framed_keys=_has_framed_keys(_topic(context, cluster, name) or {}),
         )
     others = [read_cluster(body) for body in find_sibling_clusters(context, cluster)]
     if others and cluster.status.cluster_id is None:
@@ -70,7 +74,12 @@ async def observe_erasure(context: Context, erasure: Erasure, cluster: Cluster, 
         coming_window=((_topic(context, cluster, name) or {}).get("status") or {}).get("deletionWindow"),
         kafka=kafka,
         trimmed=any(_is_trimmed(_topic(context, via, name) or {}) for via in clusters),
+        framed_keys=any(_has_framed_keys(_topic(context, via, name) or {}) for via in clusters),
     )
+
+
+def _has_framed_keys(topic: Mapping[str, Any]) -> bool:
+    return bool(((topic.get("spec") or {}).get("schema") or {}).get("keyFraming") == Framing.CONFLUENT)
 
 
 def _is_trimmed(topic: Mapping[str, Any]) -> bool:

@@ -70,7 +70,7 @@ class ErasureReader:
         self.until = until
 
     async def read(
-        self, purpose: str, topic: TopicDescription, spans: Sequence[ReplicaSpan], key: bytes | None
+        self, purpose: str, topic: TopicDescription, spans: Sequence[ReplicaSpan], key: bytes | None, *, any_id: bool = False
     ) -> list[KeySearch]:
         """Search the spans for records with the key, or for any records if ``key`` is None.
 
@@ -88,7 +88,7 @@ class ErasureReader:
         ends = await self._admin.latest_offsets(open_ended, {topic.name: topic}) if open_ended else {}
         for span in new:
             end = ends[TopicPartition(topic.name, span.partition)] if span.end is None else span.end
-            known[span] = KeySearch(span, span.start, end, now)
+            known[span] = KeySearch(span, span.start, end, now, any_id=any_id)
         readings = [known[span] for span in spans]
         if not all(search.done for search in readings):
             await require_support(self._admin, Capability.ERASURES, [topic])
@@ -111,15 +111,15 @@ class ErasureReader:
         self._progress.clear()
 
     async def write_tombstones(
-        self, topic: TopicDescription, partitions: Sequence[int], key: bytes
+        self, topic: TopicDescription, partitions: Sequence[int], keys: Sequence[bytes]
     ) -> list[RecordPlace]:
-        """Write a tombstone for the key to each partition, acknowledged by all in-sync replicas.
+        """Write tombstones for the keys to each partition, acknowledged by all in-sync replicas. Returns the first.
 
         Raises:
             KafkaError: some tombstones may be written, and others not.
         """
         now_ms = int(self._context.clock().timestamp() * 1000)
-        batch = write_batch([Record(0, now_ms, content_of(key, None, ERASURE_HEADER))])
+        batch = write_batch([Record(at, now_ms, content_of(key, None, ERASURE_HEADER)) for at, key in enumerate(keys)])
         written = []
         async with self._connect(topic, "writing to") as cluster:
             for number in partitions:
@@ -174,11 +174,12 @@ async def search_batches(data: memoryview, reading: KeySearch, key: bytes | None
             reading.latest_ms = max(reading.latest_ms, batch.max_timestamp)
             for record in each_record(batch) if key is None or _may_have_key(batch, key) else ():
                 record_key, value = key_and_value(record.content)
-                if reading.position <= record.offset < reading.end and key in (None, record_key):
+                matches = key in (None, record_key)
+                if not matches and key and record_key:
+                    matches = reading.match_other_key(key, record_key, tombstone=value is None)
+                if matches and reading.position <= record.offset < reading.end:
                     reading.note(record.offset, tombstone=value is None)
                     reading.position = record.offset + 1
-                elif key and record_key and record_key != key and value is not None:
-                    reading.note_other_key(key, record_key)
                 await turns.pause_if_due()
         reading.position = max(reading.position, batch.next_offset)
         await turns.pause_if_due()

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
+from itertools import product
 from typing import Any, Final, cast
 
 from sluice.api.capabilities import Capability
@@ -117,7 +118,7 @@ class ErasureRun:
         return f"Secret {self.erasure.spec.secret_name} or {HMAC_SECRET} was changed after the search"
 
     async def _search(self) -> None:
-        """Search Kafka. Archives are searched only if it hasn't the key: a mistyped key must not be hidden."""
+        """Search Kafka. Search archives for schema ids, or if Kafka hasn't the key: a mistyped one isn't hidden."""
         target, topic, key = self.target, self.target.topic, self.key.value
         archives, foreign = await self._archives.find(target)
         if topic is None and not archives and not any(copy.where.startswith("Archive ") for copy in foreign):
@@ -125,12 +126,21 @@ class ErasureRun:
             return
         replicas = await self._search_kafka()
         read, topic_id = key_search.fullest_readings(replicas), topic.id if topic else ""
-        plan = results.plan_erasure(self.erasure, target, topic_id, self.key.hmac, read, self._now)
+        any_id = self._any_id
+        plan = results.plan_erasure(self.erasure, target, topic_id, self.key.hmac, read, self._now, any_id=any_id)
         if archives and (why := await self._explain_kept_in_archives(plan)) is not None:
             await self._refuse(why)
             return
-        result = None
-        if not plan.partitions and not await self._archives.search(archives, self.reader, key):
+        if any_id or not plan.partitions:
+            replicas = [*replicas, *await self._archives.search(archives, self.reader, key, any_id=any_id)]
+        plan, result = key_search.add_schema_ids(plan, () if any_id else None, replicas), None
+        if len(plan.schema_ids or ()) >= key_search.MOST_SCHEMAS:
+            await self._refuse(
+                f"the key is there under {key_search.MOST_SCHEMAS} or more schema ids, so these bytes are hardly ids:"
+                " remove spec.schema.keyFraming from the Topic"
+            )
+            return
+        if not any(search.records for search in replicas):
             result, archives = results.not_found_result(self._name, key, self._now), []
         elif plan.method is ErasureMethod.RETENTION and not archives:
             result = results.retention_result(self._name, plan, target, await read_brokers(self.admin), read, self._now)
@@ -150,9 +160,10 @@ class ErasureRun:
 
     async def _hide_without_compaction(self) -> None:
         """Search Kafka again, since an approval covers later records too, and hide the key in archives."""
-        read = key_search.fullest_readings(await self._search_kafka())
+        read = key_search.fullest_readings(replicas := await self._search_kafka())
         plan = results.plan_erasure(self.erasure, self.target, self._plan.topic_id, self.key.hmac, read, self._now)
         plan = plan.model_copy(update={"hash": self._plan.hash})  # an Erasure from a backup has another UID
+        plan = key_search.add_schema_ids(plan, self._plan.schema_ids, replicas)
         if plan.partitions and plan.method is ErasureMethod.COMPACTION:
             await self._save(plan=plan)  # a producer has written the key meanwhile
             return
@@ -177,12 +188,14 @@ class ErasureRun:
             await self._refuse(why)
             return False
         await read_fresh(self.context, self.erasure)
-        for number, one in enumerate(self.erasure.status.archives):
-            places = await self._archives.find_unhidden(one, self.target, ends, self.admin)
+        keys = key_search.list_erased_keys(self.key.value, plan)
+        for number, key in product(range(len(self.erasure.status.archives)), keys):
+            one = self.erasure.status.archives[number]
+            places = await self._archives.find_unhidden(one, self.target, ends, self.admin, key)
             if places or one.amendments is None:
                 begun = self._archives.promise(one, self._now)
                 await self._save_archive(number, begun, None)  # first, so that no result says that nothing was erased
-                await self._save_archive(number, begun, await self._archives.hide(one, places, self.key.value))
+                await self._save_archive(number, begun, await self._archives.hide(one, places, key))
         for one in self.erasure.status.archives:
             await self._archives.stop_readers(one)
         return True
@@ -223,6 +236,7 @@ class ErasureRun:
         ends, partitions = [search.end for search in read], key_search.partitions_with_key(read, plan.partitions)
         searched_at = key_search.searched_until(read)
         plan = plan.model_copy(update={"ends": ends, "partitions": partitions, "searched_at": searched_at})
+        plan = key_search.add_schema_ids(plan, plan.schema_ids, read)
         await self._save(plan=plan)
         await audit_erasure_start(self.context, self.cluster, self.admin, self.erasure, plan)
         await self._save(compaction=Compaction(started_at=self._now), former_settings=former)
@@ -321,12 +335,12 @@ class ErasureRun:
         ends = dict(enumerate(plan.ends)) | {
             one.span.partition: one.end for one in since if one.span.partition in marked
         }
-        if await self._hide(plan, ends):  # now with the tombstones
+        if await self._hide(key_search.add_schema_ids(plan, plan.schema_ids, since), ends):  # now with the tombstones
             await self._save_result(results.proved_result(self._name, plan, self.target, before, since, self._now))
         return []
 
     async def _read(self, purpose: str, spans: Sequence[key_search.ReplicaSpan]) -> list[key_search.KeySearch]:
-        return await self.reader.read(purpose, self.topic, spans, self.key.value)
+        return await self.reader.read(purpose, self.topic, spans, self.key.value, any_id=self._any_id)
 
     async def _write_tombstones(self) -> list[RecordPlace]:
         """Write tombstones, unless the Erasure has changed or something forbids it by now, such as a new hold."""
@@ -335,7 +349,8 @@ class ErasureRun:
         if explain_refused_erasure(self.erasure, target) is not None:
             raise WaitingError(Reason.PROGRESSING, f"topic {self._name} has changed meanwhile", retry_after=0.1)
         partitions = [part.partition for part in self._plan.partitions]
-        return await self.reader.write_tombstones(self.topic, partitions, self.key.value)
+        keys = key_search.list_erased_keys(self.key.value, self._plan)
+        return await self.reader.write_tombstones(self.topic, partitions, keys)
 
     async def _save_result(self, result: ErasureResult) -> None:
         """Save the result with a fresh list of copies. Topics stay listed: they outlive the objects that fed them."""
@@ -360,6 +375,13 @@ class ErasureRun:
     def topic(self) -> TopicDescription:
         """The topic in Kafka. Only the search and the hiding in archives go on without one."""
         return cast("TopicDescription", self.target.topic)
+
+    @property
+    def _any_id(self) -> bool:
+        """Whether the key counts under any schema id. The plan freezes that."""
+        if (plan := self.erasure.status.plan) is not None:
+            return plan.schema_ids is not None
+        return self.target.framed_keys and key_search.split_schema_id(self.key.value) is not None
 
     @property
     def _archives(self) -> ErasureArchives:

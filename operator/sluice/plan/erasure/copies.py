@@ -114,8 +114,9 @@ def _copy_routes(replay: CopyingReplay) -> Iterator[CopyRoute]:
         targets += [target["topic"]] if "topic" in target else []
         targets += [route.get("target") or route["origin"] for route in redriven]
         did = "copied" if replay.begun else "is about to copy"
+        ids = ", and may have changed schema ids in their keys" if target.get("schema", "Keep") != "Keep" else ""
         for to in targets:
-            yield here, ClusterTopic(replay.target, to), f"{job} {did} records of {name} there"
+            yield here, ClusterTopic(replay.target, to), f"{job} {did} records of {name} there{ids}"
         if dead is not None:
             yield here, ClusterTopic(replay.target, dead), f"{job} uses it for dead letters of {name}"
         for route in redriven:

@@ -14,7 +14,7 @@ from sluice.plan.text import name_items
 
 MOST_OFFSETS: Final = 400
 """Most offsets with the key that are stored for a partition: about as many fit into a replay's CEL filter."""
-_MOST_SCHEMAS: Final = 100
+MOST_SCHEMAS: Final = 100
 
 
 class ReplicaSpan(NamedTuple):
@@ -35,6 +35,7 @@ class KeySearch:
         value: offset of the last record with the key that isn't a tombstone.
         latest_ms: the latest timestamp of all records.
         schema_ids: other schema ids under which the same key has a value (`split_schema_id`).
+        any_id: whether records under other schema ids count as the key's, their tombstones included.
     """
 
     span: ReplicaSpan
@@ -47,6 +48,7 @@ class KeySearch:
     value: int | None = None
     latest_ms: int = 0
     schema_ids: set[int] = field(default_factory=set)
+    any_id: bool = False
 
     @property
     def done(self) -> bool:
@@ -62,11 +64,14 @@ class KeySearch:
         if not tombstone:
             self.value = offset
 
-    def note_other_key(self, key: bytes, other: bytes) -> None:
-        """Remember the schema id of ``other``, if it differs from ``key`` only in that id."""
+    def match_other_key(self, key: bytes, other: bytes, *, tombstone: bool) -> bool:
+        """Whether ``other`` counts as ``key``. If they differ only in their schema id, remember that id."""
         ours, theirs = split_schema_id(key), split_schema_id(other)
-        if ours and theirs and ours[1] == theirs[1] and len(self.schema_ids) < _MOST_SCHEMAS:
+        if not ours or not theirs or ours[1] != theirs[1]:
+            return False
+        if (self.any_id or not tombstone) and len(self.schema_ids) < MOST_SCHEMAS:
             self.schema_ids.add(theirs[0])
+        return self.any_id
 
 
 def split_schema_id(key: bytes) -> tuple[int, bytes] | None:
@@ -75,14 +80,26 @@ def split_schema_id(key: bytes) -> tuple[int, bytes] | None:
     return (schema_id, key[5:]) if key[5:] and key[0] == 0 and schema_id else None
 
 
+def add_schema_ids(plan: ErasurePlan, known: Iterable[int] | None, readings: Iterable[KeySearch]) -> ErasurePlan:
+    """The plan with the ``known`` schema ids and those of these searches; without any if ``known`` is None."""
+    ids = None if known is None else sorted({*known, *(number for one in readings for number in one.schema_ids)})
+    return plan.model_copy(update={"schema_ids": ids})
+
+
+def list_erased_keys(key: bytes, plan: ErasurePlan) -> list[bytes]:
+    """The key as it was given, and under each of the plan's other schema ids."""
+    return [key, *(key[:1] + number.to_bytes(4) + key[5:] for number in plan.schema_ids or ())]
+
+
 def find_key_variants(topic: str, readings: Iterable[KeySearch]) -> list[Copy]:
     """An entry for ``status.copies`` if the topic has the same key under other schema ids, which isn't erased."""
-    ids = sorted({number for reading in readings for number in reading.schema_ids})
+    ids = sorted({number for reading in readings if not reading.any_id for number in reading.schema_ids})
     if not ids:
         return []
     why = (
         "records there have a key that differs from this key only in bytes 2 to 5. If a schema registry's serializer"
-        " wrote the keys, these bytes are the schema's id: erase the key with each of these ids too"
+        " wrote the keys, these bytes are the schema's id: set spec.schema.keyFraming: Confluent in the Topic and"
+        " erase the key again, or erase the key with each of these ids too"
     )
     return [Copy(where=f"topic {topic}, under {name_items('schema id', [str(number) for number in ids])}", why=why)]
 

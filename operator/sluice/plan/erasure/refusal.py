@@ -37,6 +37,7 @@ class ErasureTarget:
         kafka: id of the Kafka cluster that was asked.
         trimmed: whether Sluice deletes its consumed records, which leaves them in their segments.
         has_archives: whether an Archive may have the topic, although Kafka hasn't.
+        framed_keys: whether its Topic says that keys have a schema id.
     """
 
     cluster: Cluster
@@ -51,6 +52,7 @@ class ErasureTarget:
     kafka: str | None = None
     trimmed: bool = False
     has_archives: bool = False
+    framed_keys: bool = False
 
     def explain_other_kafka(self, plan: ErasurePlan) -> str | None:
         """A message if the MessagingCluster now points to another Kafka than the plan has searched; else None."""

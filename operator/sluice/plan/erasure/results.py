@@ -34,9 +34,12 @@ def plan_erasure(
     key_hmac: str,
     readings: Sequence[KeySearch],
     now: datetime | None = None,
+    *,
+    any_id: bool = False,
 ) -> ErasurePlan:
     """Build the plan from a search of all partitions. Its hash omits offsets, so new records void no approval."""
     approved = json.dumps([erasure.uid, topic_id, key_hmac, target.method.value])
+    approved += " under any schema id" if any_id else ""
     return ErasurePlan(
         hash=hashlib.sha256(approved.encode()).hexdigest()[:_HASH_DIGITS],
         cluster_id=target.kafka,
