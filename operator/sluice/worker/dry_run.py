@@ -17,7 +17,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
-from sluice.kafka.record_errors import ReplayError
+from sluice.kafka.record_errors import RefusedError, ReplayError
 from sluice.kafka.records.batch import RecordBatch, split_batches
 from sluice.plan.replay.planning.estimate import MOST_SAMPLES, SampledBatch
 from sluice.plan.replay.position.offset_metadata import invalid_sample
@@ -131,7 +131,7 @@ def _sample_batch(
     columns, _, taken = opener.opened(BatchColumns.of([batch]), sample.start)
     inside = (columns.offsets >= sample.start) & (columns.offsets < sample.end)
     records = int(inside.sum())
-    chosen, invalid = _choose_records(trial, rules, columns, taken, where)
+    columns, chosen, invalid = _choose_records(trial, sample, columns, taken, where)
     shown = [_describe_record(trial, sample, columns, index) for index in chosen[:_SAMPLES_EACH]]
     size = len(batch.view) * records // batch.records
     latest = int(columns.timestamps[inside].max()) if records else batch.max_timestamp
@@ -139,19 +139,23 @@ def _sample_batch(
 
 
 def _choose_records(
-    trial: DryRunInput, rules: RecordRules, columns: RecordColumns, taken: Mask, where: str
-) -> tuple[list[int], int]:
-    """Indexes of the ``taken`` records that would be written, and the number of invalid records."""
+    trial: DryRunInput, sample: DryRunBatch, columns: RecordColumns, taken: Mask, where: str
+) -> tuple[RecordColumns, list[int], int]:
+    """The records as they would be written, the indexes of the ``taken`` that would be, and the number of invalid."""
+    rules = trial.rules[sample.topic]
     if trial.redrive is not None:
         from sluice.worker.selection.redriving import RedriveRouting
 
         ways = RedriveRouting(trial.redrive, where, rules.values).route(columns, taken.nonzero()[0])
-        return ways.chosen.tolist(), len(ways.wrong)
-    from sluice.worker.selection.schema_validation import compile_validators
+        return columns, ways.chosen.tolist(), len(ways.wrong)
+    from sluice.kafka.records.columns import TooMuchError
+    from sluice.worker.selection.conversion import TOO_LARGE, convert_and_validate
 
-    wrong = compile_validators(rules.values).invalid(columns, taken, where) if rules.values is not None else ()
-    invalid = {index for index, _ in wrong}
-    return [index for index in taken.nonzero()[0].tolist() if index not in invalid], len(invalid)
+    try:
+        written, valid, wrong = convert_and_validate(rules, columns, taken, sample.partition, where)
+    except TooMuchError:
+        raise RefusedError(f"{where}, offset {columns.offsets[0]}: {TOO_LARGE}") from None
+    return written, valid.nonzero()[0].tolist(), len(wrong)
 
 
 def _describe_record(trial: DryRunInput, sample: DryRunBatch, columns: RecordColumns, index: int) -> dict[str, Any]:

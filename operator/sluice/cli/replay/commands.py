@@ -247,6 +247,21 @@ def create(
             "DeadLetter=TOPIC.",
         ),
     ] = None,
+    schema: Annotated[
+        str | None,
+        typer.Option(
+            metavar="WHAT",
+            help="Keep: copy schema ids unchanged. Translate: write the ids of the target's registry. Migrate: write"
+            " values in the target's current schema.",
+        ),
+    ] = None,
+    migration: Annotated[
+        list[str] | None,
+        typer.Option(
+            metavar="FROM=CEL",
+            help="Can be repeated. With --schema Migrate: convert the values of version:N or id:N by this expression.",
+        ),
+    ] = None,
     output: Annotated[
         ManifestFormat | None, typer.Option("--output", "-o", help="Print the manifest, and create nothing.")
     ] = None,
@@ -299,6 +314,8 @@ def create(
         archive,
         topic_id,
         allow_repeats_in=tuple(allow_repeats_in or ()),
+        schema=schema,
+        migrations=tuple(migration or ()),
     )
     raise typer.Exit(run_create(request, output.value if output else None, namespace, context, yes=yes))
 

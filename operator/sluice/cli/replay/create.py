@@ -81,6 +81,8 @@ class ReplayFlags:
     archive: str | None = None
     topic_id: str | None = None
     allow_repeats_in: tuple[str, ...] = ()
+    schema: str | None = None
+    migrations: tuple[str, ...] = ()
     now: datetime = field(default_factory=lambda: datetime.now(UTC))
     """Time of the command, from which a Rewind's ``6h`` counts back."""
 
@@ -241,6 +243,8 @@ def _requested_spec(request: ReplayFlags) -> dict[str, Any]:
         raise ValueError("--topic-id is the id of --source in --archive: set these too, or leave it out")
     if request.rewind is not None and request.archive is not None:
         raise ValueError("a group reads only what Kafka has: leave out --archive, or copy with --source and --target")
+    if (request.schema or request.migrations) and (request.rewind is not None or request.redrive is not None):
+        raise ValueError("--schema and --migration work only for a copy: leave them out")
     if request.rewind is not None:
         return _rewind_spec(request, request.rewind)
     if request.wait_seconds is not None or request.only_back:
@@ -250,7 +254,8 @@ def _requested_spec(request: ReplayFlags) -> dict[str, Any]:
 
 def _copy_spec(request: ReplayFlags) -> dict[str, Any]:
     there = request.target_cluster
-    elsewhere = {} if there is None else {"clusterRef": _reference("--target-cluster", there)}
+    elsewhere: dict[str, Any] = {} if there is None else {"clusterRef": _reference("--target-cluster", there)}
+    elsewhere |= _schema_fields(request)
     if request.topics:
         if request.source is not None or request.target is not None:
             raise ValueError("set either --source and --target, or --topic SOURCE=TARGET for each of several topics")
@@ -265,6 +270,17 @@ def _copy_spec(request: ReplayFlags) -> dict[str, Any]:
         "source": {"topic": request.source, **_range_spec(request)},
         "target": {"topic": request.target, **elsewhere},
     }
+
+
+def _schema_fields(request: ReplayFlags) -> dict[str, Any]:
+    """The target's fields for ``--schema`` and each ``--migration``, which is ``version:N=CEL`` or ``id:N=CEL``."""
+    migrations = []
+    for text in request.migrations:
+        if (match := re.fullmatch(r"(version|id):(\d+)=(.+)", text, re.ASCII | re.DOTALL)) is None:
+            raise ValueError(f"--migration {text} is neither version:N=CEL nor id:N=CEL")
+        migrations.append({f"from{match[1].capitalize()}": int(match[2]), "cel": match[3]})
+    schema = {} if request.schema is None else {"schema": request.schema.capitalize()}
+    return schema | ({"migrations": migrations} if migrations else {})
 
 
 def _parse_topic_pair(text: str, *, same: bool) -> tuple[str, str]:

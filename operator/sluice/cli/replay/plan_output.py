@@ -17,11 +17,19 @@ from sluice.api.replay_plan import ReplayPlan, TopicPlan
 from sluice.api.replay_rewind import RewindStatus
 from sluice.cli.kubernetes import get_resource, with_kubernetes
 from sluice.cli.printing import format_duration, format_output, print_table
+from sluice.api.choices import Conversion
+from sluice.plan.replay.planning.conversion import describe_version
 from sluice.kube.client import Kube
 from sluice.plan.replay.planning.range_and_target_warnings import describe_unread_offsets
 from sluice.plan.replay.planning.redrive import describe_sources, describe_targets
 from sluice.plan.text import format_count
 
+_CONVERSIONS: Final = {
+    Conversion.ID: "{}, with the same payload",
+    Conversion.RULES: "{}, converted by the format's rules",
+    Conversion.EXPRESSION: "{}, converted by spec.target.migrations",
+    Conversion.INVALID: "invalid: the target doesn't have this schema",
+}
 _START_SECONDS: Final = 20
 """Overhead of a replay before and after its workers copy: pods start, and the operator checks them at intervals."""
 
@@ -94,9 +102,12 @@ def plan_lines(source: str, target: str, found: ReplayPlan, pace: Pace | None = 
             yield (
                 f"values are validated with the schema {of.schema_hash} of {written}, as it was when the plan was made"
             )
-        for name, schema in ((read, of.source_schema_hash), (written, of.target_schema_hash)):
+        for verb, name, schema in (("read", read, of.source_schema_hash), ("written" if of.schema_map else "read", written, of.target_schema_hash)):
             if schema:
-                yield f"values are read as Avro with the schema {schema} of {name}, as it was when the plan was made"
+                yield f"values are {verb} with the schema {schema} of {name}, as it was when the plan was made"
+        for one in of.schema_map or ():
+            to = f"id {one.to_id}" if one.to_id is not None else f"GUID {one.to_guid}" if one.to_guid else "no id"
+            yield f"  {describe_version(one)} → " + _CONVERSIONS[one.by].format(to)
     if pace is not None:
         long = format_duration(found.offsets // pace.records_per_second) if pace.records_per_second else None
         yield f"pace: {pace}" + (f"; at that pace the whole range takes {long}" if long else "")

@@ -199,6 +199,7 @@ def build_record_rules(
         expression=ExpressionRule(cel.cel, cel.framing is Framing.CONFLUENT, cel.on_error.value) if cel else None,
         read_by=schemas.read_by,
         read_there=schemas.read_there,
+        mappings=schemas.mappings,
         values=_build_value_match(spec.validation, schemas, dead),
     )
 

@@ -12,7 +12,7 @@ from sluice.kafka.records.codec import ByteRanges, Ints, Mask
 from sluice.kafka.records.columns import RecordColumns
 from sluice.kafka.records.headers import header_prefix
 from sluice.plan.schema.compiled import MisfitError
-from sluice.plan.schema.framing import KEY_HEADER, VALUE_HEADER, Frame, read_frame
+from sluice.plan.schema.framing import GUID_MAGIC, KEY_HEADER, VALUE_HEADER, Frame, read_frame
 
 _MOST_PASSES: Final = 64
 """Frames that are each compared with all remaining records. Any others are parsed one by one."""
@@ -71,6 +71,9 @@ def _group(data: bytes, ranges: ByteRanges, indexed: bool) -> list[tuple[Frame |
     begins, ends = ranges.begins, ranges.ends
     labels = np.full(len(begins), -1)
     label_of: dict[tuple[Frame | None, int], int] = {}
+    firsts = np.frombuffer(data, np.uint8)[np.minimum(begins, len(data) - 1)]
+    if (unframed := firsts > GUID_MAGIC).any():
+        labels[unframed] = label_of[None, 0] = 0
     for _ in range(_MOST_PASSES):
         if not len(rest := np.flatnonzero(labels < 0)):
             break

@@ -17,11 +17,11 @@ KEY_HEADER: Final = "__key_schema_id"
 APICURIO_HEADER: Final = "apicurio.value."
 """The prefix of the headers in which Apicurio's serializers name a value's schema."""
 MAGIC: Final = 0
+GUID_MAGIC: Final = 1
 PREFIX: Final = 5
 """Bytes of a frame with an id: a zero and the id."""
 NO_FRAME: Final = "it doesn't begin with a zero byte and a schema's id (framing: Confluent)"
 
-_GUID_MAGIC: Final = 1
 _GUID_PREFIX: Final = 17
 _MOST_INDEXES: Final = 100
 _MOST_INDEX_BITS: Final = 28
@@ -60,7 +60,7 @@ def read_frame(data: bytes, *, indexed: bool = False, at: int = 0, end: int | No
     name: int | str
     if end - at >= PREFIX and data[at] == MAGIC:
         name, at = int.from_bytes(data[at + 1 : at + PREFIX]), at + PREFIX
-    elif end - at >= _GUID_PREFIX and data[at] == _GUID_MAGIC:
+    elif end - at >= _GUID_PREFIX and data[at] == GUID_MAGIC:
         name, at = str(UUID(bytes=data[at + 1 : at + _GUID_PREFIX])), at + _GUID_PREFIX
     else:
         raise MisfitError(NO_FRAME)

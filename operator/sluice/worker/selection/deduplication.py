@@ -12,18 +12,19 @@ from functools import partial
 from typing import Any, Final
 
 import numpy as np
-import orjson
 
+from sluice.api.choices import SchemaFormat
 from sluice.api.replay_marks import SOURCE_HEADER
-from sluice.kafka.records.codec import Ints, Mask
+from sluice.kafka.records.codec import ByteRanges, Ints, Mask
 from sluice.kafka.records.columns import RecordColumns
 from sluice.kafka.records.headers import last_values
 from sluice.plan.schema.compiled import MisfitError
 from sluice.plan.schema.framing import MAGIC, PREFIX
-from sluice.plan.schema.schema import Schema, avro_reader
+from sluice.plan.schema.schema import Schema
 from sluice.worker.selection.key_and_header_match import compile_matcher
 from sluice.worker.selection.key_table import LOWEST, KeyTable, OffsetSet, hash_values
 from sluice.worker.selection.record_rules import RecordRules
+from sluice.worker.selection.value_versions import apply_each, compile_versions, parse_json
 
 _MOST_DIGITS: Final = 18
 Identity = Callable[[RecordColumns, Mask], tuple[Ints, Ints]]
@@ -157,39 +158,38 @@ def _by_header(name: str, columns: RecordColumns, among: Mask) -> tuple[Ints, In
 
 def _by_field(rules: RecordRules) -> Identity:
     """All values are read in the same way, wherever they are: what was copied is known again whatever it is read as."""
-    readers = [_reader(schema) for schema in dict.fromkeys((rules.read_by, rules.read_there))]
-
-    def read_id(value: bytes) -> str | None:
-        for read in readers:
-            try:
-                found = read(value)
-            except (MisfitError, orjson.JSONDecodeError):
-                continue
-            return _id_at(found, rules.id_field)
-        return None
+    schemas = (s if s and s.format != SchemaFormat.JSON_SCHEMA else None for s in (rules.read_by, rules.read_there))
+    readers, fields = dict.fromkeys(schemas), frozenset(rules.id_field[:1])
 
     def hash_ids(columns: RecordColumns, among: Mask) -> Iterator[tuple[int, int]]:
-        rows = np.nonzero(among & (columns.value_sizes >= 0))[0]
-        begins = columns.values[rows]
-        ends = begins + columns.value_sizes[rows]
-        for index, at, end in zip(rows.tolist(), begins.tolist(), ends.tolist(), strict=True):
-            if (found := read_id(columns.data[at:end])) is not None:
-                yield index, hash(found)
+        unread = among & (columns.value_sizes >= 0)
+        for schema in readers:
+            for index, value in _read_values(schema, columns, unread.copy(), fields):
+                if not isinstance(value, MisfitError):
+                    unread[index] = False
+                    if (found := _id_at(value, rules.id_field)) is not None:
+                        yield index, hash(found)
 
     def by_field(columns: RecordColumns, among: Mask) -> tuple[Ints, Ints]:
-        table = np.array(list(hash_ids(columns, among)), np.int64).reshape(-1, 2)
+        table = np.array(sorted(hash_ids(columns, among)), np.int64).reshape(-1, 2)
         return table[:, 0], table[:, 1]
 
     return by_field
 
 
-def _reader(schema: Schema | None) -> Callable[[bytes], Any]:
-    return _json if schema is None else avro_reader(schema)
+def _read_values(
+    schema: Schema | None, columns: RecordColumns, among: Mask, fields: frozenset[str]
+) -> Iterator[tuple[int, Any]]:
+    """Index and value, or MisfitError, of each record ``among``. Without a schema, values are JSON."""
+    if schema is not None:
+        return ((index, value) for index, value, _ in compile_versions(schema).read(columns, among, fields))
+    values = ByteRanges(columns.data, columns.values[among], columns.count_at[among])
+    return zip(np.flatnonzero(among).tolist(), apply_each(_json, values), strict=True)
 
 
 def _json(value: bytes) -> Any:
     """JSON never begins with a zero byte: that is Confluent's framing."""
-    return orjson.loads(value[PREFIX:] if value[:1] == bytes([MAGIC]) else value)
+    return parse_json(value[PREFIX:] if value[:1] == bytes([MAGIC]) else value)
 
 
 def _id_at(found: Any, path: tuple[str, ...]) -> str | None:

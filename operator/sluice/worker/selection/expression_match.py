@@ -2,45 +2,41 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import re
+from collections.abc import Callable, Iterable, Iterator
 from datetime import UTC, datetime, timedelta
 from functools import cache
+from itertools import repeat
 from typing import Any, Final
 
 import numpy as np
-import orjson
 
-from sluice.api.choices import OnError
+from sluice.api.choices import Framing, OnError, SchemaFormat
 from sluice.kafka.records.codec import Mask
 from sluice.kafka.records.columns import RecordColumns
 from sluice.kafka.records.headers import read_headers
-from sluice.plan.replay.planning.expressions import NotEvaluatedError, compile_cel
+from sluice.plan.replay.planning.expressions import Expression, NotEvaluatedError, compile_cel
 from sluice.plan.schema.compiled import MisfitError
-from sluice.plan.schema.framing import MAGIC, PREFIX
-from sluice.plan.schema.schema import Schema, avro_reader
+from sluice.plan.schema.schema import Schema
 from sluice.worker.errors import InvalidRecordError
 from sluice.worker.selection.record_rules import ExpressionRule
+from sluice.worker.selection.value_versions import NO_VERSION, ReadValue, compile_versions
 
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
-Part = Callable[[RecordColumns, int], Any]
+_VALUE_USE: Final = re.compile(r"\bvalue\b(?:\s*\.\??\s*(\w++)(?!\s*[(/])|(\s*[!=]=\s*null\b))?")
+"""The word ``value``, with the field that follows it or its comparison with null, if either does."""
 
 
 class ExpressionMatcher:
     """A compiled CEL expression that selects records, with the reader of their values."""
 
     def __init__(self, rule: ExpressionRule, schema: Schema | None) -> None:
-        """``schema``: the Avro schema that values are read by; None: they are JSON."""
+        """``schema``: the schema that values are read by; None: they are any JSON."""
         self._expression = compile_cel(rule.cel)
-        self._read = _json_reader(rule.framed) if schema is None else avro_reader(schema)
+        framing = Framing.CONFLUENT if rule.framed else Framing.NONE
+        self._versions = compile_versions(schema or Schema(SchemaFormat.JSON_SCHEMA.value, "{}", framing.value))
+        self._fields = find_named_fields(rule.cel)
         self._on_error = OnError(rule.on_error)
-        parts: dict[str, Part] = {
-            "value": self._value,
-            "key": _key,
-            "headers": _headers,
-            "timestamp": _timestamp,
-            "offset": lambda columns, index: int(columns.offsets[index]),
-        }
-        self._parts = [(name, part) for name, part in parts.items() if name in self._expression.names]
 
     def select(self, columns: RecordColumns, among: Mask, partition: int, where: str) -> Mask:
         """The records of ``among`` for which the expression is true.
@@ -50,31 +46,23 @@ class ExpressionMatcher:
             CorruptBatchError: headers that have to be read are damaged.
         """
         matches = np.zeros(len(columns), np.bool_)
-        for index in np.nonzero(among)[0].tolist():
-            try:
-                variables = {name: part(columns, index) for name, part in self._parts}
-                variables["partition"] = partition
-                matches[index] = self._expression.evaluate(variables)
-            except NotEvaluatedError as error:
-                if self._on_error is OnError.FAIL:
-                    raise InvalidRecordError(
-                        f"{where}, offset {columns.offsets[index]}: spec.select.value can't be evaluated for the"
-                        f" record: {error}. The replay of this partition stops before it. To continue there,"
-                        " delete this ReplayJob and apply it again with spec.select.value.onError: Exclude or"
-                        " Include; or create another one whose expression checks has(…) first, and whose range"
-                        " begins at status.progress.positions"
-                    ) from None
+        values: Iterable[ReadValue] = zip(np.flatnonzero(among).tolist(), repeat(None), repeat(NO_VERSION))
+        if self._expression.names & {"value", *NO_VERSION}:
+            values = self._versions.read(columns, among, self._fields)
+        for index, result in evaluate_each(self._expression, columns, values, partition):
+            if not isinstance(result, NotEvaluatedError):
+                matches[index] = result
+            elif self._on_error is OnError.FAIL:
+                raise InvalidRecordError(
+                    f"{where}, offset {columns.offsets[index]}: spec.select.value can't be evaluated for the"
+                    f" record: {result}. The replay of this partition stops before it. To continue there,"
+                    " delete this ReplayJob and apply it again with spec.select.value.onError: Exclude or"
+                    " Include; or create another one whose expression checks has(…) first, and whose range"
+                    " begins at status.progress.positions"
+                )
+            else:
                 matches[index] = self._on_error is OnError.INCLUDE
         return matches
-
-    def _value(self, columns: RecordColumns, index: int) -> Any:
-        size, at = int(columns.value_sizes[index]), int(columns.values[index])
-        if size < 0:
-            return None
-        try:
-            return self._read(columns.data[at : at + size])
-        except MisfitError as error:
-            raise NotEvaluatedError(f"the value can't be read: {error}") from None
 
 
 @cache
@@ -83,16 +71,32 @@ def compile_expressions(rule: ExpressionRule, schema: Schema | None) -> Expressi
     return ExpressionMatcher(rule, schema)
 
 
-def _json_reader(framed: bool) -> Callable[[bytes], Any]:
-    def read(value: bytes) -> Any:
-        if framed and (len(value) < PREFIX or value[0] != MAGIC):
-            raise NotEvaluatedError("the value doesn't begin with a zero byte and a schema's id")
-        try:
-            return orjson.loads(value[PREFIX:] if framed else value)
-        except orjson.JSONDecodeError:
-            raise NotEvaluatedError("the value isn't JSON") from None
+def find_named_fields(cel: str) -> frozenset[str] | None:
+    """The top-level fields of ``value`` that an expression can see; None if it may use the value as a whole."""
+    uses = _VALUE_USE.findall(cel)
+    return frozenset(field for field, _ in uses if field) if all(map(any, uses)) else None
 
-    return read
+
+def evaluate_each(
+    expression: Expression, columns: RecordColumns, values: Iterable[ReadValue], partition: int
+) -> Iterator[tuple[int, Any]]:
+    """The index of each record, with the expression's result or its NotEvaluatedError."""
+    names, evaluate = expression.names, expression.evaluate
+    parts = [(name, part) for name, part in _PARTS.items() if name in names]
+    reads_value, reads_version = "value" in names, not names.isdisjoint(NO_VERSION)
+    for index, value, version in values:
+        try:
+            variables = {name: part(columns, index) for name, part in parts} if parts else {}
+            if reads_value:
+                if isinstance(value, MisfitError):
+                    raise NotEvaluatedError(f"the value can't be read: {value}")
+                variables["value"] = value
+            if reads_version:
+                variables |= version
+            variables["partition"] = partition
+            yield index, evaluate(variables)
+        except NotEvaluatedError as error:
+            yield index, error
 
 
 def _key(columns: RecordColumns, index: int) -> str | None:
@@ -115,3 +119,11 @@ def _timestamp(columns: RecordColumns, index: int) -> datetime:
         return _EPOCH + timedelta(milliseconds=int(columns.timestamps[index]))
     except OverflowError:
         raise NotEvaluatedError("its timestamp is out of bounds") from None
+
+
+_PARTS: Final[dict[str, Callable[[RecordColumns, int], Any]]] = {
+    "key": _key,
+    "headers": _headers,
+    "timestamp": _timestamp,
+    "offset": lambda columns, index: int(columns.offsets[index]),
+}

@@ -8,12 +8,15 @@ from typing import Final
 
 import numpy as np
 
+from sluice.api.choices import Framing
 from sluice.api.replay_marks import COUNT_HEADER, JOB_HEADER, SOURCE_HEADER
 from sluice.kafka.records.codec import ByteRanges, Ints, numbered_texts
 from sluice.kafka.records.columns import RecordColumns
 from sluice.kafka.records.headers import Header, encode_header, header_prefix, prefix_length, read_headers
 from sluice.kafka.records.records import varint
 from sluice.worker.selection.record_rules import RecordRules
+from sluice.worker.selection.value_versions import compile_versions
+from sluice.plan.schema.framing import APICURIO_HEADER, VALUE_HEADER
 
 MARKS: Final = frozenset(name.encode() for name in (JOB_HEADER, COUNT_HEADER, SOURCE_HEADER))
 _COUNT: Final = COUNT_HEADER.encode()
@@ -29,6 +32,7 @@ class HeaderEdit:
     """Header changes that a replay's rules make. ``source``: topic and partition, for the mark."""
 
     def __init__(self, rules: RecordRules, source: str) -> None:
+        stale = _list_stale_headers(rules)
         self._drop = frozenset(name.encode() for name in rules.drop)
         self._rename = {old.encode(): prefix_length(new.encode()) for old, new in rules.rename}
         self._marks = rules.mark is not None
@@ -38,7 +42,7 @@ class HeaderEdit:
         names = {*rules.drop, *(old for old, _ in rules.rename)}
         if self._marks:
             names |= {name.decode() for name in MARKS}
-        self._prefixes = tuple(prefix.encode() for prefix in rules.drop_prefixes)
+        self._prefixes = tuple(prefix.encode() for prefix in (*rules.drop_prefixes, *stale))
         self._needles = [*(header_prefix(name) for name in sorted(names)), *self._prefixes]
         self._any = re.compile(b"|".join(re.escape(needle) for needle in self._needles)).search
 
@@ -94,6 +98,14 @@ class HeaderEdit:
     def _first_marks(self, replay: int) -> bytes:
         """All marks but the place that a record comes from, which is the value of the last one."""
         return self._job + encode_header(COUNT_HEADER, b"%d" % replay) + self._source
+
+
+def _list_stale_headers(rules: RecordRules) -> tuple[str, ...]:
+    """Prefixes of the headers that would name a schema of the source after a conversion."""
+    if not rules.mappings or rules.read_by is None or rules.read_there is None:
+        return ()
+    translated = compile_versions(rules.read_by).finder.reads_headers and rules.read_there.framing == Framing.CONFLUENT
+    return (APICURIO_HEADER,) if translated else (APICURIO_HEADER, VALUE_HEADER)
 
 
 def _each(made: Callable[[int], bytes], numbers: Ints) -> ByteRanges:

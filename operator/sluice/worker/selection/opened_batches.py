@@ -8,12 +8,13 @@ from typing import Final
 
 import numpy as np
 
-from sluice.kafka.record_errors import CorruptBatchError
+from sluice.kafka.record_errors import CorruptBatchError, RefusedError
 from sluice.kafka.records.codec import ByteRanges, Ints, Mask
 from sluice.kafka.records.columns import BatchColumns, ExpansionFactor, RecordColumns, TooMuchError, scan_columns
 from sluice.kafka.records.compression import choose_codec
 from sluice.kafka.records.packing import pack_batches
 from sluice.worker.pace.original_rhythm import Grain, no_grain
+from sluice.worker.selection.conversion import TOO_LARGE, convert_and_validate
 from sluice.worker.selection.deduplication import Deduplicator, keep_all
 from sluice.worker.selection.expression_match import compile_expressions
 from sluice.worker.selection.header_changes import HeaderEdit
@@ -59,13 +60,22 @@ class BatchOpener:
             InvalidRecordError: a value is invalid, or can't be judged by, and the replay is to fail then.
         """
         try:
-            letters = self._scan(batches)
+            outputs = self._open_batches(batches, position, following)
+            first = next(outputs)  # all that takes memory is done by then
         except TooMuchError:
-            first, others = batches.halves()
-            between = min(first.next_offset, following)
-            yield from self.output_batches(first, position, between)
+            if len(batches.records) == 1:
+                raise RefusedError(f"{self.where}, offset {batches.base_offsets[0]}: {TOO_LARGE}") from None
+            some, others = batches.halves()
+            between = min(some.next_offset, following)
+            yield from self.output_batches(some, position, between)
             yield from self.output_batches(others, between, following)
             return
+        yield first
+        yield from outputs
+
+    def _open_batches(self, batches: BatchColumns, position: int, following: int) -> Iterator[OutputBatch]:
+        """As `output_batches`, and at least one. Raises `TooMuchError` only before the first."""
+        letters = self._scan(batches)
         columns, in_range, selected, nowhere = self._select(letters, batches, position)
         wrong: Wrong = ()
         try:
@@ -74,10 +84,8 @@ class BatchOpener:
                 sifted = replace(sifted, wanted=sifted.wanted | nowhere)
             wanted = sifted.wanted
             # Last: what isn't written anyway needn't be right. What depends on where a record goes, routing judges.
-            if self.rules.values is not None and self.rules.values.schema is not None:
-                wrong = compile_validators(self.rules.values).invalid(columns, wanted, self.where)
-                wanted = wanted.copy()
-                wanted[[index for index, _ in wrong]] = False
+            if self.rules.mappings or (self.rules.values is not None and self.rules.values.schema is not None):
+                columns, wanted, wrong = convert_and_validate(self.rules, columns, wanted, self._partition, self.where)
             chosen = np.nonzero(wanted)[0]
             ways = self.routing.route(columns, chosen) if self.routing is not None else None
             tails = self._tails(columns, chosen) if ways is None else self._tails(ways.columns, ways.chosen)
@@ -104,7 +112,7 @@ class BatchOpener:
             counted = now
             mine = [finding for finding in wrong if columns.offsets[finding[0]] < output.next_offset]
             wrong = wrong[len(mine) :]
-            self._add_invalid(output, columns, mine, batches.codec)
+            self._add_invalid(output, letters, mine, batches.codec)
             yield output
 
     def opened(self, batches: BatchColumns, position: int) -> tuple[RecordColumns, Mask, Mask]:
@@ -117,6 +125,10 @@ class BatchOpener:
         """
         columns, in_range, selected, _ = self._select(self._scan(batches), batches, position)
         return columns, in_range, selected
+
+    @property
+    def _partition(self) -> int:
+        return int(self.source.rpartition("/")[2])
 
     def _scan(self, batches: BatchColumns) -> RecordColumns:
         columns = scan_columns(batches, self.where)
@@ -137,9 +149,8 @@ class BatchOpener:
                 nowhere = compile_matcher(RecordRules(headers=kafkas)).select(columns, nowhere)
             selected = compile_matcher(self.rules).select(columns, among)
             if self.rules.expression is not None:
-                partition = int(self.source.rpartition("/")[2])
                 evaluator = compile_expressions(self.rules.expression, self.rules.read_by)
-                selected = evaluator.select(columns, selected, partition, self.where)
+                selected = evaluator.select(columns, selected, self._partition, self.where)
         except CorruptBatchError as error:
             raise self._locate_error(error, batches) from None
         return columns, in_range, selected, nowhere
@@ -169,7 +180,7 @@ class BatchOpener:
     ) -> Iterator[tuple[memoryview, int]]:
         """Batches with the wanted records, and how many each has."""
         chosen, grain_ms = np.nonzero(wanted)[0], self.grain_ms()
-        if not batches.whole or tails is not None:
+        if not batches.whole or tails is not None or self.rules.mappings:
             yield from self._encode(columns, chosen, tails, batches.codec)
             return
         bounds = np.concatenate((np.zeros(1, np.int64), np.cumsum(wanted)))[columns.firsts].tolist()

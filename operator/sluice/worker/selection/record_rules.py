@@ -7,7 +7,7 @@ from dataclasses import dataclass, fields, is_dataclass, replace
 from typing import Any, Final
 
 from sluice.api.choices import DeadLetterFormat, OnError, OnInvalid
-from sluice.plan.schema.schema import ByTarget, Schema, Schemas
+from sluice.plan.schema.schema import ByTarget, Schema, Schemas, VersionMapping
 
 _LATER: Final = frozenset(
     {
@@ -22,6 +22,7 @@ _LATER: Final = frozenset(
         "read_by",
         "read_there",
         "values",
+        "mappings",
     }
 )
 """Fields that are serialized only if set, since workers of an earlier release don't know them."""
@@ -114,8 +115,8 @@ class RecordRules:
     the target, and what is in the target: known by its provenance, by the value of ``id_header``, or by what the value
     has at the end of ``id_field``, names from the outermost on.
 
-    ``read_by``: the schema of Avro values for ``expression`` and ``id_field``; ``read_there``: the one by which others
-    write to the target. None: they are JSON.
+    ``read_by``: the schema of values for ``expression`` and ``id_field``; ``read_there``: the one by which others write
+    to the target. None: they are JSON. ``mappings`` convert records from the one to the other.
     """
 
     key: BytesMatch | None = None
@@ -136,6 +137,7 @@ class RecordRules:
     values: ValueRule | None = None
     drop_prefixes: tuple[str, ...] = ()
     origin: str = ""
+    mappings: tuple[VersionMapping, ...] = ()
 
     @property
     def remembers(self) -> bool:
@@ -147,7 +149,7 @@ class RecordRules:
         validate_with, values = schemas.validate_with, self.values
         if values is not None and validate_with is not None:
             values = replace(values, schema=validate_with)
-        return replace(self, read_by=schemas.read_by, read_there=schemas.read_there, values=values)
+        return replace(self, read_by=schemas.read_by, read_there=schemas.read_there, values=values, mappings=schemas.mappings)
 
     def as_json(self) -> dict[str, Any] | None:
         """Serialize the rules; None if there are none. Unset newer fields are left out, for earlier releases."""
@@ -177,6 +179,7 @@ class RecordRules:
                 "expression": None if expression is None else ExpressionRule.read(expression),
                 "read_by": _schema(value.get("read_by")),
                 "read_there": _schema(value.get("read_there")),
+                "mappings": tuple(VersionMapping(**one) for one in value.get("mappings", ())),
                 "id_field": tuple(value.get("id_field", ())),
                 "rename": tuple((old, new) for old, new in value["rename"]),
             }

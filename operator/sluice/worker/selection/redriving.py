@@ -179,8 +179,10 @@ class RedriveRouting:
             first, count = self._ways[way.origin]
             among = np.zeros(len(columns), np.bool_)
             among[chosen[(destinations >= first) & (destinations < first + count)]] = True
-            findings += self._values.invalid(columns, among, self._where, way.target)
-        return sorted(findings)
+            findings += self._values.validate(columns, among, way.target)
+        findings.sort()
+        self._values.fail_if_asked(columns, findings, self._where)
+        return findings
 
     def _why(self, letter: _Letter, columns: RecordColumns, at: int) -> str:
         origin = letter.origin

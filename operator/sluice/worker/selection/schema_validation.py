@@ -20,10 +20,10 @@ from sluice.kafka.records.records import varint
 from sluice.plan.record_redaction import quote_record_text
 from sluice.plan.replay.position.offset_metadata import MOST_SAMPLES, InvalidSample, invalid_sample
 from sluice.plan.schema.compiled import Violation
-from sluice.plan.schema.schema import make_validator
 from sluice.worker.errors import InvalidRecordError
 from sluice.worker.selection.record_rules import DeadLetterTopic, ValueRule
 from sluice.worker.selection.selected_batches import DeadLetterBatch
+from sluice.worker.selection.value_versions import Findings, compile_versions
 
 Wrong = Sequence[tuple[int, Violation]]
 """Indexes of invalid records, and why they are."""
@@ -34,32 +34,25 @@ class ValueValidator:
 
     def __init__(self, rule: ValueRule) -> None:
         self._rule = rule
-        self._validators = {topic: make_validator(schema) for topic, schema in rule.by_target}
+        self._versions = {topic: compile_versions(schema) for topic, schema in rule.by_target}
         if rule.schema is not None:
-            self._validators[""] = make_validator(rule.schema)
-        self._fails = rule.on_invalid == OnInvalid.FAIL
+            self._versions[""] = compile_versions(rule.schema)
 
-    def invalid(self, columns: RecordColumns, among: Mask, where: str, target: str = "") -> Wrong:
-        """The records of ``among`` whose values violate the schema, each with its violation. Tombstones are valid.
+    def validate(self, columns: RecordColumns, among: Mask, target: str = "") -> Findings:
+        """The records of ``among`` whose values violate the schema, in order. Tombstones are valid.
 
         ``target``: the topic that they go to, where each has a schema of its own.
-
-        Raises:
-            InvalidRecordError: a value is invalid, and ``onInvalid`` is Fail.
         """
-        rows = np.nonzero(among & (columns.value_sizes >= 0))[0]
-        begins = columns.values[rows]
-        ends = begins + columns.value_sizes[rows]
-        findings: list[tuple[int, Violation]] = []
-        data, validate = columns.data, self._validators[target]
-        for index, at, end in zip(rows.tolist(), begins.tolist(), ends.tolist(), strict=True):
-            if (finding := validate(data[at:end])) is not None:
-                if target:
-                    finding = f"{finding[0]} (for topic {target})", f"{finding[1]} (for topic {target})"
-                if self._fails:
-                    raise InvalidRecordError(_explain_invalid(where, self._sample(columns, index, finding)))
-                findings.append((index, finding))
-        return findings
+        if not self._versions:
+            return []
+        named = f" (for topic {target})" if target else ""
+        findings = self._versions[target].validate(columns, among)
+        return sorted((index, (redacted + named, full + named)) for index, (redacted, full) in findings)
+
+    def fail_if_asked(self, columns: RecordColumns, wrong: Wrong, where: str) -> None:
+        """Raise an InvalidRecordError for the first of the invalid records, if ``onInvalid`` is Fail."""
+        if wrong and self._rule.on_invalid == OnInvalid.FAIL:
+            raise InvalidRecordError(_explain_invalid(where, self._sample(columns, *wrong[0])))
 
     def samples(self, columns: RecordColumns, wrong: Wrong) -> tuple[InvalidSample, ...]:
         """Samples of the first invalid records, for the ReplayJob's status."""

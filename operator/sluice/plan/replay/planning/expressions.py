@@ -7,7 +7,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, Final
 
-VARIABLES: Final = ("value", "key", "headers", "timestamp", "offset", "partition")
+VARIABLES: Final = ("value", "key", "headers", "timestamp", "offset", "partition", "schemaId", "schemaVersion")
 _COMPREHENSION: Final = re.compile(r"\.\s*(?:all|exists|exists_one|map|filter)\s*\(\s*(\w+)\s*,")
 _WHERE: Final = re.compile(r"<input>:(\d+):(\d+): (.*?)(?:\n|$)")
 _UNDEFINED: Final = re.compile(r"Undefined variable or function: '(\w+)'")
@@ -22,11 +22,23 @@ class Expression:
     """A compiled CEL expression: the variables that it uses, and a function that evaluates it for their values."""
 
     names: frozenset[str]
-    evaluate: Callable[[dict[str, Any]], bool]
+    evaluate: Callable[[dict[str, Any]], Any]
 
 
 def compile_cel(text: str) -> Expression:
-    """Compile a CEL expression that selects records.
+    """Compile a CEL expression that selects records. Raises as `compile_cel_value`."""
+    expression = compile_cel_value(text)
+
+    def evaluate(of: dict[str, Any]) -> bool:
+        if not isinstance(result := expression.evaluate(of), bool):
+            raise NotEvaluatedError(f"its result is {type(result).__name__}, not true or false")
+        return result
+
+    return Expression(expression.names, evaluate)
+
+
+def compile_cel_value(text: str) -> Expression:
+    """Compile a CEL expression about a record, with a result of any type.
 
     Raises:
         ValueError: the text isn't valid CEL, or uses an unknown variable; the message says where.
@@ -44,9 +56,9 @@ def compile_cel(text: str) -> Expression:
         raise ValueError(f"{', '.join(unknown)} doesn't exist here: the expression can use {', '.join(VARIABLES)}")
     execute = program.execute
 
-    def evaluate(of: dict[str, Any]) -> bool:
+    def evaluate(of: dict[str, Any]) -> Any:
         try:
-            result = execute(of)
+            return execute(of)
         except KeyError as error:
             # A name that isn't in the expression comes from the record, and must not be revealed.
             name = str(error.args[0]) if error.args else ""
@@ -57,9 +69,6 @@ def compile_cel(text: str) -> Expression:
             function = _UNDEFINED.match(str(error))
             message = f"{function[1]} can't be applied to a value of this type" if function else "it can't be evaluated"
             raise NotEvaluatedError(message) from None
-        if not isinstance(result, bool):
-            raise NotEvaluatedError(f"its result is {type(result).__name__}, not true or false")
-        return result
 
     return Expression(frozenset(names), evaluate)
 

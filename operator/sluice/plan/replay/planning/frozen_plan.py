@@ -20,6 +20,7 @@ from sluice.plan.replay.ledger_key import record_settings
 from sluice.plan.replay.parallelism_change import assign_shards
 from sluice.plan.replay.planning import (
     archive,
+    conversion,
     delivery,
     key_memory,
     range,
@@ -37,7 +38,7 @@ from sluice.plan.replay.planning.plan_input import (
 from sluice.plan.replay.planning.range import AskedBounds
 from sluice.plan.replay.planning.range_and_target_warnings import Ranges
 
-_SCHEMAS: Final = ("schema_hash", "source_schema_hash", "target_schema_hash")
+_SCHEMAS: Final = ("schema_hash", "source_schema_hash", "target_schema_hash", "schema_map")
 _OBJECT_BYTES: Final = 1_572_864
 """Bytes that etcd takes for an object, unless its administrators have changed that."""
 _OTHER_BYTES: Final = 131_072
@@ -101,6 +102,7 @@ class _FrozenTopic:
             schema_hash=schemas.validation_hash,
             source_schema_hash=schemas.read_by.hash if schemas.read_by else None,
             target_schema_hash=schemas.read_there.hash if schemas.read_there else None,
+            schema_map=conversion.list_schema_map(schemas),
             target_partitions=len(found.target.partitions) if by_key else None,
             residency=list(found.boundary.regions) or None,
         )
@@ -138,6 +140,7 @@ class _FrozenTopic:
             *delivery.list_delivery_warnings(self.spec, view.declared, view.source, view.target),
             *selection.warn_of_no_schema(self.spec, view.target.name, view.schemas),
             *selection.warn_of_versions(self.spec, view.target.name, view.schemas),
+            *conversion.warn_of_conversion(self.spec, view),
             *view.notes,
         ]
 
@@ -175,6 +178,7 @@ def plan_replay(spec: ReplayJobSpec, observed: Sequence[PlanInput], now: datetim
         schema_hash=None if others else topics[0].schema_hash,
         source_schema_hash=None if others else topics[0].source_schema_hash,
         target_schema_hash=None if others else topics[0].target_schema_hash,
+        schema_map=None if others else topics[0].schema_map,
         dead_letter_topic_id=first.dead_letters.id if first.dead_letters else None,
         offsets=sum(partition.end - partition.start for partition in partitions),
         partitions=partitions,
@@ -202,6 +206,7 @@ def topic_plans(spec: ReplayJobSpec, plan: ReplayPlan) -> list[TopicPlan]:
             schema_hash=plan.schema_hash,
             source_schema_hash=plan.source_schema_hash,
             target_schema_hash=plan.target_schema_hash,
+            schema_map=plan.schema_map,
             target_partitions=plan.target_partitions,
             residency=plan.residency,
         )
@@ -278,6 +283,9 @@ def _hashed_content(spec: ReplayJobSpec, plan: ReplayPlan) -> dict[str, Any]:
     later |= {"partitioners"}
     left_out = {"hash", "planned_at", "warnings", "partitions", "sharing"} | {n for n in later if not getattr(plan, n)}
     content = plan.model_dump(mode="json", exclude=left_out) | record_settings(spec) | redrive.hashed_routing(spec)
+    for topic in content.get("topics", ()):
+        if topic["schema_map"] is None:
+            del topic["schema_map"]
     content["partitions"] = [_hashed_partition(partition) for partition in plan.partitions]
     return content
 
@@ -336,6 +344,7 @@ def _explain_refusal(spec: ReplayJobSpec, observed: PlanInput) -> str | None:
         or delivery.explain_refused_delivery(spec, observed.declared)
         or selection.explain_missing_schema(spec, target.name, observed.schemas)
         or selection.explain_undecodable(spec, observed.schemas)
+        or conversion.explain_refused_conversion(spec, observed)
         or replay_target.explain_reordering(spec, target.name, observed.target_config, observed.target_writers)
     )
 

@@ -167,6 +167,8 @@ class PlanInput:
     declared: DeclaredDelivery = field(default_factory=DeclaredDelivery)
     schemas: Schemas = NO_SCHEMAS
     """The schemas in the source's and the target's Topic, as far as the replay needs them."""
+    shared_registry: bool = True
+    """Whether schema ids are known to mean the same in the source's and the target's cluster."""
 
     archived: SourceInArchive | None = None
     """Set if ``source`` and ``partitions`` are those of an archive, joined with the live log."""

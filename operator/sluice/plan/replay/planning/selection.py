@@ -13,15 +13,17 @@ from sluice.api.replay_marks import COUNT_HEADER, JOB_HEADER, SOURCE_HEADER
 from sluice.api.replay_selection import Provenance, SkipPresentBy
 from sluice.api.replay_validation import Samples
 from sluice.plan.replay.planning.expressions import compile_cel, compile_regex
-from sluice.plan.replay.planning.target import is_cross_cluster
-from sluice.plan.schema.schema import Schema, Schemas, check_schema, make_validator
-from sluice.plan.text import join_some
+from sluice.plan.schema.schema import Schema, Schemas, check_schema, compile_schema
+from sluice.plan.schema.versions import LIST_VERSIONS, VersionFinder
+from sluice.plan.text import join_some, name_items
 
 _FIELDS: Final = {"select", "exclude_replayed", "headers", "provenance", "skip_present", "validation"}
 _ORDERLESS: Final = frozenset({"exact", "prefix", "drop", "headers"})
 """Lists whose order has no meaning."""
 _MOST_SCHEMAS: Final = 700_000
 """Limit on the escaped characters of a replay's schemas: a ConfigMap and a ledger record take a megabyte each."""
+_MAPPING_BYTES: Final = 400
+"""Most bytes of a version in the map of ids, which the ledger has twice."""
 _LENGTHS: Final = 9
 """Bytes of the lengths of three short headers and their values, and of the number of headers."""
 _OFFSET_DIGITS: Final = 12
@@ -112,13 +114,17 @@ def warn_of_versions(spec: ReplayJobSpec, target: str, schemas: Schemas) -> Iter
     for topic, schema in (*_list_decoded_topics(spec, schemas), (target, schemas.schema_for(target))):
         if schema is None or schema.format != SchemaFormat.AVRO or schema.schema_id is not None:
             continue
-        remedy = "set spec.schema.schemaId of its Topic"
+        if VersionFinder(schema).listed or (spec.converts and topic == target and schema is not schemas.read_by):
+            continue
+        remedy = "set spec.schema.schemaId of its Topic, or its versions or registry"
         if schema.framing != Framing.CONFLUENT:
-            remedy = "Sluice checks no schema id in headers, so choose a range or a selection with only this version"
+            remedy = f"with framing: None, Sluice checks no schema id in headers. If there are any, {LIST_VERSIONS}"
         yield (
             f"Avro values that were written with another version of the schema of topic {topic} may be misread without"
             f" an error: {remedy}"
         )
+    if reads_target_values(spec) and (there := schemas.read_there) is not None and VersionFinder(there).listed:
+        yield f"records in topic {target} aren't recognised if their schema is newer than this plan (spec.skipPresent)"
 
 
 def explain_missing_schema(spec: ReplayJobSpec, target: str, schemas: Schemas) -> str | None:
@@ -139,28 +145,29 @@ def explain_missing_schema(spec: ReplayJobSpec, target: str, schemas: Schemas) -
 
 
 def explain_undecodable(spec: ReplayJobSpec, schemas: Schemas) -> str | None:
-    """The reason that values can't be decoded, if the replay needs that and Topics declare them as Avro; else None."""
+    """The reason that values can't be decoded, if the replay needs that and Topics declare their schema; else None."""
     source, read_by = spec.source.topic, schemas.read_by
     value_filter = spec.select.value if spec.select else None
     if value_filter and value_filter.framing is Framing.CONFLUENT and read_by and read_by.framing != Framing.CONFLUENT:
         return (
-            f"spec.select.value.framing is Confluent, but according to the schema of topic {source} its Avro "
+            f"spec.select.value.framing is Confluent, but according to the schema of topic {source} its "
             "values have no framing: correct spec.schema of its Topic, or create another ReplayJob without "
             "the framing"
         )
     for topic, schema in _list_decoded_topics(spec, schemas):
         try:
-            make_validator(schema)
+            compile_schema(schema.text)
         except ValueError as error:
+            field = "select.value" if value_filter else "target.schema" if spec.converts else "skipPresent"
             return (
-                f"{'spec.select.value' if value_filter else 'spec.skipPresent'} needs the schema of topic {topic} to "
-                f"read Avro values, but the schema is invalid: {error}; correct spec.schema of its Topic"
+                f"spec.{field} needs the schema of topic {topic} to "
+                f"read {schema.format} values, but the schema is invalid: {error}; correct spec.schema of its Topic"
             )
     return None
 
 
 def _list_decoded_topics(spec: ReplayJobSpec, schemas: Schemas) -> Iterator[tuple[str, Schema]]:
-    """The topics whose Avro values are decoded, each with its schema."""
+    """The topics whose values are decoded, each with its schema."""
     if schemas.read_by is not None:
         yield spec.source.topic, schemas.read_by
     if schemas.read_there is not None:
@@ -168,16 +175,21 @@ def _list_decoded_topics(spec: ReplayJobSpec, schemas: Schemas) -> Iterator[tupl
 
 
 def explain_large_schemas(planned: Sequence[tuple[ReplayJobSpec, Schemas]]) -> str | None:
-    """The reason that the topics' schemas together are too large for a replay, or None; one schema always fits."""
+    """The reason that the topics' schemas together are too large for a replay, or None; one version always fits."""
     topic_schemas = [pair for part, schemas in planned for pair in _list_decoded_topics(part, schemas)]
     topic_schemas += [(part.target.topic, schemas.validate_with) for part, schemas in planned if schemas.validate_with]
     topic_schemas += [each for _, schemas in planned for each in schemas.by_target]
-    if (
-        len(topic_schemas) < 2
-        or sum(len(json.dumps(schema.definition)) for _, schema in topic_schemas) <= _MOST_SCHEMAS
-    ):
+    packed = sum(len(schema.as_json().get("packed", "")) for _, schema in topic_schemas)
+    mapped = sum(_MAPPING_BYTES + len(json.dumps(one.cel)) for _, schemas in planned for one in schemas.mappings)
+    size = packed + mapped + sum(len(json.dumps(schema.definition)) for _, schema in topic_schemas)
+    if (len(topic_schemas) < 2 and not packed) or size <= _MOST_SCHEMAS:
         return None
     topics = list(dict.fromkeys(topic for topic, _ in topic_schemas))
+    if packed or mapped:
+        return (
+            f"the schemas of {name_items('topic', topics)} take {size:,} bytes with their compressed versions, and a"
+            f" replay has room for {_MOST_SCHEMAS:,}: copy fewer topics at once, or remove versions that no record has"
+        )
     return (
         f"the schemas of topics {join_some(topics)} are too large together for one replay: shorten their "
         "doc attributes, above all those that aren't ASCII"
@@ -216,11 +228,6 @@ def selection_warnings(spec: ReplayJobSpec) -> list[str]:
         messages.append(f"records without {spec.skip_present.field} are always copied (spec.skipPresent)")
     if spec.select is not None and spec.select.value is not None and _SIZE.search(spec.select.value.cel):
         messages.append('size() of a text counts its bytes in UTF-8, so size("café") is 5 (spec.select.value.cel)')
-    if is_cross_cluster(spec):
-        messages.append(
-            "schema ids in keys, values and headers are copied unchanged: if the target's consumers use another schema"
-            " registry, it needs the same schemas under the same ids (spec.target.clusterRef)"
-        )
     if reads_target(spec):
         messages.append("each worker reads its partitions of the target before it copies anything")
     if spec.provenance is Provenance.HEADERS:

@@ -61,6 +61,10 @@ def target_identity(target: Target, namespace: str = "") -> dict[str, Any]:
         fields["clusterRef"] = [target.cluster_ref.namespace or namespace, target.cluster_ref.name]
     if target.partitions is not None:
         fields["partitions"] = sorted([pair.source, pair.target] for pair in target.partitions)
+    if target.migrations is not None:
+        fields["migrations"].sort(key=str)
+    if not target.converts:  # Keep only removes a warning
+        fields.pop("schema", None)
     return fields
 
 
@@ -68,6 +72,7 @@ def hashed_target(target: Target) -> dict[str, Any]:
     """The target settings that a plan's hash covers; no partitioning if partitions are preserved."""
     fields = target_identity(target)
     cluster = {"cluster": fields["clusterRef"]} if "clusterRef" in fields else {}
+    cluster |= {name: fields.pop(name) for name in ("schema", "migrations") if name in fields}
     if target.partitioning is TargetPartitioning.PRESERVE:
         return cluster
     place = ("topic", "topics", "clusterRef")

@@ -1,0 +1,237 @@
+"""A replay's ``target.schema``: the map of schema ids, its refusals and its warnings."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import asdict
+from functools import lru_cache
+from typing import Final
+
+from sluice.api.choices import Conversion, Framing, OnInvalid, SchemaFormat
+from sluice.api.replay import ReplayJobSpec
+from sluice.api.replay_plan import SchemaMapping
+from sluice.api.replay_target import Migration, TargetPartitioning, TargetSchema
+from sluice.plan.replay.planning.expressions import compile_cel_value
+from sluice.plan.replay.planning.plan_input import PlanInput
+from sluice.plan.replay.planning.target import is_cross_cluster
+from sluice.plan.schema.compiled import ChangeVerdict, SchemaDifference
+from sluice.plan.schema.schema import Schema, Schemas, VersionMapping, compile_schema
+from sluice.plan.schema.texts import SchemaText, SchemaVersion
+from sluice.plan.schema.versions import LIST_VERSIONS, VersionFinder
+from sluice.plan.text import format_count
+
+_MOST_WARNINGS: Final = 5
+_LENIENT: Final = "set spec.validation.onInvalid to Skip or DeadLetter"
+FoundIds = Mapping[SchemaText, int]
+"""The ids under which the target's registry has texts of the source."""
+
+
+def map_versions(
+    spec: ReplayJobSpec, source: Schema, target: Schema, found: FoundIds, *, shared_registry: bool
+) -> tuple[VersionMapping, ...]:
+    """The conversion of each version of the source's values and, if their ids change, of its keys."""
+    versions, there = VersionFinder(source).versions, VersionFinder(target)
+    if spec.target.schema_ is TargetSchema.TRANSLATE:
+        values = _translate(versions, there.versions, found, key=False)
+    else:
+        cels = {
+            (version.id, version.guid): migration.cel
+            for migration in spec.target.migrations or ()
+            for version in _find_migrated(migration, versions)
+        }
+        values = [
+            _build_mapping(place, version, there.current, Conversion.EXPRESSION if cel else Conversion.RULES, cel=cel)
+            for place, version in enumerate(versions)
+            for cel in [cels.get((version.id, version.guid))]
+        ]
+    keys = [] if shared_registry else _translate(source.key_versions, target.key_versions, found, key=True)
+    return (*values, *(keys if any((k.from_id, k.from_guid) != (k.to_id, k.to_guid) for k in keys) else ()))
+
+
+def find_same_version(version: SchemaVersion, others: Sequence[SchemaVersion], found: FoundIds) -> SchemaVersion | None:
+    """The latest of ``others`` that is the same schema, by the target's registry or by its text."""
+    if version.text in found:
+        return next((other for other in reversed(others) if other.id == found[version.text]), None)
+    return next((other for other in reversed(others) if _normalize(other.text) == _normalize(version.text)), None)
+
+
+@lru_cache(1024)
+def _normalize(text: SchemaText) -> tuple[str, ...]:
+    """A schema without its white space and its order of JSON keys, and Protobuf without comments."""
+    if text.format == SchemaFormat.PROTOBUF and text.descriptors is not None:
+        return text.format, text.descriptors
+    files = [("", text.definition), *sorted(text.imports)]
+    try:
+        return text.format, json.dumps([(name, json.loads(file)) for name, file in files], sort_keys=True)
+    except (ValueError, RecursionError):
+        return text.format, json.dumps(files)
+
+
+def _translate(
+    versions: Sequence[SchemaVersion], others: Sequence[SchemaVersion], found: FoundIds, *, key: bool
+) -> list[VersionMapping]:
+    return [
+        _build_mapping(place, version, same, Conversion.ID if same else Conversion.INVALID, key=key)
+        for place, version in enumerate(versions)
+        for same in [find_same_version(version, others, found)]
+    ]
+
+
+def _build_mapping(
+    place: int, old: SchemaVersion, new: SchemaVersion | None, by: Conversion, cel: str | None = None, key: bool = False
+) -> VersionMapping:
+    to_id, to_guid = (new.id, new.guid) if new else (None, None)
+    return VersionMapping(old.number or place + 1, by.value, old.id, old.guid, to_id, to_guid, key, cel)
+
+
+def _find_migrated(migration: Migration, versions: Sequence[SchemaVersion]) -> list[SchemaVersion]:
+    if migration.from_id is not None:
+        return [version for version in versions if version.id == migration.from_id]
+    return [version for place, version in enumerate(versions, 1) if (version.number or place) == migration.from_version]
+
+
+def list_schema_map(schemas: Schemas) -> list[SchemaMapping] | None:
+    """The mappings as a plan shows them; their expressions are in the spec."""
+    rows = ({name: value for name, value in asdict(one).items() if name != "cel"} for one in schemas.mappings)
+    return [SchemaMapping.model_validate(row) for row in rows] or None
+
+
+def describe_version(mapping: VersionMapping | SchemaMapping) -> str:
+    """A mapping's version of the source, such as "version 2 (id 7)"."""
+    name = f" (GUID {mapping.from_guid})" if mapping.from_guid else ""
+    name = name if mapping.from_id is None else f" (id {mapping.from_id})"
+    return f"{'key ' if mapping.key else ''}version {mapping.version}{name}"
+
+
+def explain_refused_conversion(spec: ReplayJobSpec, observed: PlanInput) -> str | None:
+    """The reason that a replay can't translate or migrate the records of one topic, or None."""
+    if not spec.converts:
+        return None
+    source, target = observed.schemas.read_by, observed.schemas.read_there
+    if source is None or target is None:
+        return (
+            f"spec.target.schema needs the schema of topic {spec.target.topic if source else spec.source.topic}, but"
+            " its cluster has no Topic object for it with a schema: set spec.schema of that Topic, and create another"
+            " ReplayJob"
+        )
+    if refusal := (
+        _explain_missing_ids(spec, source, target)
+        or _explain_bad_migrations(spec, source)
+        or _explain_refused_keys(spec, observed, source, target)
+    ):
+        return refusal
+    if spec.validation is not None and spec.validation.on_invalid is not OnInvalid.FAIL:
+        return None
+    lost = (text for verdict, text in _list_losses(spec, observed.schemas) if verdict is ChangeVerdict.BREAKING)
+    return next((f"{text}. If the range has no such records, or they may be left out, {_LENIENT}" for text in lost), None)
+
+
+def _explain_missing_ids(spec: ReplayJobSpec, source: Schema, target: Schema) -> str | None:
+    translates = spec.target.schema_ is TargetSchema.TRANSLATE
+    if translates:
+        for topic, schema in ((spec.source.topic, source), (spec.target.topic, target)):
+            if schema.framing != Framing.CONFLUENT or (schema.schema_id is None and not schema.versions):
+                return (
+                    f"spec.target.schema: Translate needs the schema ids of topic {topic}: {LIST_VERSIONS} of its"
+                    " Topic, with framing: Confluent"
+                )
+    elif target.framing == Framing.CONFLUENT and target.current.id is None and target.current.guid is None:
+        return (
+            f"spec.target.schema: Migrate needs the id of the current schema of topic {spec.target.topic}: set"
+            " spec.schema.schemaId of its Topic, or register the definition"
+        )
+    return None
+
+
+def _explain_bad_migrations(spec: ReplayJobSpec, source: Schema) -> str | None:
+    versions, taken = VersionFinder(source).versions, set[tuple[int | None, str | None]]()
+    for number, migration in enumerate(spec.target.migrations or ()):
+        field = f"spec.target.migrations[{number}]"
+        names = {(version.id, version.guid) for version in _find_migrated(migration, versions)}
+        if not names:
+            return f"{field} names no version of the schema of topic {spec.source.topic}: see status.schema of its Topic"
+        if names & taken:
+            return f"{field} names the same version as an earlier entry: remove one of them"
+        taken |= names
+        try:
+            compile_cel_value(migration.cel)
+        except ValueError as error:
+            return f"{field}.cel isn't a valid CEL expression: {error}; correct it"
+    return None
+
+
+def _explain_refused_keys(spec: ReplayJobSpec, observed: PlanInput, source: Schema, target: Schema) -> str | None:
+    if observed.shared_registry or Framing.CONFLUENT not in (source.key_framing, target.key_framing):
+        return None
+    if not source.key_versions or not target.key_versions:
+        return (
+            f"keys have schema ids, and those of topic {spec.target.topic if source.key_versions else spec.source.topic}"
+            " aren't known, so they can't be translated: set spec.schema.keyFraming: Confluent and spec.schema.registry"
+            " in both Topics, and register the keys' schemas in their subjects <topic>-key"
+        )
+    moves = any(mapping.key for mapping in observed.schemas.mappings)
+    if moves and spec.target.partitioning is not TargetPartitioning.BY_KEY:
+        return (
+            "keys get other schema ids in the target's registry, so producers there choose other partitions for them:"
+            " set spec.target.partitioning to ByKey"
+        )
+    return None
+
+
+def _list_losses(spec: ReplayJobSpec, schemas: Schemas) -> Iterator[tuple[ChangeVerdict, str]]:
+    """The gravest difference of each version whose records may not arrive in the target as they are."""
+    source, target = schemas.read_by, schemas.read_there
+    if source is None or target is None:
+        return
+    texts = {(version.id, version.guid): version.text for version in VersionFinder(source).versions}
+    for mapping in schemas.mappings:
+        name = f"{describe_version(mapping)} of topic {spec.source.topic}"
+        if mapping.by == Conversion.INVALID:
+            remedy = "register it there or add it to spec.schema.versions, since a replay registers nothing"
+            yield ChangeVerdict.BREAKING, f"topic {spec.target.topic} doesn't have the schema of {name}: {remedy}"
+        elif mapping.by == Conversion.RULES and (found := _compare(target.text, texts[mapping.from_id, mapping.from_guid])):
+            effect = "has a difference from" if found.verdict is ChangeVerdict.NOTE else "may not be convertible to"
+            text = f"{name} {effect} the schema of topic {spec.target.topic}: {_describe_difference(found)}"
+            yield found.verdict, f"{text}. An entry in spec.target.migrations converts it by an expression"
+
+
+@lru_cache(1024)
+def _compare(reader: SchemaText, writer: SchemaText) -> SchemaDifference | None:
+    """The gravest difference for a reader of ``writer``'s values, or None."""
+    if reader.format != writer.format:
+        return SchemaDifference(ChangeVerdict.BREAKING, "", f"it is {writer.format}, not {reader.format}")
+    try:
+        differences = compile_schema(reader).compare(compile_schema(writer))
+    except ValueError as error:
+        return SchemaDifference(ChangeVerdict.BREAKING, "", f"it is invalid: {error}")
+    return min(differences, key=lambda one: list(ChangeVerdict).index(one.verdict), default=None)
+
+
+def _describe_difference(found: SchemaDifference) -> str:
+    return f"{found.field}: {found.reason}" if found.field else found.reason
+
+
+def warn_of_conversion(spec: ReplayJobSpec, observed: PlanInput) -> Iterator[str]:
+    """Warnings about ids that stay although the registry may be another, and about versions that don't fit."""
+    schemas = observed.schemas
+    if is_cross_cluster(spec) and not observed.shared_registry:
+        if spec.target.schema_ is None:
+            yield (
+                "schema ids in keys, values and headers are copied unchanged: if the target's consumers use another"
+                " schema registry, it needs the same schemas under the same ids. Otherwise set spec.target.schema to"
+                " Translate or Migrate; Keep removes this warning"
+            )
+        elif spec.converts and schemas.read_by is not None and schemas.read_by.key_framing != Framing.CONFLUENT:
+            yield "keys are copied unchanged: if they have schema ids, set spec.schema.keyFraming in both Topics"
+    losses = [text for _, text in _list_losses(spec, schemas)]
+    if spec.select is not None and spec.select.value is not None and (source := schemas.read_by) is not None:
+        losses += (
+            f"version {version.number} of topic {spec.source.topic} may not be readable in the current shape"
+            f" ({_describe_difference(found)}): spec.select.value.onError decides about such records"
+            for version in source.versions
+            if (found := _compare(source.text, version.text)) and found.verdict is ChangeVerdict.BREAKING
+        )
+    yield from losses[:_MOST_WARNINGS]
+    if more := len(losses[_MOST_WARNINGS:]):
+        yield f"there are such warnings for {format_count(more, 'more version')} of topic {spec.source.topic}"
