@@ -5,8 +5,7 @@ from __future__ import annotations
 from pydantic import Field
 
 from sluice.api.base import Model, Timestamp, omit_default
-from sluice.api.choices import Conversion
-from sluice.api.choices import Partitioner
+from sluice.api.choices import Conversion, Partitioner
 from sluice.api.replay_redrive import Destination
 
 Place = tuple[str, int]
@@ -16,7 +15,9 @@ Place = tuple[str, int]
 class SchemaMapping(Model):
     """A version of the source's schema, and the schema that its records name in the target."""
 
-    key: bool = Field(default=False, description="Whether it is a version of the keys' schema.", json_schema_extra=omit_default())
+    key: bool = Field(
+        default=False, description="Whether it is a version of the keys' schema.", json_schema_extra=omit_default()
+    )
     version: int = Field(description="Number of the version.")
     from_id: int | None = Field(default=None, description="Its schema id in the source.")
     from_guid: str | None = Field(default=None, description="Its GUID in the source.")

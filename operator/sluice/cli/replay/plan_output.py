@@ -10,6 +10,7 @@ from rich.table import Table
 from rich.text import Text
 
 from sluice.api.base import Condition
+from sluice.api.choices import Conversion
 from sluice.api.objects import ReplayJob
 from sluice.api.replay_estimate import ReplayEstimate
 from sluice.api.replay_pace import Pace
@@ -17,9 +18,8 @@ from sluice.api.replay_plan import ReplayPlan, TopicPlan
 from sluice.api.replay_rewind import RewindStatus
 from sluice.cli.kubernetes import get_resource, with_kubernetes
 from sluice.cli.printing import format_duration, format_output, print_table
-from sluice.api.choices import Conversion
-from sluice.plan.replay.planning.conversion import describe_version
 from sluice.kube.client import Kube
+from sluice.plan.replay.planning.conversion import describe_version
 from sluice.plan.replay.planning.range_and_target_warnings import describe_unread_offsets
 from sluice.plan.replay.planning.redrive import describe_sources, describe_targets
 from sluice.plan.text import format_count
@@ -102,7 +102,10 @@ def plan_lines(source: str, target: str, found: ReplayPlan, pace: Pace | None = 
             yield (
                 f"values are validated with the schema {of.schema_hash} of {written}, as it was when the plan was made"
             )
-        for verb, name, schema in (("read", read, of.source_schema_hash), ("written" if of.schema_map else "read", written, of.target_schema_hash)):
+        for verb, name, schema in (
+            ("read", read, of.source_schema_hash),
+            ("written" if of.schema_map else "read", written, of.target_schema_hash),
+        ):
             if schema:
                 yield f"values are {verb} with the schema {schema} of {name}, as it was when the plan was made"
         for one in of.schema_map or ():

@@ -242,7 +242,8 @@ class ErasureArchives:
         known = reader.find_progress(f"{repository.identity.archive_id} {topic_id}")
         for number, extent in (await repository.catalog.extents(topic_id)).items():
             known.setdefault(
-                span := ReplicaSpan(number), KeySearch(span, extent.start, extent.end, self.context.clock(), any_id=any_id)
+                span := ReplicaSpan(number),
+                KeySearch(span, extent.start, extent.end, self.context.clock(), any_id=any_id),
             )
         ranges = {PartitionId(topic_id, span.partition): (s.position, s.end) for span, s in known.items() if not s.done}
         async with aclosing(repository.catalog.chunks(ranges)) as chunks:

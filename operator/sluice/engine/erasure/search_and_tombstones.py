@@ -70,7 +70,13 @@ class ErasureReader:
         self.until = until
 
     async def read(
-        self, purpose: str, topic: TopicDescription, spans: Sequence[ReplicaSpan], key: bytes | None, *, any_id: bool = False
+        self,
+        purpose: str,
+        topic: TopicDescription,
+        spans: Sequence[ReplicaSpan],
+        key: bytes | None,
+        *,
+        any_id: bool = False,
     ) -> list[KeySearch]:
         """Search the spans for records with the key, or for any records if ``key`` is None.
 

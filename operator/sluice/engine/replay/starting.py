@@ -251,7 +251,7 @@ async def _restore_entry(context: Context, job: ReplayJob, ledger: Ledger) -> Le
     """
     if job.status.plan is None:
         return None
-    schemas = recover_schemas(context, job, job.status.plan)
+    schemas = await recover_schemas(context, job, job.status.plan)
     await add_finalizer(context, job)
     await read_fresh(context, job)
     begun = job.status.phase is ReplayPhase.RUNNING or job.status.start_time is not None

@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 import lzma
 from base64 import b64decode, b64encode
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from dataclasses import asdict, dataclass, replace
 from functools import lru_cache
 from importlib import import_module
@@ -16,9 +16,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sluice.api.choices import Framing, SchemaFormat
 from sluice.manifests.names import content_hash
-from sluice.plan.schema.avro import AvroSchema
-from sluice.plan.schema.compiled import CompiledSchema, MisfitError, Violation
-from sluice.plan.schema.framing import MAGIC, PREFIX
+from sluice.plan.schema.compiled import CompiledSchema
 from sluice.plan.schema.texts import SchemaText, SchemaVersion, list_declared_versions, make_text
 
 if TYPE_CHECKING:
@@ -35,8 +33,7 @@ _CACHE_SIZE: Final = 1024
 _ROLE_KEYS: Final = ("schema", "sourceSchema", "targetSchema")
 """Names of the fields of `Schemas` in JSON."""
 _BY_TARGET_KEY: Final = "schemaByTarget"
-
-Validator = Callable[[bytes], Violation | None]
+_MAP_KEY: Final = "schemaMap"
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,9 +90,18 @@ class Schema:
     @property
     def hash(self) -> str:
         """The hash that identifies this schema in a replay's plan."""
-        parts = [self.format, self.definition, self.framing]
-        added = [part for part in (self.schema_id, self._list_additions() or None) if part is not None]
-        return content_hash([*parts, *added])
+        parts: list[Any] = [self.format, self.definition, self.framing]
+        parts += [] if self.schema_id is None else [self.schema_id]
+        if self == Schema(*parts):
+            return content_hash(parts)
+        # In a registry an id stands for its text, which the registry may have rewritten.
+        versions = [
+            [[one.id, one.guid, one.number, self.registry is None and _hash_text(one.text)] for one in some]
+            for some in (self.versions, self.key_versions)
+        ]
+        texts = self.registry is None and [self.definition, self.imports]
+        options = [self.format, self.framing, self.schema_id, self.message, self.checks_formats, self.key_framing]
+        return content_hash([*options, texts, versions])
 
     def as_json(self) -> dict[str, Any]:
         """Serialize the schema, for the ledger and a worker's assignment. Unset fields are left out."""
@@ -114,16 +120,17 @@ class Schema:
             )
         return cls(**{name: part for name, part in value.items() if name != "packed"}, **_read_imports(added))
 
-    def _list_additions(self) -> dict[str, Any]:
-        """The fields after ``schema_id`` that are set."""
-        plain = asdict(Schema(self.format, self.definition, self.framing, self.schema_id))
-        return {name: value for name, value in asdict(self).items() if value != plain[name]}
+
+@lru_cache(_CACHE_SIZE)
+def _hash_text(text: SchemaText) -> str:
+    return content_hash([text.definition, text.imports, text.message])
 
 
 @lru_cache(16)
 def _pack(schema: Schema) -> str | None:
-    """A schema's additions, compressed. Versions repeat each other, over longer distances than zlib looks back."""
-    added = schema._list_additions()
+    """The set fields after ``schema_id``, compressed. Versions repeat each other, over longer distances than zlib looks back."""
+    plain = asdict(Schema(schema.format, schema.definition, schema.framing, schema.schema_id))
+    added = {name: value for name, value in asdict(schema).items() if value != plain[name]}
     return b64encode(lzma.compress(json.dumps(added).encode(), preset=1)).decode() if added else None
 
 
@@ -139,6 +146,20 @@ def compile_schema(text: SchemaText) -> CompiledSchema:
     return compiled
 
 
+@dataclass(frozen=True, slots=True)
+class VersionMapping:
+    """A `SchemaMapping` of a plan, as a worker gets it. ``cel``: the expression, if ``by`` is that."""
+
+    version: int
+    by: str
+    from_id: int | None = None
+    from_guid: str | None = None
+    to_id: int | None = None
+    to_guid: str | None = None
+    key: bool = False
+    cel: str | None = None
+
+
 ByTarget = tuple[tuple[str, Schema], ...]
 """Pairs of a target topic and its schema, sorted by topic."""
 
@@ -147,15 +168,16 @@ ByTarget = tuple[tuple[str, Schema], ...]
 class Schemas:
     """The schemas of one topic's values in a replay, frozen at planning regardless of later changes to the Topics.
 
-    ``validate_with`` is the target's, if the replay validates values; ``read_by`` the source's, if it decodes Avro
-    values; ``read_there`` the target's, if it decodes Avro values there. In a redrive, ``by_target`` replaces
-    ``validate_with`` with the schemas of all targets that have one.
+    ``validate_with`` is the target's, if the replay validates values; ``read_by`` the source's, if it decodes
+    values that aren't plain JSON; ``read_there`` the target's, likewise. ``mappings`` convert records from the one to
+    the other. In a redrive, ``by_target`` replaces ``validate_with`` with the schemas of all targets that have one.
     """
 
     validate_with: Schema | None = None
     read_by: Schema | None = None
     read_there: Schema | None = None
     by_target: ByTarget = ()
+    mappings: tuple[VersionMapping, ...] = ()
 
     @property
     def validation_hash(self) -> str | None:
@@ -173,7 +195,8 @@ class Schemas:
         by_role = dict(zip(_ROLE_KEYS, (self.validate_with, self.read_by, self.read_there), strict=True))
         fields = {name: schema.as_json() for name, schema in by_role.items() if schema}
         each = {topic: schema.as_json() for topic, schema in self.by_target}
-        return fields | ({_BY_TARGET_KEY: each} if each else {})
+        optional = {_BY_TARGET_KEY: each, _MAP_KEY: [asdict(one) for one in self.mappings]}
+        return fields | {name: value for name, value in optional.items() if value}
 
     @classmethod
     def read(cls, value: Mapping[str, Any]) -> Schemas:
@@ -182,7 +205,9 @@ class Schemas:
             Schema.read(value[name]) if name in value else None for name in _ROLE_KEYS
         )
         each = tuple((topic, Schema.read(schema)) for topic, schema in sorted(value.get(_BY_TARGET_KEY, {}).items()))
-        return cls(validate_with, read_by, read_there, each)
+        return cls(
+            validate_with, read_by, read_there, each, tuple(VersionMapping(**one) for one in value.get(_MAP_KEY, ()))
+        )
 
 
 NO_SCHEMAS: Final = Schemas()
@@ -203,70 +228,11 @@ def check_schema(schema: Schema) -> None:
     try:
         parsed = json.loads(schema.definition)
     except (ValueError, RecursionError):
-        parsed = None  # `make_validator` says where
+        parsed = None  # `compile_schema` says where
     wrapped = isinstance(parsed, dict) and isinstance(parsed.get("schema"), str)
     if wrapped and parsed.keys().isdisjoint({"type", "$schema", "$ref", "properties"}):
         raise ValueError('it is the answer of a schema registry; use only the text in its field "schema"')
-    make_validator(schema)
+    compile_schema(schema.text)
 
 
-def make_validator(schema: Schema) -> Validator:
-    """Compile a schema into a function that returns the violation of a non-null record value, or None.
-
-    Raises:
-        ValueError: the schema is invalid; the message says where.
-    """
-    validate = _FORMATS[SchemaFormat(schema.format)](schema.definition)
-    return _with_framing(validate, schema.schema_id) if schema.framing == Framing.CONFLUENT else validate
-
-
-def _with_framing(validate: Validator, schema_id: int | None) -> Validator:
-    def framed(value: bytes) -> Violation | None:
-        if len(value) < PREFIX or value[0] != MAGIC:
-            return _violation("it doesn't begin with a zero byte and a schema's id (framing: Confluent)")
-        if schema_id is not None and (other := int.from_bytes(value[1:PREFIX])) != schema_id:
-            return _violation(f"it was written with schema id {other}, and the topic's schema has {schema_id}")
-        misfit = validate(value[PREFIX:])
-        if misfit is None:
-            return None
-        written = f" (written with schema id {int.from_bytes(value[1:PREFIX])})"
-        return misfit[0] + written, misfit[1] + written
-
-    return framed
-
-
-def _json_schema(definition: str) -> Validator:
-    return compile_schema(SchemaText(SchemaFormat.JSON_SCHEMA.value, definition)).validate
-
-
-def _avro(definition: str) -> Validator:
-    return AvroSchema(SchemaText("Avro", definition)).validate
-
-
-def avro_reader(schema: Schema) -> Callable[[bytes], Any]:
-    """A reader for values of an Avro schema; it raises MisfitError for a value that doesn't match.
-
-    Raises:
-        ValueError: the schema is invalid; the message says where.
-    """
-    validate, compiled = make_validator(schema), AvroSchema(schema.text)
-    read = compiled.make_reader(compiled)
-    begin = PREFIX if schema.framing == Framing.CONFLUENT else 0
-
-    def reader(value: bytes) -> Any:
-        if (misfit := validate(value)) is not None:
-            raise MisfitError(misfit[0])
-        return read(value[begin:])
-
-    return reader
-
-
-def _violation(reason: str) -> Violation:
-    return reason, reason
-
-
-_FORMATS: Final[dict[SchemaFormat, Callable[[str], Validator]]] = {
-    SchemaFormat.JSON_SCHEMA: _json_schema,
-    SchemaFormat.AVRO: _avro,
-}
 _FORMAT_NAMES: Final = {SchemaFormat.JSON_SCHEMA: "JSONSchema", SchemaFormat.AVRO: "Avro schema"}

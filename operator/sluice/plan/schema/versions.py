@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final, cast
 
@@ -29,7 +30,7 @@ class VersionFinder:
     def __init__(self, schema: Schema) -> None:
         self.framed = schema.framing == Framing.CONFLUENT
         self.indexed = self.framed and schema.format == SchemaFormat.PROTOBUF
-        self.listed = self.framed and bool(schema.versions or schema.registry)
+        self.listed = self.framed and bool(schema.versions)
         self.reads_headers = self.listed or self.indexed
         self.current = schema.current
         self.versions = schema.versions if self.listed else (self.current,)
@@ -79,3 +80,17 @@ class VersionFinder:
         elif other is not None:
             added += f"; it seems to have {other}, which Sluice doesn't read"
         return violation[0] + added, violation[1] + added
+
+
+def list_earlier_states(schema: Schema) -> Iterator[Schema]:
+    """The schema, and what it may have been before its last versions, and those of its keys, were added."""
+    for count in range(len(schema.versions), 0, -1):
+        last, shorter = schema.versions[count - 1], replace(schema, versions=schema.versions[:count])
+        text = last.text
+        former = replace(shorter, definition=text.definition, imports=text.imports, descriptors=text.descriptors)
+        for state in dict.fromkeys((shorter, replace(former, schema_id=last.id))):
+            yield from (
+                replace(state, key_versions=state.key_versions[:n]) for n in range(len(state.key_versions), -1, -1)
+            )
+    if not schema.versions:
+        yield schema

@@ -149,7 +149,9 @@ class RecordRules:
         validate_with, values = schemas.validate_with, self.values
         if values is not None and validate_with is not None:
             values = replace(values, schema=validate_with)
-        return replace(self, read_by=schemas.read_by, read_there=schemas.read_there, values=values, mappings=schemas.mappings)
+        return replace(
+            self, read_by=schemas.read_by, read_there=schemas.read_there, values=values, mappings=schemas.mappings
+        )
 
     def as_json(self) -> dict[str, Any] | None:
         """Serialize the rules; None if there are none. Unset newer fields are left out, for earlier releases."""

@@ -17,7 +17,7 @@ from sluice.engine.replay.planning.delivery import find_declared_delivery
 from sluice.engine.replay.planning.live_writers import has_new_writes
 from sluice.engine.replay.planning.observation import known_snapshots, observe_replay
 from sluice.engine.replay.planning.residency import boundary_of
-from sluice.engine.replay.planning.schemas import schemas_of
+from sluice.engine.replay.planning.schemas import schemas_of, shares_registry
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.holds import own_settings_in
 from sluice.engine.runtime.reconciler import Context
@@ -100,10 +100,16 @@ async def _observe_sources(
         archived = await find_archived_source(context, kafkas, part)
         observation = await observe_replay(kafkas, part, notes, now, known, len(parts), own, archived)
         keep_ms = trim_delay_ms(observation.target.id, context.index.list("Topic"))
-        schemas = schemas_of(context, part, everywhere=everywhere)
+        schemas = await schemas_of(context, part, everywhere=everywhere)
         boundary = boundary_of(context, part, everywhere=everywhere, unknown=archived.regions if archived else None)
         observation = replace(observation, declared=find_declared_delivery(context, part))
-        return replace(observation, target_keep_ms=keep_ms, schemas=schemas, boundary=boundary)
+        return replace(
+            observation,
+            target_keep_ms=keep_ms,
+            schemas=schemas,
+            boundary=boundary,
+            shared_registry=shares_registry(context, job),
+        )
 
     return await run_concurrently(*map(observe, parts))
 

@@ -2,105 +2,185 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import asyncio
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
+from itertools import islice, product
+from typing import Final
 
 from pydantic import ValidationError
 
 from sluice.api.base import ClusterReference
-from sluice.api.choices import SchemaFormat
-from sluice.api.objects import ReplayJob, key_of
+from sluice.api.choices import Conversion, Framing, SchemaFormat
+from sluice.api.objects import Body, Cluster, ReplayJob, key_of
 from sluice.api.reasons import Reason
-from sluice.api.replay import Mode
+from sluice.api.replay import Mode, ReplayJobSpec
 from sluice.api.replay_plan import ReplayPlan, TopicPlan
 from sluice.api.schema import TopicSchema
+from sluice.engine.runtime.bulk import cluster_key_of
 from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.reconciler import Context
-from sluice.engine.runtime.topic_policies import find_topics_with_field
+from sluice.engine.runtime.topic_policies import find_topics_with_field, read_cluster
+from sluice.plan.replay.planning.conversion import map_versions, restore_mappings
 from sluice.plan.replay.planning.frozen_plan import topic_plans
 from sluice.plan.replay.planning.redrive import origin_topics
 from sluice.plan.replay.planning.selection import reads_source_values, reads_target_values
-from sluice.plan.replay.planning.target import destination_cluster
+from sluice.plan.replay.planning.target import destination_cluster, is_cross_cluster
 from sluice.plan.replay.planning.topics import split_by_source
-from sluice.plan.schema.schema import NO_SCHEMAS, Schema, Schemas
+from sluice.plan.schema.schema import Schema, Schemas
+from sluice.plan.schema.versions import list_earlier_states
 from sluice.plan.text import join_some
 
+_MOST_TRIES: Final = 10_000
+"""Earlier states of schemas that are compared with a plan's hash."""
+_HashOf = Callable[[Sequence[Schema]], str | None]
 
-def schemas_of(context: Context, job: ReplayJob, *, everywhere: bool) -> Schemas:
+
+@dataclass(frozen=True)
+class _TopicWithSchema:
+    body: Body
+    cluster: Cluster
+    schema: Schema
+
+
+async def schemas_of(context: Context, job: ReplayJob, *, everywhere: bool) -> Schemas:
     """The current schemas in the Topics of a job that reads one topic, as far as the job needs them.
 
     ``everywhere``: a topic without a schema has that of another MessagingCluster's Topic, if it is for the same Kafka.
+    Call it after the range's end was observed: every record of the range then has a version that is known.
     """
     spec = job.spec
-    reads_target = reads_target_values(spec)
     there = source = {}
-    if spec.validation or reads_target:
-        there = _read_schemas(context, job, destination_cluster(spec), spec.targets, everywhere=everywhere)
-    if reads_source_values(spec):
-        source = _read_schemas(context, job, spec.cluster_ref, spec.sources, everywhere=everywhere)
-    read_by = _keep_if_avro(source.get(spec.source.topic))
-    if read_by is None and reads_source_values(spec) and (pointed := origin_topics(spec)):
-        of_origins = _read_schemas(context, job, spec.cluster_ref, pointed, everywhere=everywhere)
-        common, *others = {_keep_if_avro(of_origins.get(name)) for name in pointed}
-        read_by = None if others else common
+    if spec.validation or reads_target_values(spec) or spec.converts:
+        there = await _read_topics(context, job, destination_cluster(spec), spec.targets, everywhere=everywhere)
+    if reads_source_values(spec) or spec.converts:
+        source = await _read_topics(context, job, spec.cluster_ref, spec.sources, everywhere=everywhere)
+    read_by = source[spec.source.topic].schema if source else None
+    read_by = read_by if spec.converts else _keep_if_needed(spec, read_by)
     if spec.mode is Mode.REDRIVE:
-        return Schemas(read_by=read_by, by_target=tuple(there.items()))
-    target = there.get(spec.target.topic)
-    return Schemas(target if spec.validation else None, read_by, _keep_if_avro(target) if reads_target else None)
+        if read_by is None and reads_source_values(spec):
+            read_by = await _find_schema_of_origins(context, job, everywhere=everywhere)
+        return Schemas(read_by=read_by, by_target=tuple((name, topic.schema) for name, topic in there.items()))
+    target = there[spec.target.topic].schema if there else None
+    validate_with = target if spec.validation else None
+    if not spec.converts:
+        decodes = reads_target_values(spec) and target is not None and target.format != SchemaFormat.JSON_SCHEMA
+        return Schemas(validate_with, read_by, target if decodes else None)
+    if read_by is None or target is None:
+        return Schemas(validate_with, read_by, target)
+    shared = shares_registry(context, job)
+    mappings = map_versions(spec, read_by, target, {}, shared_registry=shared)
+    found: dict[tuple[bool, int | None], int | None] = {}
+    for key, versions in ((False, read_by.versions or (read_by.current,)), (True, read_by.key_versions)):
+        # Registries rewrite texts, so one that looks different may be the same.
+        missing = {one.from_id for one in mappings if one.key == key and one.by == Conversion.INVALID}
+        if asked := [version for version in versions if version.id in missing and target.registry is not None]:
+            topic, texts = there[spec.target.topic], [version.text for version in asked]
+            same = await context.schemas.find_versions(topic.body, topic.cluster, texts, of_keys=key)
+            found |= {(key, old.id): new.id for old, new in zip(asked, same, strict=True) if new is not None}
+    mappings = map_versions(spec, read_by, target, found, shared_registry=shared)
+    return Schemas(validate_with, read_by, target, mappings=mappings)
 
 
-def _keep_if_avro(found: Schema | None) -> Schema | None:
-    """The schema if it is Avro, else None: all other values are decoded as JSON."""
-    return found if found is not None and found.format == SchemaFormat.AVRO else None
+def shares_registry(context: Context, job: ReplayJob) -> bool:
+    """Whether a replay stays in its cluster, or both of its clusters name the same schema registry."""
+    if not is_cross_cluster(job.spec):
+        return True
+    own, other = (
+        context.clusters.resolve(reference, job.namespace).spec.schema_registry
+        for reference in (job.spec.cluster_ref, destination_cluster(job.spec))
+    )
+    return own is not None and other is not None and own.url.rstrip("/") == other.url.rstrip("/")
 
 
-def _read_schemas(
-    context: Context, job: ReplayJob, reference: ClusterReference, topics: Sequence[str], *, everywhere: bool
-) -> dict[str, Schema]:
-    cluster = context.clusters.resolve(reference, job.namespace)
-    schemas: dict[str, Schema] = {}
-    for topic, bodies in find_topics_with_field(context, cluster, topics, "schema", everywhere=everywhere).items():
-        if not bodies:
-            continue
-        try:
-            schemas[topic] = Schema.of(TopicSchema.model_validate(bodies[0]["spec"]["schema"]))
-        except ValidationError as error:
-            raise UserError(
-                Reason.SCHEMA_INVALID,
-                f"the schema of topic {topic} ({key_of(bodies[0])}) can't be read, but the replay needs it: {error}",
-            ) from error
-    return schemas
+def _keep_if_needed(spec: ReplayJobSpec, found: Schema | None) -> Schema | None:
+    """The schema, unless the replay can read the values as JSON without it."""
+    if found is None or found.format != SchemaFormat.JSON_SCHEMA:
+        return found
+    value = spec.select.value if spec.select else None
+    if value is None or found.framing != Framing.CONFLUENT:
+        return None
+    return found if found.versions or value.framing is not Framing.CONFLUENT else None
 
 
-def recover_schemas(context: Context, job: ReplayJob, plan: ReplayPlan) -> tuple[Schemas, ...]:
-    """The schemas of a plan that the ledger has lost, for each topic that is read.
+async def _find_schema_of_origins(context: Context, job: ReplayJob, *, everywhere: bool) -> Schema | None:
+    """The schema of the topics whose records are a Redrive's dead letters, or those that they point to."""
+    spec, names = job.spec, sorted(topic.origin for topic in job.spec.redrive.topics)
+    topics = await _read_topics(context, job, spec.cluster_ref, names, everywhere=everywhere)
+    schemas = {_keep_if_needed(spec, topics[name].schema) if name in topics else None for name in names}
+    # Without versions, copies in a dead-letter topic are read by that topic's schema alone.
+    versioned = any(schema and (schema.versions or schema.format == SchemaFormat.PROTOBUF) for schema in schemas)
+    if versioned and len(schemas) > 1:
+        raise UserError(
+            Reason.SCHEMA_INVALID,
+            f"spec.select.value reads all dead letters with one schema, and topics {join_some(names)} have different"
+            " ones: create a Redrive for each topic, with spec.select.headers for the header that names it",
+        )
+    return schemas.pop() if len(schemas) == 1 and (versioned or origin_topics(spec)) else None
+
+
+async def _read_topics(
+    context: Context, job: ReplayJob, reference: ClusterReference, names: Sequence[str], *, everywhere: bool
+) -> dict[str, _TopicWithSchema]:
+    own = context.clusters.resolve(reference, job.namespace)
+    topics: dict[str, _TopicWithSchema] = {}
+    for name, bodies in find_topics_with_field(context, own, names, "schema", everywhere=everywhere).items():
+        for body in bodies[:1]:
+            try:
+                spec = TopicSchema.model_validate(body["spec"]["schema"])
+            except ValidationError as error:
+                why = f"the schema of topic {name} ({key_of(body)}) can't be read, but the replay needs it: {error}"
+                raise UserError(Reason.SCHEMA_INVALID, why) from error
+            if spec.versioned or spec.format is SchemaFormat.PROTOBUF:
+                sibling = None if cluster_key_of(body) == own.key else context.index.get(cluster_key_of(body))
+                cluster = read_cluster(sibling) if sibling else own
+                topics[name] = _TopicWithSchema(body, cluster, await context.schemas.resolve(body, cluster))
+            else:  # the plan refuses an invalid one, if it needs it
+                topics[name] = _TopicWithSchema(body, own, Schema.of(spec))
+    return topics
+
+
+async def recover_schemas(context: Context, job: ReplayJob, plan: ReplayPlan) -> tuple[Schemas, ...]:
+    """The schemas of a plan that the ledger has lost, for each topic that is read. Later versions are left out.
 
     Raises:
-        UserError: a Topic's schema has changed since the plan was made.
+        UserError: a Topic's schema has changed in another way since the plan was made.
     """
-    planned = zip(split_by_source(job), topic_plans(job.spec, plan), strict=True)
-    return tuple(
-        _require_same_schemas(schemas_of(context, part, everywhere=True), topic, part.spec.targets)
-        for part, topic in planned
-    )
+    recovered = []
+    for part, planned in zip(split_by_source(job), topic_plans(job.spec, plan), strict=True):
+        found = await schemas_of(context, part, everywhere=True)
+        recovered.append(await asyncio.to_thread(_restore_schemas, part.spec, found, planned))
+    return tuple(recovered)
 
 
-def _require_same_schemas(found: Schemas, planned: TopicPlan, targets: Sequence[str]) -> Schemas:
+def _restore_schemas(spec: ReplayJobSpec, found: Schemas, planned: TopicPlan) -> Schemas:
+    targets = spec.targets
     written = f"topic {targets[0]}" if len(targets) == 1 else f"one of the topics {join_some(targets)}"
-    validating = found if _uses_schema(planned.schema_hash, found.validation_hash, written) else NO_SCHEMAS
-    read_by, read_there = found.read_by, found.read_there
-    reads = _uses_schema(planned.source_schema_hash, read_by.hash if read_by else None, f"topic {planned.source}")
-    reads_there = _uses_schema(planned.target_schema_hash, read_there.hash if read_there else None, written)
-    return Schemas(
-        validating.validate_with, read_by if reads else None, read_there if reads_there else None, validating.by_target
-    )
 
-
-def _uses_schema(frozen: str | None, found: str | None, where: str) -> bool:
-    """Whether the plan uses a schema (hash ``frozen``); raises UserError if the present one (``found``) differs."""
-    if frozen is not None and found != frozen:
+    def restore(frozen: str | None, schemas: Sequence[Schema], hash_of: _HashOf, where: str) -> Sequence[Schema]:
+        if frozen is None:
+            return ()
+        states = islice(product(*map(list_earlier_states, schemas)), _MOST_TRIES)
+        if schemas and (state := next((state for state in states if hash_of(state) == frozen), None)):
+            return state
         raise UserError(
             Reason.SCHEMA_INVALID,
             f"the ledger has lost schema {frozen}, which this replay uses, and {where} has another schema now: restore "
             f"{frozen} there until the replay has ended, or create another ReplayJob",
         )
-    return frozen is not None
+
+    def restore_one(frozen: str | None, schema: Schema | None, where: str) -> Schema | None:
+        return next(iter(restore(frozen, [schema] if schema else [], lambda state: state[0].hash, where)), None)
+
+    def pair(state: Sequence[Schema]) -> Schemas:
+        return Schemas(by_target=tuple(zip(dict(found.by_target), state, strict=False)))
+
+    if found.by_target:
+        each = [schema for _, schema in found.by_target]
+        validating = pair(restore(planned.schema_hash, each, lambda state: pair(state).validation_hash, written))
+    else:
+        validating = Schemas(restore_one(planned.schema_hash, found.validate_with, written))
+    read_by = restore_one(planned.source_schema_hash, found.read_by, f"topic {planned.source}")
+    read_there = restore_one(planned.target_schema_hash, found.read_there, written)
+    mappings = restore_mappings(planned.schema_map or (), found.mappings)
+    return replace(validating, read_by=read_by, read_there=read_there, mappings=mappings)

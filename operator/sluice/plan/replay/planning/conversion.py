@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict
 from functools import lru_cache
 from typing import Final
 
-from sluice.api.choices import Conversion, Framing, OnInvalid, SchemaFormat
+from sluice.api.choices import Conversion, Framing, OnInvalid
 from sluice.api.replay import ReplayJobSpec
 from sluice.api.replay_plan import SchemaMapping
 from sluice.api.replay_target import Migration, TargetPartitioning, TargetSchema
 from sluice.plan.replay.planning.expressions import compile_cel_value
 from sluice.plan.replay.planning.plan_input import PlanInput
 from sluice.plan.replay.planning.target import is_cross_cluster
+from sluice.plan.schema.compatibility import hash_text
 from sluice.plan.schema.compiled import ChangeVerdict, SchemaDifference
 from sluice.plan.schema.schema import Schema, Schemas, VersionMapping, compile_schema
 from sluice.plan.schema.texts import SchemaText, SchemaVersion
@@ -23,8 +23,8 @@ from sluice.plan.text import format_count
 
 _MOST_WARNINGS: Final = 5
 _LENIENT: Final = "set spec.validation.onInvalid to Skip or DeadLetter"
-FoundIds = Mapping[SchemaText, int]
-"""The ids under which the target's registry has texts of the source."""
+FoundIds = Mapping[tuple[bool, int | None], int | None]
+"""The ids under which the target's registry has schemas of the source, by whether they are of keys and by their id."""
 
 
 def map_versions(
@@ -49,33 +49,19 @@ def map_versions(
     return (*values, *(keys if any((k.from_id, k.from_guid) != (k.to_id, k.to_guid) for k in keys) else ()))
 
 
-def find_same_version(version: SchemaVersion, others: Sequence[SchemaVersion], found: FoundIds) -> SchemaVersion | None:
-    """The latest of ``others`` that is the same schema, by the target's registry or by its text."""
-    if version.text in found:
-        return next((other for other in reversed(others) if other.id == found[version.text]), None)
-    return next((other for other in reversed(others) if _normalize(other.text) == _normalize(version.text)), None)
-
-
-@lru_cache(1024)
-def _normalize(text: SchemaText) -> tuple[str, ...]:
-    """A schema without its white space and its order of JSON keys, and Protobuf without comments."""
-    if text.format == SchemaFormat.PROTOBUF and text.descriptors is not None:
-        return text.format, text.descriptors
-    files = [("", text.definition), *sorted(text.imports)]
-    try:
-        return text.format, json.dumps([(name, json.loads(file)) for name, file in files], sort_keys=True)
-    except (ValueError, RecursionError):
-        return text.format, json.dumps(files)
-
-
 def _translate(
     versions: Sequence[SchemaVersion], others: Sequence[SchemaVersion], found: FoundIds, *, key: bool
 ) -> list[VersionMapping]:
-    return [
-        _build_mapping(place, version, same, Conversion.ID if same else Conversion.INVALID, key=key)
-        for place, version in enumerate(versions)
-        for same in [find_same_version(version, others, found)]
-    ]
+    by_text, by_id = {hash_text(one.text): one for one in others}, {one.id: one for one in others}
+    own = {(one.id, hash_text(one.text)): one for one in others}  # of equal texts, the same id comes first
+    mappings = []
+    for place, version in enumerate(versions):
+        text = hash_text(version.text)
+        same = own.get((version.id, text)) or by_text.get(text)
+        if (key, version.id) in found:
+            same = by_id.get(found[key, version.id])
+        mappings.append(_build_mapping(place, version, same, Conversion.ID if same else Conversion.INVALID, key=key))
+    return mappings
 
 
 def _build_mapping(
@@ -95,6 +81,17 @@ def list_schema_map(schemas: Schemas) -> list[SchemaMapping] | None:
     """The mappings as a plan shows them; their expressions are in the spec."""
     rows = ({name: value for name, value in asdict(one).items() if name != "cel"} for one in schemas.mappings)
     return [SchemaMapping.model_validate(row) for row in rows] or None
+
+
+def restore_mappings(shown: Sequence[SchemaMapping], present: Sequence[VersionMapping]) -> tuple[VersionMapping, ...]:
+    """The mappings that a plan shows, with their expressions from the ``present`` ones of the same spec."""
+    cels = {(one.key, one.from_id, one.from_guid): one.cel for one in present}
+    return tuple(
+        VersionMapping(
+            **one.model_dump(mode="json", by_alias=False), cel=cels.get((one.key, one.from_id, one.from_guid))
+        )
+        for one in shown
+    )
 
 
 def describe_version(mapping: VersionMapping | SchemaMapping) -> str:
@@ -124,7 +121,9 @@ def explain_refused_conversion(spec: ReplayJobSpec, observed: PlanInput) -> str 
     if spec.validation is not None and spec.validation.on_invalid is not OnInvalid.FAIL:
         return None
     lost = (text for verdict, text in _list_losses(spec, observed.schemas) if verdict is ChangeVerdict.BREAKING)
-    return next((f"{text}. If the range has no such records, or they may be left out, {_LENIENT}" for text in lost), None)
+    return next(
+        (f"{text}. If the range has no such records, or they may be left out, {_LENIENT}" for text in lost), None
+    )
 
 
 def _explain_missing_ids(spec: ReplayJobSpec, source: Schema, target: Schema) -> str | None:
@@ -150,7 +149,9 @@ def _explain_bad_migrations(spec: ReplayJobSpec, source: Schema) -> str | None:
         field = f"spec.target.migrations[{number}]"
         names = {(version.id, version.guid) for version in _find_migrated(migration, versions)}
         if not names:
-            return f"{field} names no version of the schema of topic {spec.source.topic}: see status.schema of its Topic"
+            return (
+                f"{field} names no version of the schema of topic {spec.source.topic}: see status.schema of its Topic"
+            )
         if names & taken:
             return f"{field} names the same version as an earlier entry: remove one of them"
         taken |= names
@@ -190,7 +191,9 @@ def _list_losses(spec: ReplayJobSpec, schemas: Schemas) -> Iterator[tuple[Change
         if mapping.by == Conversion.INVALID:
             remedy = "register it there or add it to spec.schema.versions, since a replay registers nothing"
             yield ChangeVerdict.BREAKING, f"topic {spec.target.topic} doesn't have the schema of {name}: {remedy}"
-        elif mapping.by == Conversion.RULES and (found := _compare(target.text, texts[mapping.from_id, mapping.from_guid])):
+        elif mapping.by == Conversion.RULES and (
+            found := _compare(target.text, texts[mapping.from_id, mapping.from_guid])
+        ):
             effect = "has a difference from" if found.verdict is ChangeVerdict.NOTE else "may not be convertible to"
             text = f"{name} {effect} the schema of topic {spec.target.topic}: {_describe_difference(found)}"
             yield found.verdict, f"{text}. An entry in spec.target.migrations converts it by an expression"
