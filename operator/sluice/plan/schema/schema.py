@@ -128,7 +128,7 @@ def _hash_text(text: SchemaText) -> str:
 
 @lru_cache(16)
 def _pack(schema: Schema) -> str | None:
-    """The set fields after ``schema_id``, compressed. Versions repeat each other, over longer distances than zlib looks back."""
+    """The set fields after ``schema_id``, compressed. zlib would not see that long versions repeat each other."""
     plain = asdict(Schema(schema.format, schema.definition, schema.framing, schema.schema_id))
     added = {name: value for name, value in asdict(schema).items() if value != plain[name]}
     return b64encode(lzma.compress(json.dumps(added).encode(), preset=1)).decode() if added else None

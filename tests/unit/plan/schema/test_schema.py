@@ -10,7 +10,8 @@ import pytest
 
 from sluice.api.schema import TopicSchema
 from sluice.manifests.names import content_hash
-from sluice.plan.schema.schema import Schema, find_schema_error, make_validator
+from sluice.plan.schema.schema import Schema, find_schema_error
+from tests.unit.worker.selection.values import make_validator
 
 ORDER = {
     "type": "object",

@@ -166,10 +166,11 @@ def _explain_refused_keys(spec: ReplayJobSpec, observed: PlanInput, source: Sche
     if observed.shared_registry or Framing.CONFLUENT not in (source.key_framing, target.key_framing):
         return None
     if not source.key_versions or not target.key_versions:
+        topic = spec.target.topic if source.key_versions else spec.source.topic
         return (
-            f"keys have schema ids, and those of topic {spec.target.topic if source.key_versions else spec.source.topic}"
-            " aren't known, so they can't be translated: set spec.schema.keyFraming: Confluent and spec.schema.registry"
-            " in both Topics, and register the keys' schemas in their subjects <topic>-key"
+            f"keys have schema ids, and those of topic {topic} aren't known, so they can't be translated: set"
+            " spec.schema.keyFraming: Confluent and spec.schema.registry in its Topic, and register the keys' schemas"
+            f" in subject {topic}-key"
         )
     moves = any(mapping.key for mapping in observed.schemas.mappings)
     if moves and spec.target.partitioning is not TargetPartitioning.BY_KEY:

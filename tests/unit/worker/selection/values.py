@@ -1,0 +1,63 @@
+"""Values with schemas and frames, as serializers write them."""
+
+from __future__ import annotations
+
+import json
+from io import BytesIO
+from uuid import UUID
+
+import numpy as np
+from fastavro import schemaless_writer
+
+from sluice.kafka.records.columns import BatchColumns, scan_columns
+from sluice.kafka.records.compression import NONE
+from sluice.plan.schema.schema import Schema
+from sluice.plan.schema.texts import SchemaText, SchemaVersion
+from sluice.worker.selection.value_versions import compile_versions
+from tests.unit.kafka.records.test_batches import built, only
+
+HEADER = "__value_schema_id"
+
+
+def order(*fields, **types):
+    """An Avro record with these whole fields, and with fields of these types."""
+    named = [{"name": name, "type": type_} for name, type_ in types.items()]
+    return {"type": "record", "name": "Order", "fields": [*named, *fields]}
+
+
+def encode(schema, value):
+    written = BytesIO()
+    schemaless_writer(written, schema, value)
+    return written.getvalue()
+
+
+def guid_of(number):
+    return str(UUID(int=number))
+
+
+def in_front(number):
+    return b"\0" + number.to_bytes(4)
+
+
+def by_guid(number):
+    return b"\1" + number.to_bytes(16)
+
+
+def with_versions(definitions, format_="Avro", **more):
+    """A framed schema with these definitions by their ids; the last is the current one."""
+    versions = tuple(
+        SchemaVersion(SchemaText(format_, one if isinstance(one, str) else json.dumps(one)), id_, guid_of(id_), number)
+        for number, (id_, one) in enumerate(definitions.items(), 1)
+    )
+    return Schema(format_, versions[-1].text.definition, "Confluent", versions[-1].id, versions=versions, **more)
+
+
+def make_validator(schema):
+    """A function that returns the violation of one value with its headers, or None, as a worker finds it."""
+
+    def validate(value, headers=()):
+        columns = scan_columns(BatchColumns.of([only(built([(None, value, list(headers), 0)], NONE))]), "t-0")
+        findings = compile_versions(schema).validate(columns, np.ones(1, np.bool_))
+        return findings[0][1] if findings else None
+
+    return validate
