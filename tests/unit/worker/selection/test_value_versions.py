@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import random
 from dataclasses import replace
 
 import pytest
@@ -80,8 +79,7 @@ def test_an_unknown_id_is_never_guessed_and_can_be_selected():
 
 
 def test_a_batch_with_hundreds_of_different_ids_has_each_record_counted():
-    draw = random.Random(1)
-    values = [in_front(draw.choice([1, number])) + PAYLOAD for number in range(2, 400)] + [b"", b"\0", b"{}"]
+    values = [in_front(number if number % 3 else 1) + PAYLOAD for number in range(2, 400)] + [b"", b"\0", b"{}"]
     rules = RecordRules(values=ValueRule(with_versions({1: AMOUNTS}), "Skip"))
     pieces = pieces_of(log_bytes([Laid([(None, value, [], 0) for value in values], NONE)]), rules)
     valid = values.count(in_front(1) + PAYLOAD)
