@@ -210,3 +210,19 @@ def test_a_pace_is_said_by_flags() -> None:
     asked = ReplayFlags("slow", "demo", "a", "b", None, None, records_per_second=100)
     assert replay_manifest(asked)["spec"]["pace"] == {"recordsPerSecond": 100}
     assert "pace" not in replay_manifest(ReplayFlags("fast", "demo", "a", "b", None, None))["spec"]
+
+
+def test_flags_say_how_values_are_migrated() -> None:
+    asked = replace(REQUEST, schema="migrate", migrations=("version:1={'a': value.b == 1}", "id:7=value"))
+    assert replay_manifest(asked)["spec"]["target"] == {
+        "topic": "again",
+        "schema": "Migrate",
+        "migrations": [{"fromVersion": 1, "cel": "{'a': value.b == 1}"}, {"fromId": 7, "cel": "value"}],
+    }
+    for flags, words in (
+        ({"migrations": ("1=value",)}, "neither version:N=CEL nor id:N=CEL"),
+        ({"schema": None}, "works only with target.schema: Migrate"),
+        ({"redrive": "Connect"}, "work only for a copy"),
+    ):
+        with pytest.raises(ValueError, match=words):
+            replay_manifest(replace(asked, **flags))

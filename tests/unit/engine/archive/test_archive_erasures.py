@@ -503,3 +503,20 @@ def test_days_of_a_request_may_come_in_any_order():
     assert parse_key_request(" topic a 2027-02-01  2027-01-31#why") == KeyRequest("a", "", "2027-01-31", "2027-02-01")
     with pytest.raises(ValueError, match="write 2027-01-31"):
         parse_key_request("topic a 31.1.2027")
+
+
+async def test_a_framed_key_is_hidden_under_ids_that_only_the_archive_has():
+    world = await make_world()
+    world.merge(TOPIC_KEY, {"spec": {"schema": {"format": "Avro", "definition": '"long"', "keyFraming": "Confluent"}}})
+    framed = [b"\0" + number.to_bytes(4) + b"ann" for number in range(1, 4)]
+    write_record(world, 0, framed[0])
+    earlier = world.writer.add_topic(TOPIC)
+    for one in framed[1:]:
+        world.writer.append(earlier, 0, [(one, b"ann"), (one + b"a", b"anna")])
+        await commit(world)
+    key = await erase(world, key=framed[0])
+    assert read_phase(world, key) == "ValuesErased"
+    assert await read_values(world, earlier) == [b"anna", b"anna"]
+    await finish_day(world)
+    assert world.condition(ARCHIVE, "ErasuresComplete") == ("True", "Applied")
+    await assert_sound(world)

@@ -509,3 +509,15 @@ async def test_the_same_key_under_another_schemas_id_is_named_until_it_is_erased
     if erased == 7:
         await run_to_end(world, second := put_erasure(world, "second", key=frame(1)))
         assert (read_phase(world, second), world.status(second).get("copies", [])) == ("ValuesErased", [])
+
+
+async def test_with_key_framing_the_key_is_erased_under_every_schema_id() -> None:
+    framed = [b"\0" + number.to_bytes(4) + rest for number, rest in ((1, b"*"), (7, b"*"), (9, b"*"), (7, b"**"))]
+    schema = {"format": "Avro", "definition": '"long"', "keyFraming": "Confluent"}
+    world = await make_filled_world(schema=schema)
+    for partition, one in zip((0, 0, 1, 2), framed, strict=True):
+        write_record(world, partition, one)
+    await run_to_end(world, key := put_erasure(world, key=b"\0\0\0\0\x08*"))
+    assert (read_phase(world, key), world.status(key)["plan"]["schemaIds"]) == ("ValuesErased", [1, 7, 9])
+    assert [count_values(world, one) for one in framed] == [0, 0, 0, 2]
+    assert not world.status(key).get("copies")

@@ -80,10 +80,9 @@ async def test_a_registrys_answer_is_no_schema(world):
     ("spec", "warning"),
     [
         ({"select": {"value": {"cel": "value.name.size() > 4"}}}, "counts its bytes"),
-        ({"target": {"topic": "b", "clusterRef": {"name": "other"}}}, "the same schemas under the same ids"),
     ],
 )
-def test_sizes_of_texts_and_schema_ids_of_another_cluster_are_warned_of(spec, warning):
+def test_sizes_of_texts_are_warned_of(spec, warning):
     plain = {"clusterRef": {"name": "demo"}, "source": {"topic": "a"}, "target": {"topic": "b"}}
     (text,) = selection.selection_warnings(ReplayJobSpec.model_validate({**plain, **spec}))
     assert warning in text

@@ -1,0 +1,270 @@
+"""Plans of replays that read versions of a schema, translate their ids, or migrate values."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+from contextlib import asynccontextmanager
+
+import pytest
+
+from sluice.api.objects import Key
+from sluice.api.replay import ReplayJobSpec
+from sluice.cli.replay.plan_output import plan_lines
+from sluice.journal.ledger import LedgerEntry, LedgerState
+from sluice.plan.replay.ledger_key import ledger_key
+from sluice.plan.replay.planning import selection
+from tests.support.schema_registry import StandInRegistry
+from tests.unit.engine.replay.replays import (
+    add_source,
+    add_targets,
+    add_traced_kafka,
+    put_cluster,
+    put_object,
+    put_topic,
+    start_replay,
+)
+from tests.unit.engine.replay.test_across import TARGET, cluster
+from tests.unit.worker.selection.values import encode, in_front, order
+
+NOTE = {"name": "note", "type": "string", "default": ""}
+CENTS, FIRST, SECOND = order(cents="long"), order(id="long"), order(NOTE, id="long")
+THIRD = order(NOTE, {**NOTE, "name": "more"}, id="long")
+FOLLOW = {"format": "Avro", "framing": "Confluent", "registry": "Follow"}
+MIGRATE = {"topic": "target", "schema": "Migrate"}
+TRANSLATE = {**TARGET["target"], "schema": "Translate"}
+
+
+def list_versions(definitions):
+    *earlier, current = ({"id": id_, "definition": json.dumps(one)} for id_, one in definitions.items())
+    named = {"schemaId": current["id"], "definition": current["definition"], "versions": earlier}
+    return {"format": "Avro", "framing": "Confluent", **named}
+
+
+def register(registry, subject, *definitions):
+    for one in definitions:
+        assert registry.answer("POST", f"/subjects/{subject}/versions", {"schema": json.dumps(one)})[0] == 200
+
+
+def connect_registries(world, registries):
+    @asynccontextmanager
+    async def connect(access):
+        async with registries[access.url].connect(access) as send:
+            yield send
+
+    world.context.schemas.connect = connect
+
+
+def add_registries(world, url_there="http://there", **more):
+    """Two clusters whose Topics follow their registries. The source's has two versions, and the target's none."""
+    here, there = StandInRegistry(), StandInRegistry(first_id=501)
+    connect_registries(world, {"http://here": here, "http://there": there})
+    add_traced_kafka(world, "other:9092")
+    put_cluster(world, {}, schemaRegistry={"url": "http://here"})
+    cluster(world, schemaRegistry={"url": url_there})
+    put_topic(world, topicName="source", schema=FOLLOW | more)
+    put_topic_there(world, FOLLOW | more)
+    register(here, "source-value", FIRST, SECOND)
+    return here, there
+
+
+def put_topic_there(world, schema):
+    spec = {"clusterRef": {"name": "other"}, "topicName": "target", "schema": schema}
+    put_object(world, Key("Topic", "kafka", "there"), spec)
+
+
+async def plan(world, **spec):
+    """The map of ids in the plan of a new ReplayJob, or its refusal."""
+    world.job.apply(uid=hashlib.sha256(repr((spec, world.job.list_keys("ReplayJob"))).encode()).hexdigest(), **spec)
+    await world.job.reconcile()
+    if world.job.phase == "Refused":
+        return world.job.message()
+    return [(one["fromId"], one.get("toId"), one["by"]) for one in world.job.status["plan"].get("schemaMap", ())]
+
+
+def list_warnings(world):
+    return " ".join(world.job.status["plan"].get("warnings", ()))
+
+
+@pytest.fixture
+def listed(world):
+    """The source's first version can't be converted by Avro's rules."""
+    put_topic(world, topicName="source", schema=list_versions({1: CENTS, 2: FIRST}))
+    put_topic(world, schema=list_versions({3: SECOND}))
+    return world
+
+
+async def test_the_map_of_ids_is_in_plan_ledger_audit_and_assignment(listed):
+    await start_replay(listed, target=MIGRATE | {"migrations": [{"fromVersion": 1, "cel": "{'id': value.cents}"}]})
+    shown = listed.job.status["plan"]["schemaMap"]
+    assert [(one["fromId"], one["toId"], one["by"]) for one in shown] == [(1, 3, "Expression"), (2, 3, "Rules")]
+    assert [fact["schemaMap"] for fact in listed.traces.audit if "schemaMap" in fact] == [shown]
+    entry = listed.traces.ledger[LedgerState.STARTED]
+    assert LedgerEntry.from_json(entry.key, entry.to_json()) == entry
+    assert [one.cel for one in listed.job.plan_of_workers().rules.mappings] == ["{'id': value.cents}", None]
+    assert "  version 2 (id 2) → id 3, converted by the format's rules" in plan_lines("a", "b", entry.plan)
+
+
+async def test_another_map_or_expression_is_another_plan_to_approve(listed):
+    hashes = set()
+    for id_, cel in ((3, "{'id': 1}"), (3, "{'id': 2}"), (4, "{'id': 2}")):
+        put_topic(listed, schema=list_versions({id_: SECOND}))
+        await plan(listed, dryRun=True, runId=str(id_), target=MIGRATE | {"migrations": [{"fromId": 1, "cel": cel}]})
+        hashes.add(listed.job.status["plan"]["hash"])
+    assert len(hashes) == 3
+
+
+@pytest.mark.parametrize(
+    ("migrations", "refusal"),
+    [
+        (None, "version 1 (id 1) of topic source may not be convertible to the schema of topic target: Order.id"),
+        ([{"fromId": 9, "cel": "value"}], "migrations[0] names no version"),
+        ([{"fromId": 1, "cel": "value"}, {"fromVersion": 1, "cel": "value"}], "migrations[1] names the same version"),
+        ([{"fromId": 1, "cel": "{'id': cents}"}], "cents doesn't exist here"),
+    ],
+)
+async def test_a_version_that_nothing_converts_is_refused(listed, migrations, refusal):
+    assert refusal in await plan(listed, target=MIGRATE | ({"migrations": migrations} if migrations else {}))
+
+
+@pytest.mark.parametrize(
+    ("schema", "how", "refusal"),
+    [
+        (None, "Migrate", "needs the schema of topic target"),
+        ({"framing": "Confluent"}, "Migrate", "needs the id of the current schema of topic target"),
+        ({}, "Translate", "needs the schema ids of topic target"),
+    ],
+)
+async def test_a_target_without_a_schema_or_its_id_is_refused(listed, schema, how, refusal):
+    put_topic(listed, **({} if schema is None else {"schema": {"format": "Avro", "definition": '"long"', **schema}}))
+    assert refusal in await plan(listed, target=MIGRATE | {"schema": how})
+
+
+async def test_a_dry_run_converts_samples_and_counts_those_that_would_be_skipped(listed):
+    values = [in_front(1) + encode(CENTS, {"cents": 1}), in_front(2) + encode(FIRST, {"id": 1})]
+    add_source(listed, "source", [(b"k", value) for value in values])
+    await plan(listed, dryRun=True, target=MIGRATE, validation={"onInvalid": "Skip"})
+    assert "version 1 (id 1) of topic source may not be convertible" in list_warnings(listed)
+    estimate = listed.job.status["estimate"]
+    assert (estimate["records"], estimate["invalid"]) == (3, 3)
+    assert {(one["offset"], one["valueBytes"]) for one in estimate["samples"]} == {(1, len(values[1]) + 1)}
+
+
+async def test_each_of_several_topics_has_its_own_map(listed):
+    add_source(listed, "second")
+    add_targets(listed, "other")
+    for name, id_ in (("source", 2), ("second", 5), ("other", 6)):
+        put_topic(listed, topicName=name, schema=list_versions({id_: FIRST}))
+    pairs = [{"source": "second", "topic": "other"}, {"source": "source", "topic": "target"}]
+    source = {"topics": [{"topic": "second"}, {"topic": "source"}]}
+    await start_replay(listed, source=source, target={"topics": pairs, "schema": "Migrate"})
+    assignment = listed.job.plan_of_workers()
+    maps = {(one.from_id, one.to_id) for part in assignment.slices for one in assignment.rules_of(part).mappings}
+    assert maps == {(5, 6), (2, 3)}
+
+
+async def test_a_translation_registers_nothing_and_is_refused_for_a_missing_version(world):
+    _, there = add_registries(world)
+    register(there, "target-value", SECOND)
+    assert "topic target doesn't have the schema of version 1 (id 1)" in await plan(world, target=TRANSLATE)
+    skips = {"target": TRANSLATE, "validation": {"onInvalid": "Skip"}, "dryRun": True}
+    assert await plan(world, **skips) == [(1, None, "Invalid"), (2, 501, "Id")]
+    register(there, "target-value", FIRST)
+    assert await plan(world, target=TRANSLATE, runId="2") == [(1, 502, "Id"), (2, 501, "Id")]
+    assert len(there.subjects["target-value"]) == 2
+
+
+async def test_the_targets_registry_says_which_of_its_texts_is_the_same_schema(world, monkeypatch):
+    _, there = add_registries(world)
+    register(there, "target-value", FIRST, SECOND)
+    answer = there.answer
+
+    def rewrite(method, path, body=None):
+        status, found = answer(method, path, body)
+        return status, found | {"schema": '{"doc":"",' + found["schema"][1:]} if "schema" in found else found
+
+    monkeypatch.setattr(there, "answer", rewrite)
+    assert await plan(world, target=TRANSLATE) == [(1, 501, "Id"), (2, 502, "Id")]
+
+
+async def test_framed_keys_get_other_ids_and_partitions_in_another_registry(world):
+    here, there = add_registries(world, keyFraming="Confluent")
+    register(here, "source-key", "string")
+    register(there, "target-value", FIRST, SECOND)
+    assert "register the keys' schemas in subject target-key" in await plan(world, target=TRANSLATE)
+    register(there, "target-key", "string")
+    assert "set spec.target.partitioning to ByKey" in await plan(world, target=TRANSLATE, runId="2")
+    assert (await plan(world, target=TRANSLATE | {"partitioning": "ByKey"}))[-1] == (3, 503, "Id")
+
+
+async def test_keys_keep_their_bytes_within_one_registry(world):
+    here, _ = add_registries(world, "http://here/", keyFraming="Confluent")
+    put_topic_there(world, list_versions({7: SECOND}))
+    register(here, "source-key", "string")
+    assert await plan(world, target=TRANSLATE | {"schema": "Migrate"}) == [(1, 7, "Rules"), (2, 7, "Rules")]
+
+
+@pytest.mark.parametrize(
+    ("url", "said", "warns"),
+    [("http://there", {}, True), ("http://there", {"schema": "Keep"}, False), ("http://here", {}, False)],
+)
+async def test_a_copy_to_another_registry_warns_until_it_says_what_becomes_of_ids(world, url, said, warns):
+    add_registries(world, url)
+    await plan(world, target=TARGET["target"] | said)
+    assert ("the same schemas under the same ids" in list_warnings(world)) == warns
+
+
+def test_keep_is_the_same_replay_as_before_and_an_id_field_needs_one_schema():
+    def parse(how, **more):
+        target = {"topic": "b", **({"schema": how} if how else {})}
+        return ReplayJobSpec.model_validate(
+            {"clusterRef": {"name": "a"}, "source": {"topic": "a"}, "target": target, **more}
+        )
+
+    unset, keep, translate = (ledger_key("ns", "job", parse(how)) for how in (None, "Keep", "Translate"))
+    assert unset == keep != translate
+    with pytest.raises(ValueError, match="use by: Provenance or Header"):
+        parse("Migrate", skipPresent={"by": "Field", "field": "value.id"})
+
+
+async def test_a_lost_ledger_entry_gets_its_versions_back_although_both_subjects_have_newer_ones(world):
+    here, there = add_registries(world)
+    register(there, "target-value", SECOND)
+    spec = {"target": TRANSLATE | {"schema": "Migrate"}, "validation": {}}
+    await plan(world, **spec)
+    ledger = world.traces_by_address["other:9092"].ledger
+    frozen = ledger[LedgerState.PLANNED].schemas
+    ledger.clear()
+    register(here, "source-value", THIRD)
+    register(there, "target-value", THIRD)
+    await world.job.reconcile_until("Running")
+    assert ledger[LedgerState.STARTED].schemas == frozen
+
+
+async def test_versions_that_dont_fit_into_the_ledger_are_refused(listed, monkeypatch):
+    monkeypatch.setattr(selection, "_MOST_SCHEMAS", 200)
+    assert "with their compressed versions" in await plan(listed, select={"value": {"cel": "value.id == 1"}})
+
+
+async def test_a_selection_warns_of_a_version_that_has_no_current_shape(listed):
+    await plan(listed, select={"value": {"cel": "value.id == 1"}})
+    assert "version 1 of topic source may not be readable in the current shape" in list_warnings(listed)
+    assert "misread" not in list_warnings(listed)
+
+
+@pytest.mark.parametrize(("framing", "is_used"), [("None", True), ("Confluent", False)])
+async def test_a_json_topics_framing_is_used_unless_the_selection_has_its_own(world, framing, is_used):
+    put_topic(world, topicName="source", schema={"format": "JSONSchema", "definition": "{}", "framing": "Confluent"})
+    await start_replay(world, select={"value": {"cel": "value.n == 2", "framing": framing}})
+    assert (world.job.plan_of_workers().rules.read_by is not None) == is_used
+
+
+async def test_dead_letters_are_read_with_the_versions_of_their_origin_if_there_is_one(world):
+    put_topic(world, schema=list_versions({1: FIRST, 2: SECOND}))
+    add_targets(world, "other")
+    spec = {"mode": "Redrive", "source": {"topic": "source"}, "provenance": "Headers"}
+    spec["select"] = {"value": {"cel": "value.id == 1"}}
+    world.job.apply(**spec, redrive={"format": "Connect", "topics": [{"origin": "target"}, {"origin": "other"}]})
+    assert "create a Redrive for each topic" in str(await world.job.expect_error())
+    await start_replay(world, uid="2", **spec, redrive={"format": "Connect", "topics": [{"origin": "target"}]})
+    assert [one.id for one in world.job.plan_of_workers().rules.read_by.versions] == [1, 2]
