@@ -771,6 +771,49 @@ spec:
                     x-kubernetes-list-map-keys:
                     - source
                     x-kubernetes-list-type: map
+                  schema:
+                    description: '`Keep`: keys and values are copied unchanged. `Translate`: each schema id is replaced by
+                      the id that the same schema has in the target''s Topic. `Migrate`: each value is written in the current
+                      version of the target''s schema. Records that can''t be converted are handled as `validation.onInvalid`
+                      says. Unless set, records are copied unchanged, with a warning if the target may have another registry.'
+                    enum:
+                    - Keep
+                    - Translate
+                    - Migrate
+                    type: string
+                  migrations:
+                    items:
+                      description: An expression that converts the values of one version of the source's schema.
+                      properties:
+                        fromId:
+                          maximum: 2147483647
+                          minimum: 0
+                          type: integer
+                          description: Schema id of the values that are converted.
+                          format: int32
+                        fromVersion:
+                          minimum: 1
+                          type: integer
+                          description: 'Instead of `fromId`: the version''s number, as in `status.schema.versions` of the
+                            source''s Topic. A schema without versions has the number 1.'
+                          format: int64
+                        cel:
+                          description: A CEL expression whose result is the value in the target's current schema. It has the
+                            variables of `select.value.cel`; `value` has the shape of the version that wrote it.
+                          maxLength: 4096
+                          minLength: 1
+                          type: string
+                      required:
+                      - cel
+                      type: object
+                      x-kubernetes-validations:
+                      - message: 'a migration needs exactly one of the fields fromId and fromVersion: set one of them'
+                        rule: has(self.fromId) != has(self.fromVersion)
+                    maxItems: 20
+                    minItems: 1
+                    type: array
+                    description: 'With `schema: Migrate`: expressions for versions that the format''s own rules can''t convert,
+                      or shouldn''t.'
                 type: object
                 x-kubernetes-validations:
                 - message: 'target needs exactly one of the fields topic and topics (for several source topics): set one of
@@ -783,6 +826,8 @@ spec:
                     (one for each source partition). With any other partitioning, leave both out
                   rule: (self.partitioning == 'Explicit') == (has(self.partition) || has(self.partitions)) && !(has(self.partition)
                     && has(self.partitions))
+                - message: 'target.migrations works only with target.schema: Migrate: set that, or remove the migrations'
+                  rule: '!has(self.migrations) || (has(self.schema) && self.schema == ''Migrate'')'
               redrive:
                 description: 'With `mode: Redrive`: the format of the dead letters, and the topics that they are sent to.'
                 properties:
@@ -1098,16 +1143,17 @@ spec:
                       conditions.
                     properties:
                       cel:
-                        description: A CEL expression. Records for which it is true are taken. It can use `value` (read as
-                          JSON, or as Avro if the source's Topic has an Avro `schema`; `null` for a tombstone), `key` (as
+                        description: A CEL expression. Records for which it is true are taken. It can use `value` (in the
+                          shape of the current `schema` of the source's Topic, or else read as JSON; `null` for a tombstone),
+                          `schemaId` and `schemaVersion` (of the version that wrote the value; `null` if unknown), `key` (as
                           UTF-8; `null` if there is none), `headers` (a map of UTF-8), `timestamp` (a timestamp), and `offset`
                           and `partition` of the source.
                         maxLength: 4096
                         minLength: 1
                         type: string
                       framing:
-                        description: '`Confluent`: the JSON comes after a zero byte and a schema id of four bytes. For Avro
-                          values, set `framing` in the Topic''s schema instead.'
+                        description: '`Confluent`: the JSON comes after a zero byte and a schema id of four bytes. It isn''t
+                          needed if the source''s Topic has a schema with this `framing`.'
                         enum:
                         - None
                         - Confluent
@@ -1169,8 +1215,8 @@ spec:
                     maxLength: 512
                     type: string
                     description: 'With `by: Field`: path of the field, as in CEL: `value.order.id`, or `value[''order-id'']`.
-                      Values are read as JSON, or as Avro if the Topic of the source or of the target has an Avro `schema`.
-                      The field has to be a string, bytes or a whole number. Records without it are copied.'
+                      Values are read with the `schema` of the source''s or the target''s Topic, or else as JSON. The field
+                      has to be a string, bytes or a whole number. Records without it are copied.'
                     x-kubernetes-validations:
                     - rule: self.matches('^value(\\.([A-Za-z_][A-Za-z0-9_]*)|\\[\'([^\'\\\\]+)\'\\])+$')
                       message: has to be the path of a field, such as value.order.id, or value['order-id'] for other names
@@ -1777,6 +1823,10 @@ spec:
             - message: 'allowRepeatsIn can''t be changed after a replay was created: delete it, or create another ReplayJob'
               rule: has(self.allowRepeatsIn) == has(oldSelf.allowRepeatsIn) && (!has(self.allowRepeatsIn) || self.allowRepeatsIn
                 == oldSelf.allowRepeatsIn)
+            - message: 'skipPresent.by: Field can''t be used with target.schema: Translate or Migrate, because source and
+                target have different schemas: use by: Provenance or Header'
+              rule: '!has(self.target) || !has(self.target.schema) || self.target.schema == ''Keep'' || !has(self.skipPresent)
+                || !has(self.skipPresent.field)'
             - message: 'source.deadLettersOf works only in mode Redrive: set this mode, or use source.topic instead'
               rule: self.mode == 'Redrive' || !has(self.source) || !has(self.source.deadLettersOf)
             - message: 'source.archive works only in mode Copy: copy the dead letters from the archive into a topic first,
@@ -1900,12 +1950,53 @@ spec:
                           description: 'With `validation`: hash of the target''s schema.'
                         sourceSchemaHash:
                           type: string
-                          description: 'Hash of the Avro schema with which the source''s values are read. Present only with
-                            `select.value` or `skipPresent.by: Field`.'
+                          description: 'Hash of the schema with which the source''s values are read. Present only with `select.value`,
+                            `skipPresent.by: Field` or `target.schema`.'
                         targetSchemaHash:
                           type: string
-                          description: 'With `skipPresent.by: Field`: hash of the Avro schema with which the target''s values
-                            are read.'
+                          description: 'With `skipPresent.by: Field` or `target.schema`: hash of the schema with which the
+                            target''s values are read or written.'
+                        schemaMap:
+                          items:
+                            description: A version of the source's schema, and the schema that its records name in the target.
+                            properties:
+                              key:
+                                description: Whether it is a version of the keys' schema.
+                                type: boolean
+                              version:
+                                description: Number of the version.
+                                type: integer
+                                format: int64
+                              fromId:
+                                type: integer
+                                description: Its schema id in the source.
+                                format: int64
+                              fromGuid:
+                                type: string
+                                description: Its GUID in the source.
+                              toId:
+                                type: integer
+                                description: Schema id in the target.
+                                format: int64
+                              toGuid:
+                                type: string
+                                description: GUID in the target.
+                              by:
+                                description: '`Id`: only the id changes. `Rules`: values are converted by the format''s rules.
+                                  `Expression`: by an entry of `target.migrations`. `Invalid`: the target doesn''t have this
+                                  schema, so its records are invalid.'
+                                enum: &id008
+                                - Id
+                                - Rules
+                                - Expression
+                                - Invalid
+                                type: string
+                            required: &id009
+                            - version
+                            - by
+                            type: object
+                          type: array
+                          description: 'With `target.schema: Translate` or `Migrate`: what becomes of each version.'
                         targetPartitions:
                           type: integer
                           description: 'With `target.partitioning: ByKey`: number of the target''s partitions over which keys
@@ -1968,12 +2059,48 @@ spec:
                       the hash covers the schemas of all its targets.'
                   sourceSchemaHash:
                     type: string
-                    description: 'Hash of the Avro schema with which the source''s values are read. The schema is frozen with
-                      the plan. Present only with `select.value` or `skipPresent.by: Field`, and only if the source''s Topic
-                      has an Avro schema.'
+                    description: 'Hash of the schema with which the source''s values are read. The schema is frozen with the
+                      plan, with all its versions. Present only with `select.value`, `skipPresent.by: Field` or `target.schema`,
+                      and only if values can''t be read as plain JSON.'
                   targetSchemaHash:
                     type: string
-                    description: 'With `skipPresent.by: Field`: hash of the schema with which the target''s values are read.'
+                    description: 'With `skipPresent.by: Field` or `target.schema`: hash of the schema with which the target''s
+                      values are read or written.'
+                  schemaMap:
+                    items:
+                      description: A version of the source's schema, and the schema that its records name in the target.
+                      properties:
+                        key:
+                          description: Whether it is a version of the keys' schema.
+                          type: boolean
+                        version:
+                          description: Number of the version.
+                          type: integer
+                          format: int64
+                        fromId:
+                          type: integer
+                          description: Its schema id in the source.
+                          format: int64
+                        fromGuid:
+                          type: string
+                          description: Its GUID in the source.
+                        toId:
+                          type: integer
+                          description: Schema id in the target.
+                          format: int64
+                        toGuid:
+                          type: string
+                          description: GUID in the target.
+                        by:
+                          description: '`Id`: only the id changes. `Rules`: values are converted by the format''s rules. `Expression`:
+                            by an entry of `target.migrations`. `Invalid`: the target doesn''t have this schema, so its records
+                            are invalid.'
+                          enum: *id008
+                          type: string
+                      required: *id009
+                      type: object
+                    type: array
+                    description: 'With `target.schema: Translate` or `Migrate`: what becomes of each version.'
                   deadLetterTopicId:
                     type: string
                     description: 'With `onInvalid: DeadLetter`: Kafka''s id of the dead-letter topic.'

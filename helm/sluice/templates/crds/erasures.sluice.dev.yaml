@@ -209,6 +209,13 @@ spec:
                       - last
                       type: object
                     type: array
+                  schemaIds:
+                    items:
+                      type: integer
+                      format: int64
+                    type: array
+                    description: 'Present if the Topic has `schema.keyFraming: Confluent` and the key begins with a schema
+                      id: the other ids under which the key was found. It is erased under all of them.'
                 required:
                 - hash
                 - topicId
