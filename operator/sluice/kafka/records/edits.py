@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 from enum import IntEnum
-from typing import Final
+from typing import Final, cast
 
 import numpy as np
 
@@ -100,7 +100,7 @@ def _overwrite(data: bytes, edits: list[_Edit]) -> bytes:
     """Apply edits that keep all sizes, as a translation of ids does."""
     changed = bytearray(data)
     for edit in edits:
-        new = np.void(edit.new)
+        new = np.void(cast("bytes", edit.new))
         np.ndarray(len(data) - new.itemsize + 1, new.dtype, changed, strides=(1,))[edit.old.begins] = new
     return bytes(changed)
 

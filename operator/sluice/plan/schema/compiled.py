@@ -40,6 +40,9 @@ class SchemaDifference:
 class CompiledSchema(Protocol):
     """A compiled schema. Its constructor takes a `SchemaText`, and raises a ValueError that says what is invalid."""
 
+    def __hash__(self) -> int:
+        """By identity, so that readers and converters can be cached."""
+
     def validate(self, payload: bytes) -> Violation | None:
         """The violation of a payload that was written with this schema, or None."""
 

@@ -165,7 +165,7 @@ def test_avro_values_behind_confluents_prefix_with_the_topics_id() -> None:
 
 
 def test_what_avro_nests_as_deep_as_it_may_an_expression_bears() -> None:
-    log: list[Row] = [(b"k", b"\2" * depth + b"\0", [], 0) for depth in (190, 290, 10**6)]
+    log: list[Row] = [(b"k", b"\2" * depth + b"\0", [], 0) for depth in (290, 310, 10**6)]
     assert rows_of(pieces_of(log_bytes([Laid(log, 0)]), by(DEEP, "value.next.next != null", "Exclude"))) == log[:1]
 
 
