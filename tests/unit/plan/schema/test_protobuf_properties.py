@@ -64,7 +64,7 @@ def compile_each(shapes: list[dict[str, Any]], *, proto2: bool) -> list[Protobuf
     messages = "".join(write_message(f"M{number}", shape, proto2=proto2) for number, shape in enumerate(shapes))
     whole = ProtobufSchema(SchemaText("Protobuf", f'syntax = "proto{2 if proto2 else 3}"; {messages}'))
     (file,) = FileDescriptorSet.FromString(b64decode(whole.descriptors)).file
-    files = ({"name": "a", "syntax": file.syntax, "message_type": [message]} for message in file.message_type)
+    files = ({"name": "a", "syntax": file.syntax or None, "message_type": [message]} for message in file.message_type)
     encoded = (b64encode(FileDescriptorSet(file=[each]).SerializeToString()).decode() for each in files)
     return [ProtobufSchema(SchemaText("Protobuf", "", descriptors=each)) for each in encoded]
 
@@ -73,7 +73,7 @@ def draw_message(random: Random, descriptor: Any) -> Any:
     message = GetMessageClass(descriptor)
     arguments = {}
     for field in descriptor.fields:
-        for _ in range(50 if field.is_required or random.random() < 0.7 else 0):
+        for _ in range(1000 if field.is_required or random.random() < 0.7 else 0):
             value: Any = random.choice(VALUES)
             is_map = field.message_type and field.message_type.GetOptions().map_entry
             if (field.message_type.fields[1] if is_map else field).message_type:
@@ -101,7 +101,8 @@ def assert_read_the_same(written: Any, read: Any) -> None:
             field.number
         ):
             before, after = list_contents(written, field), list_contents(read, other)
-            has_value = field in dict(written.ListFields()) or not (field.has_presence or other.is_repeated)
+            is_list = field.is_repeated or other.is_repeated
+            has_value = field in dict(written.ListFields()) or not (field.has_presence or is_list)
             if has_value or (field.type, field.is_repeated, field.number) == (
                 other.type,
                 other.is_repeated,
