@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 _HOST: Final = "https://imports.invalid/"
 _BASE: Final = _HOST + "_/" * 8
 """The address of a definition without ``$id``. Its folders keep ``../a.json`` and ``a.json`` apart."""
-_DEEPEST_SCHEMA: Final = 250
+_DEEPEST_SCHEMA: Final = 256
 _PATTERN_FAULTS: Final = (
     (r"\(\?<?[=!]|\\[1-9]|\\k<", "look-around and back-references aren't supported, since patterns run in linear time"),
     (

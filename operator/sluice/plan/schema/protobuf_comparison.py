@@ -130,7 +130,10 @@ class MessageComparison:
         read, namesake = reader.fields_by_number.get(written.number), reader.fields_by_name.get(written.name)
         place = _name_place(writer, path, written.name)
 
-        def refuse(reason: str, test: _Test = is_set, sample: Any = None) -> None:
+        # Without presence, a field that is left out is a zero or an empty string.
+        has_value = is_set if written.has_presence or written.is_repeated else lambda _: True
+
+        def refuse(reason: str, test: _Test = has_value, sample: Any = None) -> None:
             example = _make_sample(written) if sample is None else [sample] if written.is_repeated else sample
             self._break(writer, path, reason, {written.name: example}, test, written.name)
 
@@ -159,8 +162,7 @@ class MessageComparison:
         names = [named.full_name if named else kind for named, kind in zip(inner, (old, new), strict=True)]
         change = f"the writer's type is {names[0]} and the reader's {names[1]}"
         if not same_encoding or (names[0] != names[1] and {TIMESTAMP, DURATION} & set(names)):
-            can_be_unset = written.has_presence or written.is_repeated  # else a missing field is a zero or ""
-            return refuse(f"{change}, which reads it as something else", is_set if can_be_unset else lambda _: True)
+            return refuse(f"{change}, which reads it as something else")
         if (written.is_repeated and not read.is_repeated) or (is_map(read) and not is_map(written)):
             return refuse("the reader can't hold all values of the writer's field")
         if read.is_repeated and not written.is_repeated and old not in ("string", "bytes", "message", "group"):

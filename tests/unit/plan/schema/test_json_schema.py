@@ -70,7 +70,7 @@ def test_a_reference_to_a_file_that_exists_is_not_followed(tmp_path: Any) -> Non
         ({"pattern": "^(?!x)"}, {}, "look-around"),
         ({"pattern": "(a"}, {}, "check its brackets"),
         ({"$schema": "https://json-schema.org/draft/2020-12/schema", "items": [{}]}, {}, "use prefixItems"),
-        (json.loads('{"not":' * 300 + "{}" + "}" * 300), {}, "nested deeper than 250"),
+        (json.loads('{"not":' * 300 + "{}" + "}" * 300), {}, "nested deeper than 256"),
         ({}, {str(number): {} for number in range(101)}, "more than 100 imports"),
         ({}, {"big.json": {"title": "a" * 1_000_000}}, "longer than 1,000,000 characters"),
     ],
