@@ -73,7 +73,7 @@ class AvroType:
     logical: str = ""
     """The ``logicalType``, if it is known and valid."""
     label: str = ""
-    """Whatever the schema says of a scalar's meaning, also if it is unknown."""
+    """The meaning that the schema states for a scalar, also if it is unknown."""
     precision: int = 0
     scale: int = 0
     is_bare: bool = False

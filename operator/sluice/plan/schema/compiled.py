@@ -56,4 +56,4 @@ class CompiledSchema(Protocol):
         """The payload of an expression's result, in the shape that readers return. Raises MisfitError."""
 
     def compare(self, writer: Self) -> list[SchemaDifference]:
-        """What keeps this schema from reading all that ``writer`` can write with the same meaning, and notes."""
+        """The obstacles to reading all that ``writer`` can write with the same meaning, and notes."""
