@@ -1901,6 +1901,30 @@ spec:
         description: Records were deleted before they were consumed, can be deleted before atLeast, or stay beyond atMost.
           The Topic's condition {{ $labels.type }} has the details.
         runbook_url: https://docs.example/runbooks/SluiceRetentionPromiseBroken.md
+    - alert: SluiceDeliveryNotKept
+      expr: "max by (kind, namespace, name, type, reason) (\n  max_over_time(sluice_object_condition_failing{kind=\"Topic\"\
+        , type=\"WritersFit\", status=\"False\"}[1h])\n  or sluice_object_condition_failing{kind=\"Topic\", type=\"ReplicationFits\"\
+        , status=\"False\"}\n  or sluice_object_condition_failing{kind=\"Topic\", type=~\"ReplicationFits|WritersFit|KeysFit\"\
+        , reason=\"KafkaRefused\"}\n)\n"
+      for: 10m
+      labels:
+        severity: warning
+      annotations:
+        summary: 'Topic {{ $labels.namespace }}/{{ $labels.name }} may not deliver records as declared: {{ $labels.reason
+          }}'
+        description: Its replication or a writer doesn't fit spec.delivery, or Sluice can't read the topic. The Topic's condition
+          {{ $labels.type }} has the details.
+        runbook_url: https://docs.example/runbooks/SluiceDeliveryNotKept.md
+    - alert: SluiceKeysSplit
+      expr: "max by (kind, namespace, name) (\n  max_over_time(sluice_object_condition_failing{kind=\"Topic\", type=\"KeysFit\"\
+        , status=\"False\"}[1h])\n)\n"
+      labels:
+        severity: warning
+      annotations:
+        summary: Topic {{ $labels.namespace }}/{{ $labels.name }} has a writer with another partitioner
+        description: Within the last hour, a sample had records that another partitioner than spec.partitioner has placed.
+          The Topic's condition KeysFit names the writer.
+        runbook_url: https://docs.example/runbooks/SluiceKeysSplit.md
     - alert: SluiceHoldBroken
       expr: 'max by (kind, namespace, name) (sluice_object_ready{kind="RetentionHold", reason="HoldBroken"} == 0)
 
