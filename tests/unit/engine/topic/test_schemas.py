@@ -1,0 +1,218 @@
+"""The reconciler's check of schemas, without a webhook, and with a registry that fails or is shared."""
+
+from __future__ import annotations
+
+import json
+import threading
+from datetime import timedelta
+
+import pytest
+
+from sluice.engine.runtime.errors import UserError, WaitingError
+from sluice.engine.runtime.reconciler import Outcome
+from sluice.engine.topic.reconciler import TopicReconciler
+from sluice.handlers.schemas import admit_schema
+from sluice.plan.doctor.object_advice import diagnose_object
+from sluice.plan.schema import compatibility
+from tests.support.schema_registry import StandInRegistry
+from tests.unit.engine.world import CLUSTER, World
+from tests.unit.plan.schema.orders import ACCEPTED, ID, MONEY, NOTE, PRICE, make_money, make_order
+
+V1, V2 = make_order(ID), make_order(ID, NOTE)
+IMPORTING = {"definition": make_order(PRICE), "imports": {"shop.Money": MONEY}, "registry": "Register"}
+
+
+@pytest.fixture
+def registry():
+    return StandInRegistry()
+
+
+@pytest.fixture
+def world(registry):
+    world = World(TopicReconciler)
+    world.merge(CLUSTER, {"spec": {"schemaRegistry": {"url": "http://127.0.0.1"}}})
+    world.context.schemas.connect = registry.connect
+    return world
+
+
+def put(world, name="orders", *, day=None, **schema):
+    return world.put("Topic", name, {"schema": {"format": "Avro", "framing": "Confluent"} | schema}, day=day)
+
+
+async def apply(world, name="orders", **schema):
+    await world.try_reconcile(key := put(world, name, **schema))
+    return key
+
+
+async def resolve(world, key):
+    return await world.context.schemas.resolve(world.get(key), world.resource(CLUSTER))
+
+
+def register(registry, subject, definition, *references):
+    named = [{"name": name, "subject": where, "version": 1} for name, where in references]
+    assert registry.answer("POST", f"/subjects/{subject}/versions", {"schema": definition, "references": named})[0] == 200
+
+
+async def test_topics_without_the_new_fields_cost_no_request_and_no_timer(world, registry):
+    keys = world.put("Topic", "plain", {}), put(world, definition=V1, schemaId=1), put(world, "any", definition=V1)
+    assert await world.reconcile(*keys) == dict.fromkeys(keys, Outcome())
+    assert registry.requests == []
+    assert not any("schema" in world.status(key) for key in keys)
+    assert [len(world.status(key)["conditions"]) for key in keys] == [1, 1, 2]
+
+
+@pytest.mark.parametrize("framing", ["Confluent", "None"])
+async def test_a_schema_that_can_misread_stays_ready_and_says_so_once(world, framing):
+    for _ in range(2):
+        key = await apply(world, definition=V1, framing=framing)
+    assert world.condition(key) == ("True", "Ready")
+    assert world.condition(key, "SchemaReady") == ("False", "SchemaUnversioned")
+    assert len(world.find_events("SchemaUnversioned")) == 1
+    assert [finding.what for finding in diagnose_object(world.get(key), world.now)] == [
+        world.message(key, "SchemaReady")
+    ]
+
+
+async def test_a_topic_with_an_invalid_schema_is_created(world):
+    key = await apply(world, format="JSONSchema", definition='{"type": "objekt"}')
+    assert world.condition(key) == ("False", "SchemaInvalid")
+    assert world.message(key).startswith("spec.schema.definition isn't a valid JSONSchema: at /type: ")
+    assert "orders" in world.topic_names
+
+
+async def test_the_webhook_and_the_reconciler_refuse_alike_and_outside_of_the_event_loop(world, monkeypatch):
+    threads, compare = set(), compatibility.compare_versions
+    monkeypatch.setattr(compatibility, "compare_versions", lambda *a: threads.add(threading.get_ident()) or compare(*a))
+    options = {"framing": "None", "compatibility": "Backward"}
+    old = world.get(await apply(world, definition=make_money(2), **options))
+    world.restart()
+    key = await apply(world, definition=make_money(4), **options)
+    (refusal,), _ = await admit_schema(world.get(key), old)
+    assert world.condition(key, "SchemaReady") == ("False", "SchemaIncompatible")
+    assert world.message(key, "SchemaReady") == refusal
+    assert len(world.find_events("SchemaIncompatible")) == 1
+    assert threads
+    assert threading.get_ident() not in threads
+    await apply(world, definition=make_money(2), **options)
+    assert world.condition(key, "SchemaReady") == ACCEPTED
+
+
+async def test_replays_get_no_schema_whose_id_has_another_definition_now(world):
+    key = await apply(world, definition=V2, schemaId=2, versions=[{"id": 1, "definition": V1}])
+    assert [version.id for version in (await resolve(world, key)).versions] == [1, 2]
+    assert world.read_metric("sluice_topic_schema_version", namespace="ns", name="orders") == 2
+    await apply(world, definition=V1, schemaId=2, versions=[{"id": 1, "definition": V1}])
+    assert world.condition(key) == ("False", "SchemaIncompatible")
+    with pytest.raises(UserError, match="would be misread"):
+        await resolve(world, key)
+    await world.settle(world.put("Topic", "orders", {}))
+    assert "schema" not in world.status(key)
+
+
+async def test_while_the_registry_is_down_topics_are_managed_and_it_is_seldom_asked(world, registry):
+    known = await apply(world, definition=V1, registry="Register")
+    status, registry.is_down = world.status(known)["schema"], True
+    registry.requests.clear()
+    world.merge(known, {"spec": {"partitions": 3}})
+    new = put(world, "new", definition=V1, registry="Register")
+    await world.reconcile(known, new)
+    assert len(registry.requests) == 1
+    assert (world.status(known)["partitions"], world.status(known)["schema"]) == (3, status)
+    assert (world.condition(known), world.condition(new)) == (("True", "Ready"), ("False", "RegistryUnreachable"))
+    assert world.condition(known, "SchemaReady") == ("Unknown", "RegistryUnreachable")
+    assert "new" in world.topic_names
+    with pytest.raises(WaitingError, match="can't be reached"):
+        await resolve(world, known)
+    registry.is_down, world.now = False, world.now + timedelta(minutes=1)
+    await world.settle(known, new)
+    assert world.condition(new, "SchemaReady") == world.condition(known, "SchemaReady") == ACCEPTED
+
+
+@pytest.mark.parametrize(
+    ("setting", "secret", "why"),
+    [
+        (None, None, "has no spec.schemaRegistry"),
+        ({"url": "https://127.0.0.1", "secretName": "login"}, None, "doesn't exist"),
+        ({"url": "https://127.0.0.1", "secretName": "login"}, {"username": "a"}, "needs either username and password"),
+    ],
+)
+async def test_a_registry_that_is_not_set_up_is_named(world, setting, secret, why):
+    world.merge(CLUSTER, {"spec": {"schemaRegistry": setting}})
+    if secret:
+        world.put_secret(CLUSTER.namespace, "login", secret)
+    assert why in world.message(await apply(world, registry="Follow"), "SchemaReady")
+
+
+async def test_requests_grow_with_the_versions_and_then_stay_few(world, registry):
+    register(registry, "money", MONEY)
+    for count in range(30):
+        definition = make_order(PRICE, *({**NOTE, "name": f"note{n}"} for n in range(count)))
+        register(registry, "orders-value", definition, ("shop.Money", "money"))
+    registry.requests.clear()
+    key = await apply(world, **IMPORTING | {"definition": definition})
+    assert world.status(key)["schema"]["version"] == 30
+    assert len(registry.requests) < 40
+    registry.requests.clear()
+    world.kubernetes.journal.clear()
+    await world.settle(key)
+    assert ([method for method, _ in registry.requests], world.writes) == (["GET"] * 3, [])
+
+
+async def test_the_first_topic_keeps_its_subject_and_another_may_share_its_versions(world, registry):
+    older = await apply(world, "older", day=1, registry="Follow", subject="shared")
+    first = await apply(world, "first", day=2, definition=V1, registry="Register", subject="shared")
+    await apply(world, "older", definition=V1, registry="Register", subject="shared", compatibility="None")
+    assert world.condition(older, "SchemaReady") == ACCEPTED
+    await apply(world, "older", definition=V2, registry="Register", subject="shared")
+    assert world.condition(older) == ("False", "Conflict")
+    assert (list(registry.subjects["shared"]), registry.levels) == ([1], {})
+    world.delete(first)
+    await world.settle(older)
+    assert list(registry.subjects["shared"]) == [1, 2]
+
+
+async def test_tenants_stay_within_their_prefixes_also_by_references(world, registry):
+    world.merge(CLUSTER, {"spec": {"tenants": [{"namespace": "ns", "prefixes": ["a."]}]}})
+    assert world.condition(await apply(world, "a.orders", **IMPORTING), "SchemaReady") == ACCEPTED
+    assert registry.subjects.keys() == {"a.orders-value", "a.shop.Money"}
+    register(registry, "b.money", MONEY)
+    register(registry, "a.refers-value", make_order(PRICE), ("shop.Money", "b.money"))
+    registry.requests.clear()
+    for name, more in (("a.refers", {}), ("a.names", {"subject": "b.money"})):
+        key = await apply(world, name, registry="Follow", **more)
+        assert world.condition(key) == ("False", "OutsideTenant")
+        with pytest.raises(UserError, match=r"subject b\.money"):
+            await resolve(world, key)
+    assert not [path for _, path in registry.requests if "b.money" in path]
+
+
+async def test_a_read_only_cluster_registers_nothing(world, registry):
+    key = await apply(world, definition=V1, registry="Register")
+    world.merge(CLUSTER, {"spec": {"external": {"readOnly": True}}})
+    await world.settle(key)
+    await apply(world, definition=V2, registry="Register", compatibility="Full")
+    assert world.condition(key) == ("False", "ReadOnly")
+    assert "would register a version in subject orders-value; set the compatibility level" in world.message(key)
+    assert (list(registry.subjects["orders-value"]), registry.levels) == ([1], {})
+
+
+async def test_a_follower_reports_a_breaking_version_of_others_and_stays_ready(world, registry):
+    register(registry, "orders-value", make_money(2))
+    key = await apply(world, registry="Follow")
+    register(registry, "orders-value", make_money(4))
+    await world.settle(key)
+    assert world.condition(key, "SchemaReady") == ("False", "SchemaIncompatible")
+    assert world.condition(key) == ("True", "Ready")
+
+
+async def test_a_subject_of_another_format_is_refused(world, registry):
+    register(registry, "orders-value", V1)
+    assert "has format Avro" in world.message(await apply(world, registry="Follow", format="Protobuf"))
+
+
+async def test_imports_that_refer_to_each_other_are_refused(world, registry):
+    registry.extended = True
+    imports = {f"{a}.json": json.dumps({"items": {"$ref": f"{b}.json"}}) for a, b in ("ab", "ba")}
+    key = await apply(world, format="JSONSchema", definition='{"$ref": "a.json"}', imports=imports, registry="Register")
+    assert "refer to each other" in world.message(key)
+    assert registry.subjects == {}
