@@ -420,6 +420,31 @@ groups:
             Within the last hour, a sample had records that another partitioner than spec.partitioner has placed. The
             Topic's condition KeysFit names the writer.
           runbook_url: docs/runbooks/SluiceKeysSplit.md
+      - alert: SluiceSchemaRefused
+        expr: |
+          max by (kind, namespace, name, reason) (
+            sluice_object_condition_failing{type="SchemaReady", status="False", reason!~"SchemaUnversioned|ReadOnly"}
+          )
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Topic {{ $labels.namespace }}/{{ $labels.name }}: its schema isn't accepted: {{ $labels.reason }}"
+          description: >-
+            Sluice or the registry refuses the current version of the schema, or the subject lacks it. The condition
+            SchemaReady has the details. The topic itself is still managed.
+          runbook_url: docs/runbooks/SluiceSchemaRefused.md
+      - alert: SluiceSchemaRegistryUnreachable
+        expr: |
+          count by (namespace) (sluice_object_condition_failing{type="SchemaReady", reason="RegistryUnreachable"})
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Topics in {{ $labels.namespace }} can't reach their schema registry"
+          description: >-
+            New versions of schemas aren't registered, and new replays that need a schema wait. Topics are still managed.
+          runbook_url: docs/runbooks/SluiceSchemaRegistryUnreachable.md
       - alert: SluiceHoldBroken
         expr: |
           max by (kind, namespace, name) (sluice_object_ready{kind="RetentionHold", reason="HoldBroken"} == 0)

@@ -17,7 +17,7 @@ from tests.support.schema_registry import StandInRegistry, serve
 from tests.unit.engine.world import CLUSTER, World
 
 CA = CertificateAuthority("registry")
-PAIR = CA.issue("registry")
+PAIR = CA.issue("server")
 
 
 async def read_subject(url, secret=None):

@@ -805,6 +805,21 @@ tests:
       - expr: count(ALERTS{alertname=~"SluiceDeliveryNotKept|SluiceKeysSplit"})
         eval_time: 70m
         exp_samples: []
+  - name: 'a refused schema and a silent registry alarm, and a schema without versions does not'
+    interval: 1m
+    input_series:
+      - series: 'sluice_object_condition_failing{kind="Topic",namespace="demo",name="breaks",type="SchemaReady",status="False",reason="SchemaIncompatible"}'
+        values: '1x15'
+      - series: 'sluice_object_condition_failing{kind="Topic",namespace="demo",name="single",type="SchemaReady",status="False",reason="SchemaUnversioned"}'
+        values: '1x15'
+      - series: 'sluice_object_condition_failing{kind="Topic",namespace="demo",name="waits",type="SchemaReady",status="Unknown",reason="RegistryUnreachable"}'
+        values: '1x15'
+    promql_expr_test:
+      - expr: count by (alertname, name) (ALERTS{alertname=~"SluiceSchema.*", alertstate="firing"})
+        eval_time: 11m
+        exp_samples:
+          - {labels: '{alertname="SluiceSchemaRefused", name="breaks"}', value: 1}
+          - {labels: '{alertname="SluiceSchemaRegistryUnreachable"}', value: 1}
   - name: 'a disk in balance, whose old segments go as new ones come, alarms nobody; one that is nearly full does'
     interval: 1m
     input_series:
