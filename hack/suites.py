@@ -231,6 +231,15 @@ SUITES: Final = (
         ),
     ),
     Suite(
+        "contracts",
+        minutes=2,
+        tests=_integration("contracts/"),
+        sources=(
+            *_package("*schema*", "*delivery*", "*partitioner*", "*/topic/verif*"),
+            "*/support/schema_registry.py",
+        ),
+    ),
+    Suite(
         "old-kafka",
         minutes=5,
         tests=_integration("old_kafka/"),

@@ -143,9 +143,8 @@ class RegistryClient:
     ) -> None:
         self._send, self._memory, self._admit, self._name_subject = send, memory, admit, name_subject
         self._subjects: dict[str, list[RegisteredVersion]] = {}
-        self._fetched: dict[tuple[str, int], RegisteredVersion] = {}
+        self._fetched: dict[tuple[str, int], RegisteredVersion | None] = {}
         self._located: dict[tuple[str, SchemaText], int | None] = {}
-        self._characters = 0
 
     async def read_subject(self, subject: str) -> list[RegisteredVersion]:
         """All versions of a subject, oldest first, with the soft-deleted ones; none if it doesn't exist."""
@@ -156,16 +155,7 @@ class RegistryClient:
                 raise RegistryRefusedError(
                     f"has more than {MAX_VERSIONS} versions of {subject}, which is Sluice's limit"
                 )
-            memory = self._memory.setdefault(subject, SubjectMemory())
-            # A subject that was deleted for good and created again has the same numbers.
-            last = max(memory.versions.keys() & numbers, default=None)
-            if last is None or (await self._fetch(subject, last)).version.id != memory.versions[last].version.id:
-                memory = self._memory[subject] = SubjectMemory()
-            for number in numbers:
-                if number not in memory.versions:
-                    memory.versions[number] = await self._add_imports(subject, await self._fetch(subject, number))
-                for referenced in memory.versions[number].subjects:
-                    self._admit(referenced)
+            memory = await self._update_memory(subject, numbers)
             self._subjects[subject] = [replace(memory.versions[n], is_deleted=n not in live) for n in numbers]
         return self._subjects[subject]
 
@@ -188,6 +178,29 @@ class RegistryClient:
     async def write_level(self, subject: str, level: str) -> None:
         """Set the subject's compatibility level."""
         await self._ask("PUT", "config", subject, body={"compatibility": level}, may_lack=False)
+
+    async def _update_memory(self, subject: str, numbers: list[int]) -> SubjectMemory:
+        memory = self._memory.setdefault(subject, SubjectMemory())
+        # A subject that was deleted for good and created again has the same numbers.
+        if (last := max(memory.versions.keys() & numbers, default=None)) is not None:
+            found = await self._fetch(subject, last)
+            if found is None or found.version.id != memory.versions[last].version.id:
+                memory = self._memory[subject] = SubjectMemory()
+        texts: set[str] = set()
+        for number in numbers:
+            if number not in memory.versions:
+                if (found := await self._fetch(subject, number)) is None:
+                    raise RegistryError(f"lacks version {number} of {subject}, which it lists")
+                memory.versions[number] = await self._add_imports(subject, found)
+            for referenced in memory.versions[number].subjects:
+                self._admit(referenced)
+            text = memory.versions[number].version.text
+            texts.update([text.definition], dict(text.imports).values())
+            if sum(map(len, texts)) > _MOST_CHARACTERS:
+                raise RegistryRefusedError(
+                    f"has more than {_MOST_CHARACTERS:,} characters in {subject}, Sluice's limit"
+                )
+        return memory
 
     async def _get_version(self, subject: str, number: int | None) -> SchemaVersion | None:
         return next((one.version for one in await self.read_subject(subject) if one.version.number == number), None)
@@ -247,18 +260,13 @@ class RegistryClient:
             raise RegistryError(f"doesn't list the versions of {subject} as Confluent's API does")
         return numbers
 
-    async def _fetch(self, subject: str, number: int) -> RegisteredVersion:
+    async def _fetch(self, subject: str, number: int) -> RegisteredVersion | None:
         if (subject, number) not in self._fetched:
             answer = await self._ask("GET", "subjects", subject, f"/versions/{number}?deleted=true")
-            if answer is None:
-                raise RegistryError(f"lacks version {number} of {subject}, which it lists or refers to")
-            found = self._fetched[subject, number] = self._parse(subject, answer)
-            self._characters += len(found.version.text.definition)
-            if len(found.version.text.definition) > MAX_SCHEMA or self._characters > _MOST_CHARACTERS:
-                raise RegistryRefusedError(
-                    f"has too much text in {subject}: Sluice reads {MAX_SCHEMA:,} characters of a version, and"
-                    f" {_MOST_CHARACTERS:,} of all versions with their references"
-                )
+            found = None if answer is None else self._parse(subject, answer)
+            if found and len(found.version.text.definition) > MAX_SCHEMA:
+                raise RegistryRefusedError(f"has a version of {subject} beyond Sluice's {MAX_SCHEMA:,} characters")
+            self._fetched[subject, number] = found
         return self._fetched[subject, number]
 
     async def _add_imports(self, subject: str, found: RegisteredVersion) -> RegisteredVersion:
@@ -267,7 +275,8 @@ class RegistryClient:
         for name, where, number in references:  # grows
             if len(references) > MAX_IMPORTS:
                 raise RegistryRefusedError(f"has more than {MAX_IMPORTS} references in {name_of}, Sluice's limit")
-            referenced = await self._fetch(where, number)
+            if (referenced := await self._fetch(where, number)) is None:
+                continue  # deleted for good: this version can't be compiled, but the others can
             # Where two files refer to one name in different versions, the nearer reference counts.
             imports.setdefault(name, referenced.version.text.definition)
             references += [one for one in referenced.references if one not in references]

@@ -49,7 +49,7 @@ async def test_a_version_stands_in_the_way_only_while_it_has_records(
 ) -> None:
     name, schema = f"{here.namespace}-orders", AVRO | {"registry": "Register", "against": "Retained"}
     with open_registry() as url:
-        (cluster,) = here.index.keys("MessagingCluster")
+        cluster = here.cluster
         here.index.put(await here.kube.patch(API_VERSION, *cluster, {"spec": {"schemaRegistry": {"url": url}}}))
         for definition in (V1, V2):
             key = await here.apply("Topic", name, {"replicas": 1, "schema": schema | {"definition": definition}})
@@ -80,7 +80,7 @@ async def test_the_api_server_refuses_fields_that_do_not_fit_together(here: Worl
     for schema, why in cases:
         with pytest.raises(KubeError, match=why):
             await here.apply("Topic", "refused", {"schema": schema})
-    (cluster,) = here.index.keys("MessagingCluster")
+    cluster = here.cluster
     for registry, why in (
         ({"url": "http://127.0.0.1", "secretName": "login"}, "would be sent unencrypted"),
         ({"url": "https://me:secret@127.0.0.1"}, "without credentials"),

@@ -86,7 +86,7 @@ def answer_version(**fields):
         (lambda _: web.Response(body=bytes(2**20 + 1)), UserError, "more than 1 MiB"),
         (lambda _: web.json_response(list(range(201))), UserError, "more than 200 versions"),
         (answer_version(), UserError, "more than 100 references"),
-        (answer_version(schema="x" * 100_001), UserError, "too much text"),
+        (answer_version(schema="x" * 100_001), UserError, "beyond Sluice's 100,000 characters"),
         (answer_version(schemaType="XML"), WaitingError, "doesn't describe a version"),
     ],
 )

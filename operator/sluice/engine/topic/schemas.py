@@ -29,6 +29,8 @@ from sluice.plan.text import join_some
 from sluice.plan.topic.changes import kafka_name
 from sluice.plan.topic.verification import find_retained_ids
 
+REGISTRY_SECONDS: Final = 30.0
+"""Time for which a slow registry may delay a batch of Topics."""
 _READY: Final = ConditionType.SCHEMA_READY
 _UNDECIDED: Final = (Reason.REGISTRY_UNREACHABLE, Reason.PROGRESSING)
 
@@ -62,11 +64,17 @@ class SchemaCheck(ReportingStep[Topic, TopicScan]):
                     registry = await stack.enter_async_context(scan.context.schemas.open_registry(scan.cluster))
                 except WaitingError as error:
                     registry = error
-            reports = await call_each(scan.resources, lambda topic: self._check(scan, topic, registry, owners))
+            end = asyncio.get_running_loop().time() + REGISTRY_SECONDS
+            reports = await call_each(scan.resources, lambda topic: self._check(scan, topic, registry, owners, end))
         return dict(zip((topic.key for topic in scan.resources), reports, strict=True))
 
     async def _check(
-        self, scan: TopicScan, topic: Topic, registry: RegistryConnection | WaitingError | None, owners: dict[str, Key]
+        self,
+        scan: TopicScan,
+        topic: Topic,
+        registry: RegistryConnection | WaitingError | None,
+        owners: dict[str, Key],
+        end: float,
     ) -> StepReport:
         if (spec := topic.spec.schema_) is None:
             return _report(scan, topic, None)
@@ -83,7 +91,11 @@ class SchemaCheck(ReportingStep[Topic, TopicScan]):
                 return _report(scan, topic, status, verdict.warnings)
             if isinstance(registry, WaitingError):
                 raise registry
-            return await _sync_subject(scan, topic, spec, registry.make_client(topic.namespace), owners)
+            async with asyncio.timeout_at(end):
+                return await _sync_subject(scan, topic, spec, registry.make_client(topic.namespace), owners)
+        except TimeoutError:
+            slow = RegistryError(f"wasn't read within {REGISTRY_SECONDS:g} s; Sluice continues in a minute")
+            return _report_problem(scan, topic, spec, explain_registry_error(scan.cluster, slow))
         except ChangedError:
             raise
         except RegistryError as error:

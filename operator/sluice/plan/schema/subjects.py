@@ -16,7 +16,10 @@ from sluice.plan.schema.texts import SchemaText, SchemaVersion
 from sluice.plan.tenant.prefixes import Tenancy, TenantLimits
 from sluice.plan.tenant.used_names import NameKind, UsedName
 
-_PROTOBUF_IMPORT: Final = re.compile(r"""//[^\n]*|/\*.*?\*/|\bimport\s*(?:public|weak)?\s*["']([^"']+)["']""", re.S)
+_PROTOBUF_IMPORT: Final = re.compile(
+    r"""//[^\n]*|/\*.*?(?:\*/|$)|\bimport\s*+(?:public|weak)?\s*+["']([^"']+)["']|"(?:[^"\\\n]|\\.)*+"?""", re.S
+)
+"""An import's path; comments and other strings are matched to skip them."""
 
 
 def list_direct_imports(text: SchemaText) -> list[str]:

@@ -2,19 +2,23 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import threading
+from contextlib import asynccontextmanager
 from datetime import timedelta
 
 import pytest
 
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.reconciler import Outcome
+from sluice.engine.topic import schemas
 from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.handlers.schemas import admit_schema
 from sluice.plan.doctor.object_advice import diagnose_object
 from sluice.plan.schema import compatibility
 from tests.support.schema_registry import StandInRegistry
+from tests.unit.engine.topic.keyed_logs import wait_for_passes, write_keys
 from tests.unit.engine.world import CLUSTER, World
 from tests.unit.plan.schema.orders import ACCEPTED, ID, MONEY, NOTE, PRICE, make_money, make_order
 
@@ -50,7 +54,9 @@ async def resolve(world, key):
 
 def register(registry, subject, definition, *references):
     named = [{"name": name, "subject": where, "version": 1} for name, where in references]
-    assert registry.answer("POST", f"/subjects/{subject}/versions", {"schema": definition, "references": named})[0] == 200
+    assert (
+        registry.answer("POST", f"/subjects/{subject}/versions", {"schema": definition, "references": named})[0] == 200
+    )
 
 
 async def test_topics_without_the_new_fields_cost_no_request_and_no_timer(world, registry):
@@ -203,6 +209,42 @@ async def test_a_follower_reports_a_breaking_version_of_others_and_stays_ready(w
     await world.settle(key)
     assert world.condition(key, "SchemaReady") == ("False", "SchemaIncompatible")
     assert world.condition(key) == ("True", "Ready")
+
+
+async def test_a_version_whose_import_is_gone_leaves_the_others_readable(world, registry):
+    register(registry, "money", MONEY)
+    register(registry, "orders-value", make_order(ID, PRICE), ("shop.Money", "money"))
+    register(registry, "orders-value", V1)
+    del registry.subjects["money"]
+    assert [version.number for version in (await resolve(world, await apply(world, registry="Follow"))).versions] == [2]
+
+
+async def test_a_slow_registry_does_not_hold_up_the_topics(world, monkeypatch):
+    @asynccontextmanager
+    async def connect(_):
+        yield lambda *_: asyncio.Event().wait()
+
+    world.context.schemas.connect = connect
+    monkeypatch.setattr(schemas, "REGISTRY_SECONDS", 0)
+    key = await apply(world, registry="Follow")
+    assert world.condition(key, "SchemaReady") == ("Unknown", "RegistryUnreachable")
+    assert world.status(key)["partitions"] == 1
+
+
+@pytest.mark.parametrize(("written", "result"), [(1, ("False", "SchemaIncompatible")), (2, ACCEPTED)])
+async def test_retained_waits_for_a_full_pass_and_counts_soft_deleted_versions(world, registry, written, result):
+    shop, options = {"name": "shop", "type": "string"}, {"registry": "Register", "against": "Retained"}
+    for definition in (V1, make_order(ID, shop | {"default": ""})):
+        key = await apply(world, definition=definition, **options)
+    registry.answer("DELETE", "/subjects/orders-value/versions/1")
+    write_keys(world, value=b"\0" + written.to_bytes(4))
+    await apply(world, definition=make_order(ID, shop), **options)
+    assert world.condition(key) == ("False", "Progressing")
+    while world.condition(key, "SchemaReady") == ("Unknown", "Progressing"):
+        await wait_for_passes()
+        await world.try_reconcile(key)
+    assert world.condition(key, "SchemaReady") == result
+    assert len(registry.subjects["orders-value"]) == 1 + written
 
 
 async def test_a_subject_of_another_format_is_refused(world, registry):

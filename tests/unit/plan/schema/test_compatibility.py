@@ -50,7 +50,9 @@ def test_each_mode_allows_its_direction(new, allowed_by):
 
 def test_a_refusal_names_the_version_the_field_and_a_value():
     refusal = find_refusal(make_history(LONG, V1), make_history(LONG))
-    assert re.match(r"the new schema isn't backward compatible with version 1 \(id 1\): at \S*Order.id, .*example", refusal)
+    assert re.match(
+        r"the new schema isn't backward compatible with version 1 \(id 1\): at \S*Order.id, .*example", refusal
+    )
 
 
 def test_against_says_which_earlier_versions_count():
