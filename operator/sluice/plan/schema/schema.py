@@ -219,7 +219,7 @@ def find_schema_error(spec: TopicSchema) -> str | None:
     try:
         check_schema(Schema.of(spec))
     except ValueError as error:
-        return f"spec.schema.definition isn't a valid {_FORMAT_NAMES[spec.format]}: {error}"
+        return f"spec.schema.definition isn't a valid {_FORMAT_NAMES.get(spec.format, spec.format)}: {error}"
     return None
 
 
