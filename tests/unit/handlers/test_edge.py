@@ -122,8 +122,8 @@ async def test_admission_knows_the_cluster_and_the_neighbours(edge: Dispatcher, 
     warned: list[str] = []
     admit_or_refuse(edge, stranger, None, dryrun=True, warnings=warned)
     assert "allowedNamespaces" in warned[0]
-    stranger["spec"]["schema"] = {"format": "JSONSchema", "definition": "{"}
-    with pytest.raises(kopf.AdmissionError, match="schema"):
+    stranger["spec"]["topicName"] = ".."
+    with pytest.raises(kopf.AdmissionError, match="topicName"):
         admit_or_refuse(edge, stranger, None, dryrun=True, warnings=warned)
 
 
@@ -146,7 +146,7 @@ async def test_an_object_that_still_gets_its_name_is_judged_too(edge: Dispatcher
     admit_or_refuse(edge, nameless, None)
     nameless["spec"] = {**TOPIC_SPEC, "schema": {"format": "JSONSchema", "definition": "{"}}
     with pytest.raises(kopf.AdmissionError, match="schema"):
-        admit_or_refuse(edge, nameless, None)
+        await validate(nameless, SimpleNamespace(edge=edge), old=None, warnings=[])
 
 
 @pytest.mark.parametrize(

@@ -135,6 +135,7 @@ class TestObjects:
             "Undone",
         } | {
             "WithinLimit",
+            "SchemaAccepted",
             "Applied",
             "Enforced",
             "UpToDate",
