@@ -77,7 +77,7 @@ class StandInRegistry:
             case "GET", ["subjects", subject, "versions"]:
                 return list(self._list(subject, deleted))
             case "GET", ["subjects", subject, "versions", number]:
-                return self._describe(subject, self._find(subject, number, deleted), options)
+                return self._describe(subject, self._find(subject, number, deleted), options if self.extended else {})
             case "POST", ["subjects", subject]:
                 versions, wanted = self._list(subject, deleted), self._ids.get(self._read(body)[0])
                 for number in reversed(versions):

@@ -122,8 +122,8 @@ async def test_admission_knows_the_cluster_and_the_neighbours(edge: Dispatcher, 
     warned: list[str] = []
     admit_or_refuse(edge, stranger, None, dryrun=True, warnings=warned)
     assert "allowedNamespaces" in warned[0]
-    stranger["spec"]["topicName"] = ".."
-    with pytest.raises(kopf.AdmissionError, match="topicName"):
+    stranger["spec"]["config"] = {"retention.ms": "soon"}
+    with pytest.raises(kopf.AdmissionError, match="soon"):
         admit_or_refuse(edge, stranger, None, dryrun=True, warnings=warned)
 
 

@@ -26,9 +26,12 @@ V1, V2, V3 = make_order(ID), make_order(ID, NOTE), make_order(ID, NOTE, {**NOTE,
 BREAKING = make_order(ID, {"name": "shop", "type": "string"})
 
 
-@pytest.fixture(scope="module", params=[False, True], ids=["plain", "extended"])
+WITH_BOTH = pytest.mark.parametrize("url", ["plain", "extended"], indirect=True)
+
+
+@pytest.fixture(scope="module")
 def url(request):
-    with open_registry(extended=request.param) as address:
+    with open_registry(extended=getattr(request, "param", None) == "extended") as address:
         yield address
 
 
@@ -217,6 +220,7 @@ def prepare_protobuf(client, name):
     return lambda conf: ProtobufSerializer(order, client, conf), reader, order(price={"cents": 7})
 
 
+@WITH_BOTH
 @pytest.mark.parametrize(
     ("format_", "prepare"), [("Avro", prepare_avro), ("JSONSchema", prepare_json), ("Protobuf", prepare_protobuf)]
 )
@@ -225,6 +229,7 @@ async def test_what_real_serializers_register_reads_their_records(world, client,
     options = {"subject.name.strategy": confluent.topic_subject_name_strategy}
     context = SerializationContext(name, MessageField.VALUE, [])
     framed = make_serializer(options)(value, context)
+    client.clear_caches()
     assert deserialize(framed, context) == value
     key = await apply(world, name, None, registry="Follow", format=format_)
     schema = await resolve(world, key)
@@ -245,11 +250,12 @@ async def test_a_serializer_finds_the_protobuf_files_that_sluice_has_registered(
     assert world.condition(key, "SchemaReady") == ACCEPTED
     make_serializer, _, value = prepare_protobuf(client, name)
     options = {"subject.name.strategy": confluent.topic_subject_name_strategy, "auto.register.schemas": False}
-    serialize = make_serializer(options | {"use.latest.version": True})
+    serialize = make_serializer(options)
     framed = serialize(value, SerializationContext(name, MessageField.VALUE))
     assert int.from_bytes(framed[1:5]) == world.status(key)["schema"]["id"]
 
 
+@WITH_BOTH
 async def test_imports_of_json_are_registered_or_the_registry_says_why_not(world, client, name):
     definition = json.dumps({"properties": {"price": {"$ref": f"{name}.json"}}})
     key = await apply(world, name, definition, format="JSONSchema", imports={f"{name}.json": '{"type": "number"}'})

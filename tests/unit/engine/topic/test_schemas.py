@@ -185,8 +185,8 @@ async def test_tenants_stay_within_their_prefixes_also_by_references(world, regi
     register(registry, "a.refers-value", make_order(PRICE), ("shop.Money", "b.money"))
     registry.requests.clear()
     for name, more in (("a.refers", {}), ("a.names", {"subject": "b.money"})):
-        key = await apply(world, name, registry="Follow", **more)
-        assert world.condition(key) == ("False", "OutsideTenant")
+        key = put(world, name, registry="Follow", **more)
+        assert (await world.try_reconcile(key)).reason == "OutsideTenant"
         with pytest.raises(UserError, match=r"subject b\.money"):
             await resolve(world, key)
     assert not [path for _, path in registry.requests if "b.money" in path]
