@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import json
 import os
+import re
 import ssl
 import tempfile
 import threading
@@ -79,9 +80,10 @@ class StandInRegistry:
             case "GET", ["subjects", subject, "versions", number]:
                 return self._describe(subject, self._find(subject, number, deleted), options if self.extended else {})
             case "POST", ["subjects", subject]:
-                versions, wanted = self._list(subject, deleted), self._ids.get(self._read(body)[0])
+                versions, normalize = self._list(subject, deleted), options.get("normalize") == "true"
+                wanted = self._read(body, normalize)[0]
                 for number in reversed(versions):
-                    if versions[number].id == wanted:
+                    if self._read(self._schemas[versions[number].id], normalize)[0] == wanted:
                         return self._describe(subject, number, options)
                 raise StandInRefusalError(40403, "Schema not found")
             case "POST", ["subjects", subject, "versions"]:
@@ -141,7 +143,7 @@ class StandInRegistry:
             imports[reference["name"]] = self._schemas[stored.id]["schema"]
         return imports
 
-    def _read(self, body):
+    def _read(self, body, normalize=False):
         """The identity of a request's schema, and the schema as it is stored: rewritten."""
         kind, text = body.get("schemaType") or "AVRO", body["schema"]
         schema = {"schemaType": kind, "references": body.get("references") or []}
@@ -151,7 +153,8 @@ class StandInRegistry:
         try:
             if kind == "PROTOBUF":
                 text = "".join(f"{line}\n" for line in text.strip().splitlines()) if ";" in text else _print_file(text)
-                identity = _compile_protobuf(text, imports)
+                compiled = _compile_protobuf(text, imports)
+                identity = compiled if normalize else re.findall(r"\w+|\S", text)
             else:
                 identity = text = json.dumps(json.loads(text), sort_keys=True, separators=(",", ":"))
         except ValueError as error:

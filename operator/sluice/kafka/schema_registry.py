@@ -251,8 +251,11 @@ class RegistryClient:
         return number
 
     async def _look_up(self, subject: str, request: Mapping[str, Any]) -> int | None:
-        answer = await self._ask("POST", "subjects", subject, body=request)
-        return None if answer is None else self._parse(subject, answer).version.number
+        # Serializers register Protobuf with qualified names of types, which only the normalized text matches.
+        for query in ("", "?normalize=true"):
+            if (answer := await self._ask("POST", "subjects", subject, query, request)) is not None:
+                return self._parse(subject, answer).version.number
+        return None
 
     async def _list_numbers(self, subject: str, query: str) -> list[int]:
         numbers = await self._ask("GET", "subjects", subject, f"/versions{query}") or []

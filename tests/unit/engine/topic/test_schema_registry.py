@@ -216,7 +216,7 @@ def prepare_protobuf(client, name):
     ).file:
         pool.Add(file)
     order = message_factory.GetMessageClass(pool.FindMessageTypeByName("shop.Order"))
-    reader = ProtobufDeserializer(order, {}, client)
+    reader = ProtobufDeserializer(order)
     return lambda conf: ProtobufSerializer(order, client, conf), reader, order(price={"cents": 7})
 
 
@@ -250,9 +250,18 @@ async def test_a_serializer_finds_the_protobuf_files_that_sluice_has_registered(
     assert world.condition(key, "SchemaReady") == ACCEPTED
     make_serializer, _, value = prepare_protobuf(client, name)
     options = {"subject.name.strategy": confluent.topic_subject_name_strategy, "auto.register.schemas": False}
-    serialize = make_serializer(options)
+    serialize = make_serializer(options | {"normalize.schemas": True})
     framed = serialize(value, SerializationContext(name, MessageField.VALUE))
     assert int.from_bytes(framed[1:5]) == world.status(key)["schema"]["id"]
+
+
+async def test_protobuf_files_adopt_what_a_serializer_has_registered(world, client, name):
+    make_serializer, _, value = prepare_protobuf(client, name)
+    serialize = make_serializer({"subject.name.strategy": confluent.topic_subject_name_strategy})
+    framed, text = serialize(value, SerializationContext(name, MessageField.VALUE)), make_protobuf(name)
+    key = await apply(world, name, text.definition, format="Protobuf", imports=dict(text.imports))
+    assert int.from_bytes(framed[1:5]) == world.status(key)["schema"]["id"]
+    assert client.get_versions(f"{name}-value") == [1]
 
 
 @WITH_BOTH
