@@ -1925,6 +1925,29 @@ spec:
         description: Within the last hour, a sample had records that another partitioner than spec.partitioner has placed.
           The Topic's condition KeysFit names the writer.
         runbook_url: https://docs.example/runbooks/SluiceKeysSplit.md
+    - alert: SluiceSchemaRefused
+      expr: "max by (kind, namespace, name, reason) (\n  sluice_object_condition_failing{type=\"SchemaReady\", status=\"False\"\
+        , reason!~\"SchemaUnversioned|ReadOnly\"}\n)\n"
+      for: 5m
+      labels:
+        severity: warning
+      annotations:
+        summary: 'Topic {{ $labels.namespace }}/{{ $labels.name }}: its schema isn''t accepted: {{ $labels.reason }}'
+        description: Sluice or the registry refuses the current version of the schema, or the subject lacks it. The condition
+          SchemaReady has the details. The topic itself is still managed.
+        runbook_url: https://docs.example/runbooks/SluiceSchemaRefused.md
+    - alert: SluiceSchemaRegistryUnreachable
+      expr: 'count by (namespace) (sluice_object_condition_failing{type="SchemaReady", reason="RegistryUnreachable"})
+
+        '
+      for: 10m
+      labels:
+        severity: warning
+      annotations:
+        summary: Topics in {{ $labels.namespace }} can't reach their schema registry
+        description: New versions of schemas aren't registered, and new replays that need a schema wait. Topics are still
+          managed.
+        runbook_url: https://docs.example/runbooks/SluiceSchemaRegistryUnreachable.md
     - alert: SluiceHoldBroken
       expr: 'max by (kind, namespace, name) (sluice_object_ready{kind="RetentionHold", reason="HoldBroken"} == 0)
 
