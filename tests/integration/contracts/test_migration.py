@@ -17,8 +17,10 @@ from kafka.partitioner.default import murmur2
 
 from e2e.support.waiting import PATIENCE
 from sluice.plan.kafka_types import NewTopic
+from sluice.worker.assignment import Assignment
 from tests.integration.support.replay import (
     KEEP,
+    Replay,
     killed_midway,
     on_kafka,
     producer,
@@ -26,7 +28,8 @@ from tests.integration.support.replay import (
     smaller,
     wait_for_leaders,
 )
-from tests.integration.support.replay_world import pod, reach_phase, started
+from tests.integration.support.replay_world import job_of, plan_of, reach_phase, started
+from tests.integration.support.world import open_world
 from tests.support.schema_registry import open_registry
 from tests.unit.worker.selection.values import order
 
@@ -69,6 +72,13 @@ class SerializingTopic:
 
 
 @pytest.fixture
+async def outside(kubeconfig, kafka):
+    """A namespace whose operator connects to each cluster as its MessagingCluster says."""
+    async with open_world(kubeconfig, kafka, connects=True) as made:
+        yield made
+
+
+@pytest.fixture
 async def ends(outside, kafka, guarded):
     """The source in cluster ``demo``, and the target in ``other``."""
     with open_registry(extended=True) as first, open_registry(second=True, extended=True) as second:
@@ -96,7 +106,9 @@ async def start(world, ends, folder, schema, target, **spec):
     target = {"clusterRef": {"name": "other"}, "topic": ends[1].name, **target}
     key = await world.apply("ReplayJob", "replay", {"source": {"topic": ends[0].name}, "target": target, **spec})
     await started(world, key)
-    return key, await pod(world, key, folder, ends[1].kafka)
+    plan = await plan_of(world, (await job_of(world, key))[1])
+    (folder / "plan.json").write_text(plan["data"]["plan.json"])
+    return key, Replay(ends[1].kafka, folder, Assignment.read(folder / "plan.json"))
 
 
 async def finish(world, key, replay):
@@ -188,6 +200,8 @@ async def test_protobuf_is_migrated_to_a_file_in_which_its_message_has_another_i
         outside, ends, tmp_path, {"format": "Protobuf", "message": "shop.Order"}, {"schema": "Migrate"}
     )
     await finish(outside, key, replay)
-    reader = ProtobufDeserializer(new, settings, target.registry)
+    reader = ProtobufDeserializer(
+        new, settings, SchemaRegistryClient({"url": target.url})
+    )  # without the writer's cache
     assert [one.id for one in await asyncio.to_thread(target.read, reader)] == list(range(10))
     assert Counter(value[:7] for _, value, _, _ in target.list_records()) == {framed: 10}

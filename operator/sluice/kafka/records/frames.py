@@ -16,6 +16,7 @@ from sluice.plan.schema.framing import GUID_MAGIC, KEY_HEADER, VALUE_HEADER, Fra
 
 _MOST_PASSES: Final = 64
 """Frames that are each compared with all remaining records. Any others are parsed one by one."""
+_WORD: Final = 8
 _MOST_LENGTH_BITS: Final = 35
 _DAMAGED: Final = "a record's headers reach beyond it"
 
@@ -89,13 +90,16 @@ def _group(data: bytes, ranges: ByteRanges, indexed: bool) -> list[tuple[Frame |
 
 
 def _begin_with(ranges: ByteRanges, prefix: bytes) -> Ints:
-    """Indexes of the ranges that begin with ``prefix``."""
+    """Indexes of the ranges that begin with ``prefix``, which has at least four bytes."""
     long = np.flatnonzero(ranges.sizes >= len(prefix))
     if not len(long):
         return long
-    windows = np.ndarray(len(ranges.data) - len(prefix) + 1, f"S{len(prefix)}", ranges.data, strides=(1,))
-    same: Ints = long[windows[ranges.begins[long]] == np.array(prefix, windows.dtype)]
-    return same
+    # Whole numbers are compared several times as fast as strings. The last word may overlap the one before it.
+    width = _WORD if len(prefix) >= _WORD else _WORD // 2
+    words = np.ndarray(len(ranges.data) - width + 1, f"<u{width}", ranges.data, strides=(1,))
+    for at in (len(prefix) - width, *range(0, len(prefix) - width, width)):
+        long = long[words[ranges.begins[long] + at] == int.from_bytes(prefix[at : at + width], "little")]
+    return long
 
 
 def _find_last_headers(columns: RecordColumns, among: Mask, name: str) -> tuple[Ints, Ints, ByteRanges]:
@@ -125,13 +129,15 @@ def _find_last_headers(columns: RecordColumns, among: Mask, name: str) -> tuple[
 
 def _read_lengths(data: bytes, at: Ints, ends: Ints) -> tuple[Ints, Ints]:
     """The zigzag numbers at the positions ``at``, and the positions after them."""
-    view, numbers, after, unended = np.frombuffer(data, np.uint8), np.zeros_like(at), at.copy(), np.arange(len(at))
+    view, numbers, after = np.frombuffer(data, np.uint8), np.zeros_like(at), at.copy()
+    unended: Ints | slice = slice(None)  # nearly all have one byte, and a slice needs no copies
     for shift in range(0, _MOST_LENGTH_BITS, 7):
         if (after[unended] >= ends[unended]).any():
             break
         byte = view[after[unended]].astype(np.int64)
         numbers[unended] |= (byte & 0x7F) << shift
         after[unended] += 1
-        if not len(unended := unended[byte & 0x80 > 0]):
+        if not (more := byte > 0x7F).any():
             return (numbers >> 1) ^ -(numbers & 1), after
+        unended = np.arange(len(at))[unended][more]
     raise CorruptBatchError(_DAMAGED)

@@ -127,8 +127,6 @@ def _read_each(
 
 @lru_cache(1024)
 def _make_reader(reader: CompiledSchema, writer: CompiledSchema) -> Callable[[bytes], Any]:
-    if type(reader) is not type(writer):
-        raise MisfitError("it was written in another format than the topic's schema has")
     return reader.make_reader(writer)
 
 
