@@ -7,13 +7,16 @@ from dataclasses import replace
 
 import pytest
 
+from sluice.kafka.records.columns import BatchColumns, scan_columns
 from sluice.kafka.records.compression import NONE
 from sluice.plan.schema.compiled import MisfitError
 from sluice.plan.schema.framing import Frame, read_frame
 from sluice.plan.schema.schema import Schema
 from sluice.worker.errors import InvalidRecordError
+from sluice.worker.selection.deduplication import make_id_reader
 from sluice.worker.selection.expression_match import find_named_fields
 from sluice.worker.selection.record_rules import ExpressionRule, RecordRules, ValueRule
+from tests.unit.kafka.records.test_batches import built, only
 from tests.unit.worker.selection.test_opened_batches import Laid, log_bytes, pieces_of, rows_of
 from tests.unit.worker.selection.values import (
     HEADER,
@@ -76,6 +79,15 @@ def test_an_unknown_id_is_never_guessed_and_can_be_selected():
         select(schema, "value == null || value.id == 7", *records)
     assert select(schema, "value == null || value.id == 7", *records, on_error="Exclude") == [0, 1]
     assert select(schema, "schemaId == 9", *records) == [3]
+
+
+def test_an_id_field_is_the_same_in_all_versions():
+    swapped = order(amount="long", id="long")
+    values = [in_front(1) + PAYLOAD, in_front(2) + encode(swapped, {"id": 7, "amount": 1}), in_front(2) + PAYLOAD]
+    columns = scan_columns(BatchColumns.of([only(built([(None, value, [], 0) for value in values], NONE))]), "t-0")
+    read_ids = make_id_reader(RecordRules(id_field=("id",), read_by=with_versions({1: AMOUNTS, 2: swapped})))
+    _, hashes = read_ids(columns, columns.offsets >= 0)
+    assert hashes[0] == hashes[1] != hashes[2]
 
 
 def test_a_batch_with_hundreds_of_different_ids_has_each_record_counted():
