@@ -52,7 +52,7 @@ class Partitioner(StrEnum):
     CUSTOM = "Custom"
 
 
-class Conversion(StrEnum):
+class VersionConversion(StrEnum):
     """The way in which the records of one version of a schema get into the target's schema."""
 
     ID = "Id"

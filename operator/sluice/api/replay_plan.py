@@ -5,7 +5,7 @@ from __future__ import annotations
 from pydantic import Field
 
 from sluice.api.base import Model, Timestamp, omit_default
-from sluice.api.choices import Conversion, Partitioner
+from sluice.api.choices import Partitioner, VersionConversion
 from sluice.api.replay_redrive import Destination
 
 Place = tuple[str, int]
@@ -23,7 +23,7 @@ class SchemaMapping(Model):
     from_guid: str | None = Field(default=None, description="Its GUID in the source.")
     to_id: int | None = Field(default=None, description="Schema id in the target.")
     to_guid: str | None = Field(default=None, description="GUID in the target.")
-    by: Conversion = Field(
+    by: VersionConversion = Field(
         description="`Id`: only the id changes. `Rules`: values are converted by the format's rules. `Expression`: by an entry of `target.migrations`. `Invalid`: the target doesn't have this schema, so its records are invalid."
     )
 

@@ -10,7 +10,7 @@ from rich.table import Table
 from rich.text import Text
 
 from sluice.api.base import Condition
-from sluice.api.choices import Conversion
+from sluice.api.choices import VersionConversion
 from sluice.api.objects import ReplayJob
 from sluice.api.replay_estimate import ReplayEstimate
 from sluice.api.replay_pace import Pace
@@ -25,10 +25,10 @@ from sluice.plan.replay.planning.redrive import describe_sources, describe_targe
 from sluice.plan.text import format_count
 
 _CONVERSIONS: Final = {
-    Conversion.ID: "{}, with the same payload",
-    Conversion.RULES: "{}, converted by the format's rules",
-    Conversion.EXPRESSION: "{}, converted by spec.target.migrations",
-    Conversion.INVALID: "invalid: the target doesn't have this schema",
+    VersionConversion.ID: "{}, with the same payload",
+    VersionConversion.RULES: "{}, converted by the format's rules",
+    VersionConversion.EXPRESSION: "{}, converted by spec.target.migrations",
+    VersionConversion.INVALID: "invalid: the target doesn't have this schema",
 }
 _START_SECONDS: Final = 20
 """Overhead of a replay before and after its workers copy: pods start, and the operator checks them at intervals."""

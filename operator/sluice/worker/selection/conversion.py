@@ -8,7 +8,7 @@ from typing import Any, Final
 
 import numpy as np
 
-from sluice.api.choices import Conversion, OnInvalid, SchemaFormat
+from sluice.api.choices import OnInvalid, SchemaFormat, VersionConversion
 from sluice.kafka.records.avro_batches import convert_payloads
 from sluice.kafka.records.codec import ByteRanges, Mask
 from sluice.kafka.records.columns import RecordColumns, TooMuchError
@@ -52,7 +52,7 @@ def convert_and_validate(
         converter = _compile_converter(rules.read_by, rules.read_there, rules.mappings)
         converted, wrong = converter.convert(columns, wanted, partition)
     # A migration writes only valid values.
-    if not any(mapping.by in (Conversion.RULES, Conversion.EXPRESSION) for mapping in rules.mappings):
+    if not any(mapping.by in (VersionConversion.RULES, VersionConversion.EXPRESSION) for mapping in rules.mappings):
         wrong += validator.validate(converted, _leave_out(wanted, wrong))
     wrong.sort()
     validator.fail_if_asked(columns, wrong, where)
@@ -95,7 +95,7 @@ class RecordConverter:
         """Give a group's keys the target's id, or return why they have none."""
         if (frame := group.frame) is None:
             return "its key has no schema id (keyFraming: Confluent)"
-        if (mapping := self._of_keys.get(frame.name)) is None or mapping.by == Conversion.INVALID:
+        if (mapping := self._of_keys.get(frame.name)) is None or mapping.by == VersionConversion.INVALID:
             return f"its key was written with {frame}, which has no counterpart among the target's schemas of keys"
         edits.set_frame(group, _encode_frame(mapping, frame, frame.indexes), keys=True)
         return None
@@ -106,9 +106,9 @@ class RecordConverter:
         """Edit a group's values. Returns the reasons for those that don't fit, or raises MisfitError if none does."""
         version, target = self._source.finder.find(group.frame), self._target
         mapping = self._of_values[version.id, version.guid]
-        if mapping.by == Conversion.INVALID:
+        if mapping.by == VersionConversion.INVALID:
             raise MisfitError("the target's schema has no version that is the same as its own")
-        if mapping.by == Conversion.ID and group.frame is not None:
+        if mapping.by == VersionConversion.ID and group.frame is not None:
             edits.set_frame(group, _encode_frame(mapping, group.frame, group.frame.indexes))
             return {}
         prefix = _encode_frame(mapping, group.frame, target.find_indexes(target.current)) if target.framed else b""

@@ -61,7 +61,7 @@ def test_the_plan_says_by_which_schemas_values_go() -> None:
     assert found is not None
     lines = list(plan_output.plan_lines("departures", "again", found))
     assert "values are validated with the schema abc of again, as it was when the plan was made" in lines
-    assert "values are read as Avro with the schema def of departures, as it was when the plan was made" in lines
+    assert "values are read with the schema def of departures, as it was when the plan was made" in lines
 
 
 def test_the_plan_of_several_topics_counts_each_and_says_who_has_what_now() -> None:

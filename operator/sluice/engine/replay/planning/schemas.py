@@ -11,7 +11,7 @@ from typing import Final
 from pydantic import ValidationError
 
 from sluice.api.base import ClusterReference
-from sluice.api.choices import Conversion, Framing, SchemaFormat
+from sluice.api.choices import Framing, SchemaFormat, VersionConversion
 from sluice.api.objects import Body, Cluster, ReplayJob, key_of
 from sluice.api.reasons import Reason
 from sluice.api.replay import Mode, ReplayJobSpec
@@ -73,7 +73,7 @@ async def schemas_of(context: Context, job: ReplayJob, *, everywhere: bool) -> S
     found: dict[tuple[bool, int | None], int | None] = {}
     for key, versions in ((False, read_by.versions or (read_by.current,)), (True, read_by.key_versions)):
         # Registries rewrite texts, so one that looks different may be the same.
-        missing = {one.from_id for one in mappings if one.key == key and one.by == Conversion.INVALID}
+        missing = {one.from_id for one in mappings if one.key == key and one.by == VersionConversion.INVALID}
         if asked := [version for version in versions if version.id in missing and target.registry is not None]:
             topic, texts = there[spec.target.topic], [version.text for version in asked]
             same = await context.schemas.find_versions(topic.body, topic.cluster, texts, of_keys=key)

@@ -7,7 +7,7 @@ from dataclasses import asdict
 from functools import lru_cache
 from typing import Final
 
-from sluice.api.choices import Conversion, Framing, OnInvalid
+from sluice.api.choices import Framing, OnInvalid, VersionConversion
 from sluice.api.replay import ReplayJobSpec
 from sluice.api.replay_plan import SchemaMapping
 from sluice.api.replay_target import Migration, TargetPartitioning, TargetSchema
@@ -41,7 +41,9 @@ def map_versions(
             for version in _find_migrated(migration, versions)
         }
         values = [
-            _build_mapping(place, version, there.current, Conversion.EXPRESSION if cel else Conversion.RULES, cel=cel)
+            _build_mapping(
+                place, version, there.current, VersionConversion.EXPRESSION if cel else VersionConversion.RULES, cel=cel
+            )
             for place, version in enumerate(versions)
             for cel in [cels.get((version.id, version.guid))]
         ]
@@ -60,12 +62,19 @@ def _translate(
         same = own.get((version.id, text)) or by_text.get(text)
         if (key, version.id) in found:
             same = by_id.get(found[key, version.id])
-        mappings.append(_build_mapping(place, version, same, Conversion.ID if same else Conversion.INVALID, key=key))
+        mappings.append(
+            _build_mapping(place, version, same, VersionConversion.ID if same else VersionConversion.INVALID, key=key)
+        )
     return mappings
 
 
 def _build_mapping(
-    place: int, old: SchemaVersion, new: SchemaVersion | None, by: Conversion, cel: str | None = None, key: bool = False
+    place: int,
+    old: SchemaVersion,
+    new: SchemaVersion | None,
+    by: VersionConversion,
+    cel: str | None = None,
+    key: bool = False,
 ) -> VersionMapping:
     to_id, to_guid = (new.id, new.guid) if new else (None, None)
     return VersionMapping(old.number or place + 1, by.value, old.id, old.guid, to_id, to_guid, key, cel)
@@ -189,10 +198,10 @@ def _list_losses(spec: ReplayJobSpec, schemas: Schemas) -> Iterator[tuple[Change
     texts = {(version.id, version.guid): version.text for version in VersionFinder(source).versions}
     for mapping in schemas.mappings:
         name = f"{describe_version(mapping)} of topic {spec.source.topic}"
-        if mapping.by == Conversion.INVALID:
+        if mapping.by == VersionConversion.INVALID:
             remedy = "register it there or add it to spec.schema.versions, since a replay registers nothing"
             yield ChangeVerdict.BREAKING, f"topic {spec.target.topic} doesn't have the schema of {name}: {remedy}"
-        elif mapping.by == Conversion.RULES and (
+        elif mapping.by == VersionConversion.RULES and (
             found := _compare(target.text, texts[mapping.from_id, mapping.from_guid])
         ):
             effect = "has a difference from" if found.verdict is ChangeVerdict.NOTE else "may not be convertible to"
