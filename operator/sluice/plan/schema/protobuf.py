@@ -50,7 +50,10 @@ class ProtobufSchema:
             raise ValueError(f"it has no message {wanted}; its messages are {', '.join(self._names.values())[:300]}")
         self.indexes = next(indexes for indexes, name in self._names.items() if name == wanted)
         self.message: Any = self._pool.FindMessageTypeByName(wanted)
-        self._class: Any = GetMessageClass(self.message)
+        try:
+            self._class: Any = GetMessageClass(self.message)
+        except RecursionError:
+            raise ValueError("its messages contain each other in a chain of more than about 400") from None
 
     def find_message(self, indexes: Sequence[int]) -> str | None:
         """The full name of the message that a frame's indexes lead to."""

@@ -62,7 +62,8 @@ class VersionFinder:
         version = self.find(frame)
         if frame is not None and frame.indexes != self.find_indexes(version):
             # Protobuf parses the bytes of another message without an error.
-            raise MisfitError(f"it is another message of {frame} than the topic's (indexes {list(frame.indexes)})")
+            name = cast("ProtobufSchema", self.compile(version)).find_message(frame.indexes)
+            raise MisfitError(f"it is another message of {frame} than the topic's: {name or list(frame.indexes)}")
         return self.compile(version)
 
     def find_indexes(self, version: SchemaVersion) -> tuple[int, ...]:

@@ -116,7 +116,7 @@ def assert_read_the_same(written: Any, read: Any) -> None:
 
 def test_values_are_read_the_same_or_refused_and_refused_only_after_a_breaking_change() -> None:
     seen: Counter[str] = Counter()
-    for seed in range(PAIRS // AT_ONCE):
+    for seed in range(max(1, PAIRS // AT_ONCE)):
         random = Random(seed)  # noqa: S311
         olds, news = zip(*(draw_pair(random) for _ in range(AT_ONCE)), strict=True)
         writers = compile_each(list(olds), proto2=seed % 2 == 1)
