@@ -90,12 +90,13 @@ def fill_message(message: Any, view: Any) -> None:
 
 def _fill_field(message: Any, field: Any, value: Any) -> None:
     target = getattr(message, field.name)
+    fits_collection = isinstance(value, dict if is_map(field) else list)
     try:
         if not field.is_repeated and field.message_type:
             fill_message(target, value)
         elif not field.is_repeated:
             setattr(message, field.name, _convert_scalar(field, value))
-        elif type(value) is not (dict if is_map(field) else list):
+        elif not fits_collection:
             raise TypeError(field.name)
         elif is_map(field) and (inner := field.message_type.fields_by_name["value"]).message_type is None:
             target.update({key: _convert_scalar(inner, item) for key, item in value.items()})
