@@ -14,7 +14,8 @@ from sluice.kafka.records.codec import ByteRanges, Mask
 from sluice.kafka.records.columns import RecordColumns, TooMuchError
 from sluice.kafka.records.edits import RecordEdits
 from sluice.kafka.records.frames import FrameGroup, group_by_frame
-from sluice.plan.replay.planning.expressions import NotEvaluatedError, compile_cel_value
+from sluice.plan.replay.planning.cel_operations import NotEvaluatedError
+from sluice.plan.replay.planning.expressions import compile_cel_value
 from sluice.plan.schema.avro import AvroSchema
 from sluice.plan.schema.compiled import CompiledSchema, MisfitError
 from sluice.plan.schema.framing import Frame

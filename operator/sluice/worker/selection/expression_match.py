@@ -15,7 +15,8 @@ from sluice.api.choices import Framing, OnError, SchemaFormat
 from sluice.kafka.records.codec import Mask
 from sluice.kafka.records.columns import RecordColumns
 from sluice.kafka.records.headers import read_headers
-from sluice.plan.replay.planning.expressions import Expression, NotEvaluatedError, compile_cel
+from sluice.plan.replay.planning.cel_operations import NotEvaluatedError, TooCostlyError
+from sluice.plan.replay.planning.expressions import Expression, compile_cel
 from sluice.plan.schema.compiled import MisfitError
 from sluice.plan.schema.schema import Schema
 from sluice.worker.errors import InvalidRecordError
@@ -80,7 +81,11 @@ def find_named_fields(cel: str) -> frozenset[str] | None:
 def evaluate_each(
     expression: Expression, columns: RecordColumns, values: Iterable[ReadValue], partition: int
 ) -> Iterator[tuple[int, Any]]:
-    """The index of each record, with the expression's result or its NotEvaluatedError."""
+    """The index of each record, with the expression's result or its NotEvaluatedError.
+
+    Raises:
+        InvalidRecordError: an evaluation takes too many steps. To go on would let each further record take as many.
+    """
     names, evaluate = expression.names, expression.evaluate
     parts = [(name, part) for name, part in _PARTS.items() if name in names]
     reads_value, reads_version = "value" in names, not names.isdisjoint(NO_VERSION)
@@ -97,6 +102,12 @@ def evaluate_each(
             yield index, evaluate(variables)
         except NotEvaluatedError as error:
             yield index, error
+        except TooCostlyError as error:
+            raise InvalidRecordError(
+                f"partition {partition}, offset {columns.offsets[index]}: a CEL expression is too costly for the"
+                f" record: {error}. The replay of this partition stops before it. Create another ReplayJob with a"
+                " simpler expression, whose range begins at status.progress.positions"
+            ) from None
 
 
 def _key(columns: RecordColumns, index: int) -> str | None:

@@ -11,12 +11,12 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-import cel
 import pytest
 from google.protobuf import json_format
 from google.protobuf.descriptor_pb2 import FileDescriptorSet
 from google.protobuf.message_factory import GetMessageClass
 
+from sluice.plan.replay.planning.expressions import compile_cel, compile_cel_value
 from sluice.plan.schema import protobuf_files
 from sluice.plan.schema.compiled import MisfitError
 from sluice.plan.schema.protobuf import ProtobufSchema
@@ -64,8 +64,10 @@ def test_expressions_see_names_numbers_defaults_and_times_and_their_result_is_en
     payload = json_format.ParseDict(json.loads(json.dumps(written)), GetMessageClass(schema.message)())
     value = read(payload.SerializeToString())
     assert value == same | {"state": 1, "at": datetime(2026, 1, 2, tzinfo=UTC), "wait": timedelta(seconds=90)}
-    assert cel.evaluate("value.at > timestamp('2026-01-01T00:00:00Z') && !has(value.card)", {"value": value})
-    assert schema.encode(cel.evaluate("value", {"value": value})) == payload.SerializeToString(deterministic=True)
+    assert compile_cel("value.at > timestamp('2026-01-01T00:00:00Z') && !has(value.card)").evaluate({"value": value})
+    assert schema.encode(compile_cel_value("value").evaluate({"value": value})) == payload.SerializeToString(
+        deterministic=True
+    )
     assert read(schema.encode({"state": "SHIPPED", "note": None})) == empty | {"state": 1}
 
 

@@ -75,7 +75,7 @@ def test_what_it_can_speak_of(cel: str, taken: list[int]) -> None:
 
 def test_a_record_of_which_it_says_nothing_ends_the_replay_and_is_named_without_what_is_in_it() -> None:
     log: list[Row] = [(b"k", b'{"n": 1}', [], 0), (b"k", b'{"n": "secret"}', [], 0), (b"k", b'{"m": 1}', [], 0)]
-    with pytest.raises(InvalidRecordError, match=r"t-3, offset 1: .*TypeError") as caught:
+    with pytest.raises(InvalidRecordError, match=r"t-3, offset 1: .*< can't be applied to string and int") as caught:
         pieces_of(log_bytes([Laid(log, 0)]), asked("value.n < 5"))
     assert "secret" not in str(caught.value)
     with pytest.raises(InvalidRecordError, match=r"offset 0: .*m is missing"):
@@ -84,6 +84,13 @@ def test_a_record_of_which_it_says_nothing_ends_the_replay_and_is_named_without_
         pieces_of(log_bytes([Laid(log, 0)]), asked("value.n.startsWith('a')"))
     with pytest.raises(InvalidRecordError, match="not true or false"):
         pieces_of(log_bytes([Laid(log, 0)]), asked("value.n"))
+
+
+@pytest.mark.parametrize("on_error", ["Fail", "Exclude", "Include"])
+def test_an_expression_that_is_too_costly_ends_the_replay_whatever_on_error_says(on_error: str) -> None:
+    log: list[Row] = [(b"k", b'"a"', [], 0)]
+    with pytest.raises(InvalidRecordError, match=r"partition 3, offset 0: .*more than 5,000,000 steps"):
+        pieces_of(log_bytes([Laid(log, 0)]), asked("size([value]" + ".map(a, a + a)" * 60 + ") == 1", on_error))
 
 
 def test_behind_confluents_prefix() -> None:
@@ -134,6 +141,7 @@ def by(schema: Any, cel: str, on_error: str = "Fail", **more: Any) -> RecordRule
     [
         "value.id == 7 && value.amount > 19 && value.amount < 20.0",
         "value.note == null && has(value.note)",
+        "value.?note.orValue('') == '' && value.?tags.?a.hasValue() && value[?'id'].hasValue()",
         "value.at > timestamp('2026-12-17T09:00:00Z') && value.at < timestamp('2026-12-17T10:00:00Z')",
         "value.day == timestamp('2026-12-17T00:00:00Z')",
         "value.open == duration('9h30m')",

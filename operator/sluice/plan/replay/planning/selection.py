@@ -12,7 +12,8 @@ from sluice.api.replay import Ordering, ReplayJobSpec
 from sluice.api.replay_marks import COUNT_HEADER, JOB_HEADER, SOURCE_HEADER
 from sluice.api.replay_selection import Provenance, SkipPresentBy
 from sluice.api.replay_validation import Samples
-from sluice.plan.replay.planning.expressions import compile_cel, compile_regex
+from sluice.plan.replay.planning.expressions import compile_cel
+from sluice.plan.replay.planning.regex import compile_regex
 from sluice.plan.schema.schema import Schema, Schemas, check_schema, compile_schema
 from sluice.plan.schema.versions import LIST_VERSIONS, VersionFinder
 from sluice.plan.text import join_some, name_items
