@@ -44,7 +44,7 @@ async def fetch_all(
         behind = [number for number, at in positions.items() if at < ends[number]]
         if not behind:
             return None
-        wanted = [WantedPartition(number, positions[number], _FETCH_BYTES // len(behind)) for number in behind]
+        wanted = [WantedPartition(number, positions[number], _FETCH_BYTES) for number in behind]
         topics = [(kafka_uuid(topic_id), wanted)]
         return asyncio.create_task(fetch_partitions(connection, topics, _FETCH_BYTES, 500))
 

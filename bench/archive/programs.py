@@ -15,8 +15,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-SLUICE: Final = (sys.executable, "-c", "from sluice.cli.main import app; app(prog_name='sluice')")
-"""The command ``sluice`` of this tree."""
+SLUICE: Final = (sys.executable, str(Path(__file__).parents[2] / "operator_image" / "entrypoint"))
+"""The command ``sluice`` of this tree, as a container starts it."""
 POLL_SECONDS: Final = 0.01
 PATIENCE_SECONDS: Final = 300.0
 

@@ -290,7 +290,7 @@ def start_replay_worker(folder: Path, **more_files: str) -> MeasuredProgram:
 
 
 def _start_worker(command: str, folder: Path, files: Mapping[str, str], *more: str) -> MeasuredProgram:
-    options = [f"--{option}={folder / name}" for option, name in files.items()]
+    options = [word for option, name in files.items() for word in (f"--{option}", str(folder / name))]
     return MeasuredProgram([*SLUICE, command, *options, *more], folder / f"{command}-{time.monotonic_ns()}.log")
 
 

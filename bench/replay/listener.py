@@ -7,7 +7,7 @@ from pathlib import Path
 
 from sluice.kafka.settings import ConnectionSettings
 from sluice.worker.assignment import KafkaAccess
-from sluice.worker.process import connection_settings
+from sluice.worker.kafka_access import connection_settings
 from tests.support.kafka import KafkaCluster
 
 

@@ -24,7 +24,7 @@ from types import SimpleNamespace
 from unittest.mock import patch
 
 from sluice.kafka.record_errors import ReplayError
-from sluice.worker import process
+from sluice.worker import lifecycle, process
 from sluice.worker.archiver.assignment import WriterAssignment
 from sluice.worker.archiver.maintenance import run_mounted_task
 from sluice.worker.archiver.process import ArchiveWriter, open_bucket
@@ -224,7 +224,7 @@ class JobController:
             container.task.cancel()
         else:
             container.worker.stop()
-            self._loop.call_later(process.STOP_SECONDS, container.task.cancel)
+            self._loop.call_later(lifecycle.STOP_SECONDS, container.task.cancel)
 
     def _sync_job(self, job):
         meta, spec = job["metadata"], job["spec"]

@@ -24,13 +24,16 @@ PACK_BYTES: Final = 16 * 1024 * 1024
 
 
 class PackBuilder:
-    """Collects the chunks of one pack. ``day`` (UTC, ``2027-01-31``) is a part of its name."""
+    """Collects the chunks of one pack. ``day`` (UTC, ``2027-01-31``) is a part of its name.
 
-    def __init__(self, archive_id: str, day: str) -> None:
+    It takes over the memory of ``uploaded``, a pack that is stored: new memory costs more than to encrypt into it.
+    """
+
+    def __init__(self, archive_id: str, day: str, uploaded: PackBuilder | None = None) -> None:
         self.size = 0
         self._archive_id = archive_id
         self._pack = Pack(f"packs/{day}/{os.urandom(16).hex()}", None, 0, os.urandom(SALT_BYTES))
-        self._room = _reserve(2 * PACK_BYTES)
+        self._room: memoryview = _reserve(2 * PACK_BYTES) if uploaded is None else uploaded._room
         self._keys: dict[KeyId, algorithms.AES] = {}
         self._chunks: list[Chunk] = []
 

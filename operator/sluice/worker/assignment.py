@@ -13,6 +13,7 @@ from sluice.kafka.replay_positions import TRANSACTION_TIMEOUT_MS, transactional_
 from sluice.plan.replay.position.offset_metadata import PartitionOwner
 from sluice.plan.schema.schema import Schemas
 from sluice.worker.errors import AlteredPlanError, BadPlanError
+from sluice.worker.kafka_access import KafkaAccess as KafkaAccess
 from sluice.worker.selection.record_rules import NO_RULES, RecordRules, RedriveRules
 
 FORMAT: Final = 1
@@ -28,16 +29,6 @@ _OPTIONAL: Final = (
     "archive",
     "bookmarks",
 )
-
-
-@dataclass(frozen=True, slots=True)
-class KafkaAccess:
-    """Access to a cluster. ``credentials`` is a folder inside the mounted credentials (``""``: their root)."""
-
-    bootstrap_servers: tuple[str, ...]
-    tls: bool = False
-    sasl_mechanism: str | None = None
-    credentials: str = ""
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,41 +9,36 @@ container's termination log, is JSON: ``{"result": "done", "records": …, "byte
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import gc
-import json
 import logging
 import os
-import random
-import signal
 import sys
 import time
 from collections.abc import Callable
-from dataclasses import asdict, replace
+from dataclasses import asdict
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, Protocol
+from typing import TYPE_CHECKING, Final
 
 from sluice.kafka.record_errors import DeniedError, DoubtError, ReplayError
 from sluice.kafka.records.zero_copy import Pipes
 from sluice.kafka.settings import ConnectionSettings
-from sluice.kafka.tokens import OAUTHBEARER, read_token_files
 from sluice.kafka.wire.brokers import BrokerConnections
 from sluice.kafka.wire.transaction import NOBODY
 from sluice.plan.replay.position.offset_metadata import Counts
-from sluice.worker.assignment import Assignment, KafkaAccess
-from sluice.worker.credential_renewal import await_renewal, read_files
+from sluice.worker.assignment import Assignment
+from sluice.worker.credential_renewal import await_renewal
 from sluice.worker.errors import (
-    ArchiveOutageError,
     BadPlanError,
     DamagedError,
     ExitCode,
     GaveUpError,
-    UnreachableError,
     find_exit_code,
 )
+from sluice.worker.kafka_access import connection_settings
 from sluice.worker.kafka_sink import KafkaSink
 from sluice.worker.kafka_source import KafkaSource
+from sluice.worker.lifecycle import STOP_SECONDS, Retries, report_exit, run_until_signal
 from sluice.worker.pace.group_lag import LagWatch
 from sluice.worker.pace.rate import RateLimit
 from sluice.worker.session import Session
@@ -57,92 +52,10 @@ if TYPE_CHECKING:
 
 log = logging.getLogger(__name__)
 
-TERMINATION_LOG: Final = Path("/dev/termination-log")
-STOP_SECONDS: Final = 20.0
-"""Time for the last commit after SIGTERM. Kubernetes would kill the worker after 30 s, which can use up a try."""
-_DENIED_SECONDS: Final = 20.0
-"""Period in which a missing permission or topic may only mean that it hasn't propagated to a broker yet."""
 _LATE: Final = (
     f"Kafka didn't answer in {STOP_SECONDS:.0f} s. If a transaction is open, readers of the target wait until the next"
     " worker or its timeout aborts it"
 )
-_FIRST_PAUSE: Final = 0.05
-_LONGEST_PAUSE: Final = 5.0
-
-
-class Retries:
-    """Retries after a lost connection or a missing right, with longer and longer pauses while nothing is copied."""
-
-    def __init__(self, stall_seconds: float) -> None:
-        """``stall_seconds``: how long a worker may make no progress."""
-        self._stall_seconds = stall_seconds
-        self._progressed = self._progressed_before = time.monotonic()
-        self._denied_since: float | None = None
-        self._pause = _FIRST_PAUSE
-
-    def progress(self) -> None:
-        """Note that something was copied, which resets the backoff and the stall timer."""
-        self._progressed = time.monotonic()
-        self._denied_since = None
-
-    def check(self, error: DoubtError | DeniedError) -> None:
-        """Return if the worker is to try again after this error.
-
-        Raises:
-            DeniedError: the right has been missing for too long.
-            GaveUpError: there was no progress for too long.
-        """
-        now = time.monotonic()
-        if not isinstance(error, DeniedError):
-            self._denied_since = None
-        elif self._denied_since is None:
-            self._denied_since = now
-        elif now - self._denied_since > _DENIED_SECONDS:
-            raise error
-        idle = now - self._progressed
-        if idle > self._stall_seconds:
-            kind = GaveUpError if isinstance(error, ArchiveOutageError) else UnreachableError
-            raise kind(f"nothing moved for {idle:.0f} s: {error}") from error
-
-    async def wait(self) -> None:
-        """Wait before the next attempt."""
-        if self._progressed > self._progressed_before:
-            self._progressed_before = self._progressed
-            self._pause = _FIRST_PAUSE
-        await asyncio.sleep(self._pause * random.uniform(0.8, 1.2))  # noqa: S311 (only spreads retries)
-        self._pause = min(self._pause * 2, _LONGEST_PAUSE)
-
-
-def connection_settings(access: KafkaAccess, credentials: Path) -> ConnectionSettings:
-    """Connection settings with the folder's current credentials (they are renewed while a replay runs).
-
-    Files: ``ca.crt``; ``user.crt`` and ``user.key``; ``username`` and ``password``; ``token`` and
-    ``token.json``; each only where it is needed.
-
-    Raises:
-        BadPlanError: a file can't be read.
-    """
-    folder = credentials / access.credentials
-    files = read_files(folder)
-    settings = ConnectionSettings(
-        bootstrap_servers=access.bootstrap_servers,
-        tls=access.tls,
-        ca_pem=files.get("ca.crt"),
-        cert_pem=files.get("user.crt"),
-        key_pem=files.get("user.key"),
-        sasl_mechanism=access.sasl_mechanism,
-        username=files.get("username"),
-        password=files.get("password"),
-    )
-    if access.sasl_mechanism == OAUTHBEARER:
-        try:
-            token, extensions = read_token_files(files)
-        except ValueError as error:
-            raise BadPlanError(f"{error} in {folder}") from error
-        return replace(settings, tokens=token, extensions=extensions)
-    if access.sasl_mechanism and not (settings.username and settings.password):
-        raise BadPlanError(f"{access.sasl_mechanism} needs the files username and password in {folder}")
-    return settings
 
 
 class Worker:
@@ -266,41 +179,6 @@ class Worker:
         session.renew()
 
 
-class StoppableWorker(Protocol):
-    """The work of a worker's process."""
-
-    def stop(self) -> None:
-        """Commit and return soon."""
-
-    async def run(self) -> Counts | None:
-        """Work to the end; returns None if stopped before."""
-
-
-async def run_until_signal(worker: StoppableWorker, late: str) -> Counts | None:
-    """Run a worker, which SIGTERM stops. ``late`` is logged if its last commit takes too long."""
-    loop = asyncio.get_running_loop()
-    patience = asyncio.timeout(None)
-    running = True
-
-    def stop() -> None:
-        worker.stop()
-        if running and patience.when() is None:
-            patience.reschedule(loop.time() + STOP_SECONDS)
-
-    try:
-        async with patience:
-            for number in (signal.SIGTERM, signal.SIGINT):
-                loop.add_signal_handler(number, stop)
-            return await worker.run()
-    except TimeoutError:
-        if not patience.expired():
-            raise
-        log.warning("stopping without a last commit: %s", late)
-        return None
-    finally:
-        running = False
-
-
 def main(
     plan: Path,
     credentials: Path,
@@ -327,13 +205,3 @@ def main(
     seconds = round(time.monotonic() - started, 3)
     done = {name: count for name, count in asdict(counts).items() if name != "samples"}
     return report_exit(ExitCode.DONE, {"result": "done", **done, "seconds": seconds})
-
-
-def report_exit(code: ExitCode, summary: dict[str, object]) -> int:
-    """Write the termination message, and return the exit code."""
-    line = json.dumps(summary | {"code": code.name})
-    print(line, flush=True)
-    if TERMINATION_LOG.exists():
-        with contextlib.suppress(OSError):
-            TERMINATION_LOG.write_text(line)
-    return int(code)

@@ -22,8 +22,8 @@ from sluice.kafka.errors import KafkaRefusedError
 from sluice.kafka.records.batch import split_batches
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.kafka_types import AclBinding, TopicPartition
+from sluice.worker.kafka_access import connection_settings
 from sluice.worker.pace.rate import Rates
-from sluice.worker.process import connection_settings
 from tests.integration.support.replay import (
     fill,
     read_back,

@@ -25,7 +25,7 @@ from sluice.kafka.token_sources import AwsIam, AwsKeys, ClientCredentials, find_
 from sluice.kafka.tokens import RenewedToken, Token, TokenError, write_token_files
 from sluice.worker.assignment import KafkaAccess
 from sluice.worker.errors import BadPlanError
-from sluice.worker.process import connection_settings
+from sluice.worker.kafka_access import connection_settings
 
 SECRET = "s3+cr/et"
 KEYS = AwsKeys("AKIDEXAMPLE", "secret-key", "session")

@@ -213,7 +213,7 @@ async def test_when_retention_passes_the_seam_it_waits_for_the_archive(source: A
 async def test_a_topic_that_is_created_again_is_not_read_after_the_seam(
     source: ArchivedSource, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("sluice.worker.process._DENIED_SECONDS", 0)
+    monkeypatch.setattr("sluice.worker.lifecycle._DENIED_SECONDS", 0)
     await source.store(0, 40)
     await source.grant()
     plan = assignment(source.brokers)

@@ -11,7 +11,7 @@ from kafka.protocol.producer import EndTxnRequest, ProduceRequest, TxnOffsetComm
 from sluice.kafka.replay_positions import Position
 from sluice.plan.replay.position.bookmarks import MOST_BOOKMARKS, choose_bookmarks, translate_bookmark
 from sluice.plan.replay.position.offset_metadata import NUMBERS, Counts, PartitionOwner, bookmarks_of
-from sluice.worker import process
+from sluice.worker import lifecycle
 from sluice.worker.assignment import ArchiveReading, Assignment
 from sluice.worker.errors import BadPlanError
 from sluice.worker.selection.record_rules import NO_RULES, BytesMatch, RecordRules
@@ -35,8 +35,8 @@ def find_in_target(brokers: Brokers, bookmarks: tuple[int, ...]) -> list[int]:
 async def test_bookmarks_are_exact_whatever_is_lost_left_out_or_packed_again(
     version: int, seed: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(process, "_FIRST_PAUSE", 0.001)
-    monkeypatch.setattr(process, "_LONGEST_PAUSE", 0.01)
+    monkeypatch.setattr(lifecycle, "_FIRST_PAUSE", 0.001)
+    monkeypatch.setattr(lifecycle, "_LONGEST_PAUSE", 0.01)
     chance = random.Random(seed)  # noqa: S311
     async with Brokers(transaction_version=version) as brokers:
         log = brokers.write_source(end=0)

@@ -23,13 +23,14 @@ from kafka.protocol.producer import (
 
 from sluice.kafka.record_errors import FencedError, PositionLostError, RefusedError
 from sluice.plan.replay.position.offset_metadata import Counts, pause_of
-from sluice.worker import credential_renewal, process, session
+from sluice.worker import credential_renewal, lifecycle, session
 from sluice.worker.assignment import Slice, WorkerLimits
 from sluice.worker.errors import RangeLostError
+from sluice.worker.lifecycle import Retries
 from sluice.worker.pace import pauses, rate
 from sluice.worker.pace.original_rhythm import Rhythm
 from sluice.worker.pace.rate import Rates
-from sluice.worker.process import Retries, Worker
+from sluice.worker.process import Worker
 from tests.simulation.kafka.listeners import Lost
 from tests.unit.worker.copying import BATCHES, END, PER_BATCH, SMALL, SOURCE, VALUES, Brokers, assignment, run
 
@@ -63,8 +64,8 @@ async def test_a_request_that_is_lost_before_or_after_it_was_done(version: int, 
 @pytest.mark.parametrize("version", [1, 2])
 @pytest.mark.parametrize("seed", range(15))
 async def test_any_number_of_losses_in_any_order(version: int, seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(process, "_FIRST_PAUSE", 0.001)
-    monkeypatch.setattr(process, "_LONGEST_PAUSE", 0.01)
+    monkeypatch.setattr(lifecycle, "_FIRST_PAUSE", 0.001)
+    monkeypatch.setattr(lifecycle, "_LONGEST_PAUSE", 0.01)
     chance = random.Random(seed)  # noqa: S311
     async with Brokers(transaction_version=version) as brokers:
         for request_type in TRANSACTIONAL:

@@ -17,7 +17,8 @@ from sluice.plan.replay.position.offset_metadata import Counts
 from sluice.worker import credential_renewal
 from sluice.worker.assignment import Assignment, KafkaAccess, Slice, TopicRoute, WorkerLimits
 from sluice.worker.errors import BadPlanError
-from sluice.worker.process import Worker, connection_settings
+from sluice.worker.kafka_access import connection_settings
+from sluice.worker.process import Worker
 from sluice.worker.selection.record_rules import BytesMatch, HeaderRule, RecordRules
 
 PLAN = Assignment(

@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from sluice.kafka.record_errors import DeniedError, PositionLostError
-from sluice.worker import process, session
+from sluice.worker import lifecycle, session
 from sluice.worker.kafka_sink import KafkaSink
 from tests.unit.worker.copying import SMALL, SOURCE, VALUES, Brokers, assignment, run
 
@@ -18,7 +18,7 @@ async def test_a_deleted_source_is_reported_and_not_the_positions_that_kafka_del
         raise PositionLostError("the position is gone")
 
     monkeypatch.setattr(KafkaSink, "open", find_no_position)  # which is known before the source has answered
-    monkeypatch.setattr(process, "_DENIED_SECONDS", 0)
+    monkeypatch.setattr(lifecycle, "_DENIED_SECONDS", 0)
     async with Brokers() as brokers:
         plan = assignment(brokers)
         brokers.kafka.delete_topic(SOURCE)

@@ -7,9 +7,9 @@ from types import SimpleNamespace
 import pytest
 
 from sluice.kafka.record_errors import DeniedError, DoubtError
-from sluice.worker import process
+from sluice.worker import lifecycle
 from sluice.worker.errors import UnreachableError
-from sluice.worker.process import Retries
+from sluice.worker.lifecycle import Retries
 
 STALL = 100.0
 
@@ -27,7 +27,7 @@ class Clock:
 @pytest.fixture
 def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
     clock = Clock()
-    monkeypatch.setattr(process, "time", clock)
+    monkeypatch.setattr(lifecycle, "time", clock)
     return clock
 
 
@@ -39,8 +39,8 @@ def slept(monkeypatch: pytest.MonkeyPatch) -> list[float]:
     async def sleep(seconds: float) -> None:
         pauses.append(seconds)
 
-    monkeypatch.setattr(process, "asyncio", SimpleNamespace(sleep=sleep))
-    monkeypatch.setattr(process, "random", SimpleNamespace(uniform=lambda low, high: 1.0))
+    monkeypatch.setattr(lifecycle, "asyncio", SimpleNamespace(sleep=sleep))
+    monkeypatch.setattr(lifecycle, "random", SimpleNamespace(uniform=lambda low, high: 1.0))
     return pauses
 
 

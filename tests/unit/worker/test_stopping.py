@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from sluice.worker import process
+from sluice.worker import lifecycle, process
 from sluice.worker.assignment import Assignment, KafkaAccess, Slice, TopicRoute
 from sluice.worker.errors import ExitCode
 
@@ -19,8 +19,8 @@ from sluice.worker.errors import ExitCode
 def test_it_stops_in_time_though_kafka_doesnt_answer(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture, caplog: pytest.LogCaptureFixture
 ) -> None:
-    monkeypatch.setattr(process, "STOP_SECONDS", 0.05)
-    monkeypatch.setattr(process, "TERMINATION_LOG", tmp_path / "absent")
+    monkeypatch.setattr(lifecycle, "STOP_SECONDS", 0.05)
+    monkeypatch.setattr(lifecycle, "TERMINATION_LOG", tmp_path / "absent")
     with socket.create_server(("127.0.0.1", 0)) as silent, ThreadPoolExecutor() as beside:
         silent.settimeout(30)
         access = KafkaAccess((f"127.0.0.1:{silent.getsockname()[1]}",))

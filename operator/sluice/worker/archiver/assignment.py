@@ -27,8 +27,8 @@ from pathlib import Path
 from typing import Any, Final
 
 from sluice.plan.archive.commits import KeyId
-from sluice.worker.assignment import KafkaAccess
 from sluice.worker.errors import AlteredPlanError, BadPlanError
+from sluice.worker.kafka_access import KafkaAccess
 
 FORMAT: Final = 1
 OFFSETS_TOPIC: Final = "__consumer_offsets"

@@ -23,7 +23,7 @@ from sluice.plan.archive.following import find_open_day, format_key_day
 from sluice.worker.archiver.assignment import WriterAssignment
 from sluice.worker.archiver.batches import CHUNK_BYTES, BatchRun
 
-_UPLOADS: Final = 3
+_UPLOADS: Final = 4
 _TRUSTED_SECONDS: Final = 60.0
 """After a longer pause, a successor's commits may have expired, so that the next number is free again."""
 _AMENDMENTS_EVERY_MS: Final = 300_000
@@ -143,6 +143,7 @@ class PackUploads:
         self._list_erased = list_erased
         self._archive_id = archive_id
         self._builder: PackBuilder | None = None
+        self._uploaded: list[PackBuilder] = []
         self._held: dict[tuple[PartitionId, bool], HeldRun] = {}
         self._size = 0
         self._uploads: list[asyncio.Task[list[Chunk]]] = []
@@ -190,7 +191,8 @@ class PackUploads:
 
     def _seal(self, place: PartitionId, held: HeldRun, *, base: bool) -> None:
         if self._builder is None:
-            self._builder = PackBuilder(self._archive_id, format_key_day(read_clock_ms()))
+            uploaded = self._uploaded.pop() if self._uploaded else None
+            self._builder = PackBuilder(self._archive_id, format_key_day(read_clock_ms()), uploaded)
         run = held.run
         if erased := [key for key in self._list_erased() if run.first < key.ends.get(place, 0)]:
             with suppress(CorruptBatchError):  # it is archived as it is, and the erasure's Job reports it
@@ -206,10 +208,16 @@ class PackUploads:
             self._seal(place, held, base=base)
         builder, self._builder, self._held, self._size = self._builder, None, {}, 0
         if builder is not None:
-            upload = asyncio.create_task(builder.upload(self._store))
+            upload = asyncio.create_task(self._upload(builder))
             upload.add_done_callback(self._note_end)
             self._running.add(upload)
             self._uploads.append(upload)
+
+    async def _upload(self, builder: PackBuilder) -> list[Chunk]:
+        chunks = await builder.upload(self._store)
+        if len(self._uploaded) < _UPLOADS:
+            self._uploaded.append(builder)
+        return chunks
 
     def _note_end(self, upload: asyncio.Task[list[Chunk]]) -> None:
         self._running.discard(upload)

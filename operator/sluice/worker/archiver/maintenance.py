@@ -14,7 +14,7 @@ from sluice.archive.repository import ArchiveRepository
 from sluice.archive.store import open_store
 from sluice.worker.archiver.assignment import read_file
 from sluice.worker.errors import BadPlanError, ExitCode
-from sluice.worker.process import report_exit
+from sluice.worker.lifecycle import report_exit
 
 
 async def run_mounted_task(

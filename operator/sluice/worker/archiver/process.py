@@ -26,7 +26,8 @@ from sluice.worker.archiver.session import WriterSession
 from sluice.worker.archiver.survey import WriterAdmin
 from sluice.worker.credential_renewal import await_renewal
 from sluice.worker.errors import ExitCode, find_exit_code
-from sluice.worker.process import Retries, connection_settings, report_exit, run_until_signal
+from sluice.worker.kafka_access import connection_settings
+from sluice.worker.lifecycle import Retries, report_exit, run_until_signal
 
 log = logging.getLogger(__name__)
 

@@ -38,6 +38,8 @@ log = logging.getLogger(__name__)
 
 _FETCH_BYTES: Final = 8 * 1024 * 1024
 _ALL_FETCHES_BYTES: Final = 24 * 1024 * 1024
+_ROUND_FETCHES: Final = 4
+"""Partitions that are behind share so many fetches. Each share ends with a cut batch, which is fetched again."""
 _WAIT_MS: Final = 500
 """For records that are known to exist: a broker may have to get them from remote storage."""
 _BASE_TURN: Final = 4
@@ -228,7 +230,7 @@ class WriterSession:
         key_ids, keys, survey = self._keys[1], progress.topics.keys, progress.surveys
         behind = len(partitions) if base else sum(one.is_behind for one in partitions)
         size = max(CHUNK_BYTES, min(_FETCH_BYTES, _ALL_FETCHES_BYTES // len(self._fetchers)))
-        each = max(CHUNK_BYTES, size // max(1, behind))
+        each = max(CHUNK_BYTES, size * _ROUND_FETCHES // max(_ROUND_FETCHES, behind))
         asked, topics = {}, []
         for topic_id, of_topic in groupby(sorted(partitions, key=attrgetter("served")), attrgetter("place.topic_id")):
             as_uuid, wanted = kafka_uuid(topic_id), []

@@ -6,9 +6,11 @@ import inspect
 import random
 import time
 from dataclasses import replace
+from unittest.mock import Mock
 
 import pytest
 
+from sluice.archive import packs
 from sluice.archive.chain import AmendmentChain, commit_name
 from sluice.archive.erased_keys import erase_key
 from sluice.archive.errors import BucketUnreachableError
@@ -756,7 +758,39 @@ async def test_uploads_are_few_at_once_and_committed_in_the_order_of_their_offse
     bench.start()
     await bench.await_point()
     await bench.check()
-    assert max(most) == 3
+    assert max(most) == 4
+
+
+@story
+async def test_packs_use_the_memory_of_stored_packs_again(bench, monkeypatch):
+    reserve = Mock(wraps=packs._reserve)
+    monkeypatch.setattr(packs, "_reserve", reserve)
+    bench.start()
+    for value in ("long" * 100, "short", "longer" * 100):
+        bench.kafka.produce("orders", 0, value)
+        await bench.await_point()
+    await bench.check()
+    assert len({chunk.pack.name for commit in bench.archive.commits for chunk in commit.chunks}) == 3
+    assert reserve.call_count == 1
+
+
+@pytest.mark.parametrize(("behind", "share_mib"), [(2, 8), (8, 4), (40, 1)])
+@story
+async def test_few_partitions_that_are_behind_get_large_shares_of_a_fetch(bench, behind, share_mib):
+    kafka, shares = bench.kafka, []
+    kafka.create_topic("wide", placements=[kafka.topics["orders"].partitions[0].replicas] * behind)
+    for partition in range(behind):
+        kafka.produce("wide", partition, "waits")
+
+    def note_share(call):
+        if call.api == "Fetch":
+            shares.extend(p.partition_max_bytes for topic in call.request.topics for p in topic.partitions)
+
+    kafka.before_request = note_share
+    bench.assign("wide")
+    bench.start()
+    await bench.await_point()
+    assert shares[0] == share_mib * 1024 * 1024
 
 
 @story
