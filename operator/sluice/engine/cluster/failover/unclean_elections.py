@@ -66,7 +66,7 @@ async def run_unclean_elections(
         else:
             new.append(_new_record(context, consent, decision))
             records = [*(rec for rec in records if rec is not former), new[-1]]
-    unaudited = [rec for rec in records if rec in new or (rec.over and not rec.audited)]
+    unaudited = [rec for rec in records if not rec.audited]
     if unaudited and await _write_audit(context, cluster, admin, unaudited):
         records = [rec.model_copy(update={"audited": rec.over}) if rec in unaudited else rec for rec in records]
     return UncleanElectionsView(records, problems, pending=bool(new))
@@ -96,8 +96,10 @@ async def _write_audit(
     context: Context, cluster: Cluster, admin: KafkaAdmin, records: Sequence[UncleanElectionRecord]
 ) -> bool:
     """Write records to the audit log; False if that failed, and the next reconciliation has to retry."""
+    allowed = [record.model_copy(update={"leader": None, "overtaken": False}) for record in records]
+    entries = [_audit_entry(record) for record in (*allowed, *(record for record in records if record.over))]
     try:
-        await context.audit.write(cluster, cluster, admin, [_audit_entry(record) for record in records])
+        await context.audit.write(cluster, cluster, admin, entries)
     except KafkaError as error:
         _LOG.warning(
             "%s: can't write an unclean election to the audit log, will try again: %s", cluster.key, error.message

@@ -91,7 +91,8 @@ async def test_it_is_written_down_then_done_once_and_the_audit_is_tried_until_it
         await elect(world, brokers, ENTRY)
         assert [(one.leader, one.audited) for one in world.resource(DEMO).status.unclean_elections] == [(1, True)]
     assert brokers.elections == 1
-    assert [fact for fact, _ in brokers.list_facts()] == ["UncleanElection"]
+    assert [fact for fact, _ in brokers.list_facts()] == ["UncleanElectionAllowed", "UncleanElection"]
+    assert brokers.list_facts()[0][1].startswith("orders-0 gets an unclean election")
     (event,) = await world.flush_events()
     assert (event["type"], event["reason"]) == ("Warning", "UncleanElection")
     assert event["note"].endswith("Reason given for allowing it: its disk is lost")
@@ -115,9 +116,11 @@ async def test_a_consent_that_is_withdrawn_before_it_is_used_is_not_used(
 
 
 async def test_an_election_that_nobody_can_win_is_waited_for(world: World, brokers: LeaderlessPartition) -> None:
-    brokers.able = False
+    brokers.able, brokers.audit_refusal = False, KafkaUnreachableError("the audit has no leader")
     await elect(world, brokers, ENTRY)
+    brokers.audit_refusal = None
     (problem,) = (await elect(world, brokers, ENTRY)).problems
+    assert [fact for fact, _ in brokers.list_facts()] == ["UncleanElectionAllowed"]
     assert (problem.reason, problem.waiting) == (Reason.UNCLEAN_ELECTION, True)
     brokers.able = True
     assert not (await elect(world, brokers, ENTRY)).problems
