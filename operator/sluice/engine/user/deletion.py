@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import replace
 
 from sluice.api.objects import Cluster, Key, User, cluster_key, key_of
@@ -22,10 +23,13 @@ from sluice.engine.user.propagation import explain_late_rights
 from sluice.engine.user.rights import observe_users, remove_access, require_known_passwords, restore_quota
 from sluice.engine.user.secret import UserSecret, delete_user_secret, find_own_secret, mark_deleted, secret_name
 from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.errors import KafkaRefusedError
 from sluice.kafka.principal_names import own_names
+from sluice.plan.backpressure.user_quota import PRODUCER_RATE
 from sluice.plan.ownership import allows_namespace
-from sluice.plan.user.changes import ObservedUser, principal, user_name
+from sluice.plan.user.changes import ObservedUser, principal, quota_changes, user_name
 from sluice.plan.user.login_names import is_login_of
+from sluice.plan.user.scram import scram_mechanisms
 
 logger = logging.getLogger(__name__)
 
@@ -114,6 +118,8 @@ async def delete_principal(
     if user.spec.authentication is AuthenticationType.EXTERNAL:
         observed = replace(observed, scram={})  # its passwords aren't Sluice's
     await remove_access(admin, name, observed)
+    if name not in observed.lookalikes:
+        await _remove_unseen(admin, user, observed)
     await require_known_passwords(admin, user, observed)
     if late := await explain_late_rights(admin, user, observed, settled=False):
         raise WaitingError(Reason.KAFKA_UNREACHABLE, late)
@@ -121,6 +127,17 @@ async def delete_principal(
         message = f"{principal(name)} may keep its quotas in Kafka: {observed.quotas_unread}"
         context.events.publish(user, "Warning", "PrincipalKept", message)
     return True
+
+
+async def _remove_unseen(admin: KafkaAdmin, user: User, observed: ObservedUser) -> None:
+    """Delete the User's quotas and password that the broker didn't show: it may not have heard of them yet."""
+    quotas = {*quota_changes(user.spec, {}), *([PRODUCER_RATE] if user.status.slowed else [])} - observed.quotas.keys()
+    if quotas:
+        with suppress(KafkaRefusedError):  # then Sluice couldn't set them either
+            await admin.alter_user_quotas(user_name(user), dict.fromkeys(sorted(quotas)))
+    if mechanisms := scram_mechanisms(user.spec) - observed.scram.keys():
+        with suppress(KafkaRefusedError):
+            await admin.delete_scram(user_name(user), sorted(mechanisms))
 
 
 def _warn_of_kept(context: Context, user: User, observed: ObservedUser, why: str) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 
@@ -293,3 +294,23 @@ async def test_a_principal_that_another_object_has_by_now_stays(world: World) ->
     await world.settle(mine)
     assert world.acls == {acl("alice")}
     assert find_mechanisms(world, "alice") == {SCRAM}
+
+
+async def test_a_deletion_takes_the_quota_and_the_password_that_a_broker_hasnt_heard_of(world: World) -> None:
+    await world.settle(key := user(world, "alice", quotas={"producerByteRate": 1024}))
+    kafka, answer = world.kafka, world.kafka.answer
+    assert kafka.quotas["alice"]
+    assert kafka.credentials["alice"]
+
+    def answer_late(request: Any, *arguments: Any) -> Any:
+        if not request.name.startswith("Describe"):
+            return answer(request, *arguments)
+        with patch.multiple(kafka, quotas={}, credentials={}):
+            return answer(request, *arguments)
+
+    kafka.answer = answer_late
+    world.delete(key)
+    await world.settle(key)
+    assert not world.exists(key)
+    assert not kafka.quotas.get("alice")
+    assert not kafka.credentials.get("alice")
