@@ -231,9 +231,8 @@ class AzuriteServer:
 
 @contextmanager
 def start_azurite(folder: Path) -> Iterator[AzuriteServer]:
-    """Azurite on loopback, with its data and log in ``folder``. Raises RuntimeError if Node.js is missing."""
-    if not (shutil.which("node") and shutil.which("npm")):
-        raise RuntimeError("Azurite needs Node.js 20 or newer: put node and npm on PATH")
+    """Azurite on loopback, with its data and log in ``folder``."""
+    run([str(Path(__file__).parents[2] / "hack" / "setup.sh"), "node"], "installing Node.js")
     folder.mkdir(parents=True, exist_ok=True)
     port, account, key = free_port(), "sluice", base64.b64encode(secrets.token_bytes(64)).decode()
     command = ["node", str(_install_azurite()), "--blobHost", "127.0.0.1", "--blobPort", str(port)]

@@ -266,3 +266,11 @@ def test_a_kubernetes_of_ones_own_needs_a_way_for_images(machine: PlayedMachine)
     machine.add_all()
     machine.settings["SLUICE_CLUSTER"] = "kubeconfig"
     assert "Set SLUICE_LOAD_COMMAND" in machine.get_refusal()
+
+
+def test_node_and_npm_are_installed_for_azurite_unless_they_are_there(machine: PlayedMachine) -> None:
+    installed = machine.set_up("node")
+    assert installed[-1].split()[-2:] == ["nodejs", "npm"]
+    machine.add("node")
+    machine.add("npm")
+    assert machine.set_up("node") == installed
