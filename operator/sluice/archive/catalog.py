@@ -10,7 +10,7 @@ from operator import attrgetter
 from typing import TYPE_CHECKING, Final
 
 from sluice.archive.chain import AmendmentChain, CommitChain, find_named_commit
-from sluice.archive.commit_tree import CommitTree
+from sluice.archive.commit_tree import CommitTree, explain_lost_commit
 from sluice.archive.errors import ArchiveError, DamagedArchiveError, NameTakenError
 from sluice.archive.listings import ListingWriter, apply_listing
 from sluice.archive.summaries import ArchivedTopic, ChunkRun, CommitSummary, choose_runs, cover_commits
@@ -308,7 +308,12 @@ class Catalog:
                 firsts = sorted({expiry.first_commit, *expiry.kept.values()})
                 for first, following in zip(firsts, (*firsts[1:], last + 1), strict=True):
                     blocks = cover_commits(max(first, total.last + 1), min(following - 1, last))
-                    await self.tree.add_up(total, blocks, _UnexpiredTopics(expiry, first))
+                    try:
+                        await self.tree.add_up(total, blocks, _UnexpiredTopics(expiry, first))
+                    except DamagedArchiveError as error:
+                        if self.head is not None and last >= self.head.point_commit:
+                            raise explain_lost_commit(error) from error
+                        raise
             others = [entry for entry in self._totals if entry[1].last != total.last]
             self._totals = [(expiry, total), *others][:_KEPT_TOTALS]
             return total

@@ -21,6 +21,14 @@ _ENTRY_BYTES: Final = 300
 _GETS_AT_ONCE: Final = 16
 
 
+def explain_lost_commit(error: DamagedArchiveError) -> DamagedArchiveError:
+    """The error for a commit that no summary stands in for, so that nothing after it can be read."""
+    return DamagedArchiveError(
+        f"{error}. If no copy has it, copy the prefix to another one, without the commits and summaries from that"
+        " number on, and apply the Archive anew with that URL: it has everything up to the commit before"
+    )
+
+
 class CommitTree:
     """Objects are cached as stored, which takes a twentieth of the memory. It yields to the event loop after each."""
 
@@ -101,7 +109,7 @@ class CommitTree:
             if written < most:
                 await complete(block)
         if damage:
-            raise damage[0]
+            raise explain_lost_commit(damage[0])
         return written
 
     def _decode_summary(

@@ -50,6 +50,9 @@ def register(app: typer.Typer) -> None:
     add_commands(add_group(app, "upgrade", "Control a cluster's upgrade."), finalize, retry, roll)
     replay_commands.register(app)
     archive_commands.register(app)
+    add_commands(
+        add_group(app, "restore", "Approve the restore of a cluster from its archive."), approve=approve_restore
+    )
     add_commands(app, **{"import": import_})
     add_commands(add_group(app, "retention", "Show how long topics keep records."), report, changes)
     add_commands(add_group(app, "hold", "Release held topics."), release)
@@ -317,6 +320,21 @@ def watch(
     from sluice.cli.erasure import run_erasure_watch
 
     raise typer.Exit(run_erasure_watch(erasure, timeout, namespace, context))
+
+
+def approve_restore(
+    cluster: ClusterName,
+    plan: Annotated[str | None, typer.Option(help="Hash of the plan that you have read.")] = None,
+    break_glass: Annotated[
+        str | None, typer.Option(metavar="REASON", help="Let the restore begin without approvals, for this reason.")
+    ] = None,
+    namespace: Namespace = None,
+    context: Context = None,
+) -> None:
+    """Approve a restore that waits for approval. You also need the rights to get and patch the MessagingCluster."""
+    from sluice.cli.restore_approval import run_restore_approve
+
+    raise typer.Exit(run_restore_approve(cluster, plan, break_glass, namespace, context))
 
 
 def approve(

@@ -22,6 +22,7 @@ from sluice.api.replay_validation import InvalidRecord
 from sluice.journal.internal_topic import InternalTopic, InternalTopicState, compact_json
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
+from sluice.plan.kafka_types import TopicDescription
 from sluice.plan.record_redaction import redact_record_texts
 from sluice.plan.replay.planning.earlier_replays import ReplayHashes
 from sluice.plan.replay.position.offset_metadata import NOTHING, NUMBERS, Counts
@@ -328,6 +329,10 @@ class Ledger:
         kept = await self._topic.ensure()
         _check_policy(kept)
         await self._topic.append(kept.topic_id, [(key.encode(), value.encode())])
+
+    async def create_topic(self) -> TopicDescription:
+        """Create the topic if it is missing, and describe it. Raises `KafkaError`."""
+        return (await self._topic.ensure()).topic
 
     async def check_topic(self) -> None:
         """Raise `KafkaRefusedError` if the topic exists, and its ``cleanup.policy`` isn't ``compact``."""

@@ -218,7 +218,6 @@ def decide_approval(
     plan_hash: str,
     before: ReplayApproval | None,
     of: Kind = REPLAY_JOB,
-    command: str | None = None,
 ) -> ApprovalRuling:
     """Decide whether a job's plan has enough approvals, or a break-glass, to begin.
 
@@ -228,7 +227,6 @@ def decide_approval(
         plan_hash: the plan that would be carried out.
         before: the approval in the job's status, which stays valid for the same plan.
         of: the object's kind.
-        command: the one that approves, unless it is the kind's own.
     """
     if before is not None and before.plan_hash == plan_hash:
         return ApprovalRuling(before)
@@ -247,7 +245,7 @@ def decide_approval(
         return ApprovalRuling(approval)
     if (glass := broken_glass(annotations, plan_hash, before)) is not None:
         return ApprovalRuling(approval.model_copy(update={"broken_glass": glass}))
-    command = command or f"kubectl sluice {of.noun} approve {name} (sluice.dev/approve: {plan_hash})"
+    command = f"kubectl sluice {of.noun} approve {name} (sluice.dev/approve: {plan_hash})"
     waits = _wait_text(wanted, list(by_user), plan_hash, requester, command)
     if (of_another := _recorded_glass(annotations)) is not None:
         waits += f"; {of_another.user} broke the glass for an earlier plan only"

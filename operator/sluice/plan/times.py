@@ -38,6 +38,14 @@ def format_day(time_ms: int) -> str:
         return f"{time_ms} ms after 1970"
 
 
+def format_ms(time_ms: int) -> str:
+    """Format Unix milliseconds to the second; as a number if a producer wrote a timestamp that is out of range."""
+    try:
+        return format_time(datetime.fromtimestamp(time_ms // 1000, UTC))
+    except (ValueError, OverflowError, OSError):
+        return format_day(time_ms)
+
+
 def describe_duration(length: timedelta) -> str:
     """A duration in its two largest units, such as ``7 days`` or ``1 hour 30 minutes``."""
     left = round(length.total_seconds())

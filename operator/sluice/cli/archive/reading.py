@@ -80,7 +80,7 @@ def _parse_bound(flag: str, text: str, named: str, now: datetime) -> ReadBound:
     return ReadBound(found.get("offset"))
 
 
-def _format_ms(time_ms: int) -> str:
+def _write_time(time_ms: int) -> str:
     """A time to the millisecond. Producers may write none, which is -1, or any other number."""
     try:
         moment = _EPOCH + time_ms * _MILLISECOND
@@ -103,11 +103,11 @@ async def _list_topics(repository: ArchiveRepository, as_json: bool) -> int:
         times = [at for e in extents.values() for at in (e.min_ms, e.max_ms) if at >= 0] or [-1]
         amounts = str(topic.timeline), str(topic.partitions), f"{records:,}", format_bytes(size)
         gaps = str(sum(len(extent.gaps) for extent in extents.values()))
-        table.add_row(topic.name, topic.topic_id, *amounts, _format_ms(min(times)), _format_ms(max(times)), gaps)
+        table.add_row(topic.name, topic.topic_id, *amounts, _write_time(min(times)), _write_time(max(times)), gaps)
     if not as_json:
         print_table(table)
         commit = await catalog.find_point()
-        newest = _format_ms(commit.point.time_ms) if commit and commit.point else "none"
+        newest = _write_time(commit.point.time_ms) if commit and commit.point else "none"
         print(f"\nArchive {repository.identity.archive_id}. Newest restore point: {newest}")
     return 0
 
@@ -124,7 +124,7 @@ async def _list_points(repository: ArchiveRepository, start: ReadBound, end: Rea
     if start.time_ms is not None:
         before = await catalog.commit_at(start.time_ms - 1)
         if first > 1 and (before is None or before.number < first):
-            oldest = _format_ms((await catalog.read_commit(first)).time_ms)
+            oldest = _write_time((await catalog.read_commit(first)).time_ms)
             code = print_note(f"the restore points before {oldest} have expired", INCOMPLETE)
         first = max(first, before.number if before else 0)
     async with aclosing(catalog.commits(first, catalog.head.point_commit if catalog.head else 0)) as commits:
@@ -133,7 +133,7 @@ async def _list_points(repository: ArchiveRepository, start: ReadBound, end: Rea
                 continue
             if end.time_ms is not None and point.time_ms >= end.time_ms:
                 break
-            at, listed = _format_ms(point.time_ms), listed + 1
+            at, listed = _write_time(point.time_ms), listed + 1
             facts = {"commit": commit.number, "timeline": commit.timeline, "kafkaId": commit.kafka_id}
             facts |= {"topics": len(point.topics), "groups": len(point.groups)}
             text = " ".join([at, *(f"{name}={value}" for name, value in facts.items())])
@@ -147,7 +147,7 @@ def _find_topic(topics: Sequence[ArchivedTopic], name: str) -> ArchivedTopic:
         names = join_some(sorted({topic.name for topic in topics})) or "none"
         fail(f"the archive has no topic {name}, or all of it has expired. Its topics: {names}")
     if len(found) > 1:
-        each = [f"{t.topic_id} (archived from {_format_ms(t.first_ms)} to {_format_ms(t.last_ms)})" for t in found]
+        each = [f"{t.topic_id} (archived from {_write_time(t.first_ms)} to {_write_time(t.last_ms)})" for t in found]
         fail(f"several topics have had the name {name}. Give --topic the id of one: {', '.join(each)}")
     return found[0]
 
@@ -185,7 +185,7 @@ async def _print_topic(
         ranges[place] = first, stop
         lacks += [f"{where}: {lack}" for lack in _describe_lacks(extent, checked, stop)]
     if (latest := max(start.time_ms or 0, end.time_ms or 0)) > topic.last_ms:
-        lacks.append(f"{topic.name} is archived until {_format_ms(topic.last_ms)}, not until {_format_ms(latest)}")
+        lacks.append(f"{topic.name} is archived until {_write_time(topic.last_ms)}, not until {_write_time(latest)}")
     for lack in lacks:
         print_note(lack)
     await _print_records(repository, topic.name, {p: at for p, at in ranges.items() if at[0] < at[1]}, as_json)
@@ -246,7 +246,7 @@ def _format_text(topic: str, partition: int, record: Record) -> str:
 
     key, value = key_and_value(record.content)
     headers = ", ".join(f"{quote(name)}: {quote(data)}" for name, data in headers_of(record.content))
-    line = f"{topic}-{partition}@{record.offset} {_format_ms(record.timestamp)} key={quote(key)} value={quote(value)}"
+    line = f"{topic}-{partition}@{record.offset} {_write_time(record.timestamp)} key={quote(key)} value={quote(value)}"
     return f"{line} headers=[{headers}]" if headers else line
 
 

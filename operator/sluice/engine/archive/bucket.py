@@ -19,8 +19,6 @@ from sluice.engine.runtime.finalizers import require_unchanged
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.workers.jobs import delete_worker_job
 from sluice.journal.audit_entries import AuditEntry, AuditFact
-from sluice.journal.restore_record import RestoreRecords, RestoreStage
-from sluice.manifests.names import RECORD_TOPIC
 from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.archive.health import read_time
 from sluice.plan.archive.spec_checks import list_archive_mistakes
@@ -141,11 +139,9 @@ async def follow_timeline(scan: ArchiveScan) -> None:
         last_point=read_time(point.point.time_ms) if point and point.point else None,
         now=scan.context.clock(),
     )
-    if timelines and timelines[-1].kafka_id != scan.kafka_id and await _has_forgotten_restore(scan):
-        chosen = TimelineRefusal(
-            f"Kafka {scan.kafka_id} is only half restored, and {scan.cluster.key} doesn't know of that restore. Keep"
-            " clients away, and set its spec.restoreFrom again. Then let the restore finish, or abandon it"
-        )
+    takes_over = isinstance(chosen, NewTimeline) and timelines and chosen != timelines[-1]
+    if takes_over and scan.cluster.status.cluster_id != scan.kafka_id:
+        chosen = TimelineRefusal(f"{scan.cluster.key} has yet to tell whether its Kafka is half restored", passes=True)
     if isinstance(chosen, TimelineRefusal):
         await stop_writer(scan)
         await scan.store({"timeline": timelines[-1].number, "kafkaId": timelines[-1].kafka_id, "topics": None})
@@ -153,14 +149,6 @@ async def follow_timeline(scan: ArchiveScan) -> None:
             raise WaitingError(Reason.PROGRESSING, chosen.message, AGAIN_SECONDS)
         raise UserError(Reason.OTHER_TIMELINE, chosen.message, AGAIN_SECONDS)
     scan.timeline = chosen
-
-
-async def _has_forgotten_restore(scan: ArchiveScan) -> bool:
-    """Whether Kafka has an unfinished restore of a MessagingCluster that was deleted, and is back without it."""
-    if scan.cluster.status.restore is not None or RECORD_TOPIC not in await scan.admin.describe_topics():
-        return False
-    record = await RestoreRecords(scan.admin, scan.context.fence).read()
-    return record is not None and record.stage is not RestoreStage.ENDED
 
 
 async def begin_timeline(scan: ArchiveScan) -> None:

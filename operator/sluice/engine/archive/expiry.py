@@ -31,9 +31,8 @@ from sluice.plan.archive.expiry import (
     find_replayed_topics,
     plan_expiry,
 )
-from sluice.plan.archive.health import read_time
 from sluice.plan.text import name_items
-from sluice.plan.times import format_time
+from sluice.plan.times import format_ms, format_time
 
 _REQUESTS: Final = 300
 """Most requests of a step in one pass."""
@@ -131,7 +130,7 @@ class ExpiryStep(ReportingStep[Archive, ArchiveScan]):
                     lock_end = await anext(known.requests)
                     known.locked_until = max(known.locked_until, lock_end or 0)
         except StopAsyncIteration:
-            until = format_time(read_time(known.locked_until))
+            until = format_ms(known.locked_until)
             known.requests, known.left = None, f"locks keep expired objects or their keys, the last until {until}"
             known.left = known.left if known.locked_until else ""
         except BucketRefusedError as error:

@@ -6,8 +6,7 @@ from sluice.api.keys import ASKED_BY, ROTATE_ANNOTATION
 from sluice.archive.errors import BucketRefusedError
 from sluice.engine.archive.scan import ArchiveScan
 from sluice.journal.audit_entries import AuditEntry, AuditFact
-from sluice.plan.archive.health import read_time
-from sluice.plan.times import format_time
+from sluice.plan.times import format_ms
 
 
 async def rotate_root_key(scan: ArchiveScan) -> None:
@@ -37,7 +36,7 @@ async def _delete_former_keyrings(scan: ArchiveScan) -> str:
         return f"The former key still opens the former keyrings, which Sluice can't delete: {error}"
     if until is None:
         return "The former keyrings are deleted"
-    return f"The former key opens the former keyrings until their lock ends at {format_time(read_time(until))}"
+    return f"The former key opens the former keyrings until their lock ends at {format_ms(until)}"
 
 
 async def write_summaries(scan: ArchiveScan) -> None:

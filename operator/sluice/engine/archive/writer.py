@@ -23,6 +23,7 @@ from sluice.engine.workers.routes import AccessRoutes, find_routes
 from sluice.engine.workers.worker_set import WorkerCluster, WorkerKind, WorkerPlan, WorkerSet
 from sluice.journal import audit, group_snapshots, ledger
 from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.errors import KafkaRefusedError
 from sluice.kube.errors import NotFoundError
 from sluice.manifests import archives as manifests
 from sluice.manifests.labels import FILES_CHANGED_ANNOTATION
@@ -73,6 +74,9 @@ async def select_archived_topics(scan: ArchiveScan) -> None:
     """Step: choose among Kafka's topics."""
     index, key = scan.context.index, scan.cluster.key
     in_kafka = await scan.admin.describe_topics()
+    if ledger.TOPIC not in in_kafka:  # or else a point could have the records of the first replay, and no ledger
+        with suppress(KafkaRefusedError):  # then no replay begins either
+            in_kafka[ledger.TOPIC] = await ledger.Ledger(scan.admin, scan.context.fence).create_topic()
     bodies = [*index.of_cluster(key, "Topic"), *index.of_cluster(key, "DeletedTopic")]
     so_far = await _recall_selection(scan, in_kafka)
     scan.selection = select_topics(scan.archive.spec, scan.cluster, in_kafka, bodies, OWN_TOPICS, so_far)

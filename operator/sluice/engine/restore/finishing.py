@@ -25,10 +25,11 @@ from sluice.kafka.records.batch import split_batches
 from sluice.plan.archive.commits import PartitionId
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.restore import marker_acls
-from sluice.plan.restore.frozen_plan import RestoredTopic, RestorePlan, format_ms
+from sluice.plan.restore.frozen_plan import RestoredTopic, RestorePlan
 from sluice.plan.restore.progress import Positions, has_other_producer, move_replay_plan, translate_groups
 from sluice.plan.restore.targets import warn_of_further_gaps
 from sluice.plan.text import join_some, name_items
+from sluice.plan.times import format_ms
 from sluice.plan.user.changes import ObservedUser
 from sluice.plan.user.login_names import login_stem
 

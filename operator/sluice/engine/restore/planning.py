@@ -19,15 +19,15 @@ from sluice.engine.restore.targets import find_lifted_settings, require_empty_ta
 from sluice.engine.runtime.topic_policies import approvals_for
 from sluice.journal import audit
 from sluice.journal.restore_record import RestoreRecord, RestoreStage
-from sluice.plan.approval import REQUESTED_BY, ApprovalVerb, decide_approval
+from sluice.plan.approval import REQUESTED_BY, decide_approval
 from sluice.plan.archive.commits import ArchiveCommit, GapCause, TopicAtPoint
 from sluice.plan.archive.following import is_restorable
 from sluice.plan.replay.planning.residency import ClusterRegions, residency_boundary
 from sluice.plan.restore import frozen_plan
-from sluice.plan.restore.frozen_plan import NumberedPoint, RestorePlan, TopicCoverage, format_ms
+from sluice.plan.restore.frozen_plan import NumberedPoint, RestorePlan, TopicCoverage
 from sluice.plan.restore.targets import warn_of_expiry
 from sluice.plan.text import name_items
-from sluice.plan.times import format_time, to_utc
+from sluice.plan.times import format_ms, format_time, to_utc
 
 RESTORE = replace(MESSAGING_CLUSTER, noun=frozen_plan.NOUN)
 """The kind in messages about approvals."""
@@ -184,11 +184,8 @@ def _approve(
         warnings=list(plan.warnings),
         **facts,
     )
-    command = (
-        f"kubectl annotate --overwrite -n {cluster.namespace} messagingclusters.sluice.dev {cluster.name}"
-        f' {ApprovalVerb.APPROVE.annotation}="{plan.hash} $USER"'
-    )
-    ruling = decide_approval(cluster.name, cluster.annotations, needed, plan.hash, None, RESTORE, command)
+    named = f"{cluster.name} -n {cluster.namespace}"
+    ruling = decide_approval(named, cluster.annotations, needed, plan.hash, None, RESTORE)
     if ruling.waits is not None:
         configs = {topic.name: topic.config for topic in plan.topics}
         warnings = [*plan.warnings, *warn_of_expiry(plan.topics, configs, context.archives.read_clock_ms())]

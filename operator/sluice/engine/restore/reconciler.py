@@ -5,6 +5,7 @@ Kafka has the record of the restore, and the status only shows it. The operator 
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import replace
 from typing import Any, Final
 
@@ -31,7 +32,7 @@ from sluice.engine.runtime.finalizers import require_unchanged
 from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.journal.positions import read_positions
 from sluice.journal.restore_record import RestoreRecord, RestoreRecords, RestoreStage
-from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
+from sluice.kafka.errors import KafkaError, KafkaRefusedError, KafkaUnreachableError
 from sluice.manifests.names import RECORD_TOPIC
 from sluice.plan.restore.frozen_plan import CAVEAT
 from sluice.plan.restore.gate import ENDED, has_open_restore, waits_for_restore
@@ -56,10 +57,13 @@ class ClusterRestores:
         self._workers = RestoreWorkers(context)
         self._records: dict[Key, RestoreRecord] = {}
         """Of restores that are copying. After any error the record is read again."""
+        self._whole: dict[Key, tuple[str, str | None]] = {}
+        """UID and Kafka id of the clusters without ``restoreFrom`` whose Kafka has shown no unfinished restore."""
 
     def forget(self, key: Key) -> None:
         """Drop what is remembered of a cluster's restore."""
         self._records.pop(key, None)
+        self._whole.pop(key, None)
         self._workers.forget(key)
 
     def hasten(self, key: Key, outcome: Outcome) -> Outcome:
@@ -75,16 +79,26 @@ class ClusterRestores:
         was_open = before is None and cluster.status.cluster_id == status.cluster_id
         if before is not None and before.kafka_id not in (None, status.cluster_id):
             before = None
-        if cluster.spec.restore_from is None and not (before and has_open_restore(cluster)):
-            self.forget(cluster.key)
-            return status.model_copy(update={"restore": before if before and before.completion_time else None})
         ready = next(one for one in status.conditions if one.type == ConditionType.READY)
         is_ready, reason, stalled = ready.status == "True", Reason.RESTORING, False
+        can_ask = status.cluster_id is not None and ready.reason not in _NO_KAFKA
+        if cluster.spec.restore_from is None and not (before and has_open_restore(cluster)):
+            self._records.pop(cluster.key, None)
+            self._workers.forget(cluster.key)
+            if before is not None and before.completion_time:
+                return status.model_copy(update={"restore": before})
+            forgotten = before if before and before.archive_id and not before.kafka_id else None
+            if can_ask and self._whole.get(cluster.key) != (cluster.uid, status.cluster_id):
+                with suppress(KafkaError, UserError, WaitingError):  # the next pass asks again
+                    forgotten = await self._find_forgotten_restore(cluster, status.cluster_id)
+            status = status.model_copy(update={"restore": forgotten})
+            return self._show(cluster, status, Reason.RESTORE_BLOCKED, stalled=True) if is_ready else status
+        self._whole.pop(cluster.key, None)
         # Until Sluice has looked into a Kafka that was open, it stays open.
         restore = before or (
             None if was_open else RestoreStatus(phase=RestorePhase.PENDING, message="the restore waits for Kafka")
         )
-        if (before is None or before.phase not in ENDED) and status.cluster_id and ready.reason not in _NO_KAFKA:
+        if (before is None or before.phase not in ENDED) and status.cluster_id and can_ask:
             cluster = replace(cluster, status=status.model_copy(update={"restore": before}))
             try:
                 admin = await self._context.clusters.admin_of(cluster.key)
@@ -107,6 +121,25 @@ class ClusterRestores:
             self._context.events.publish(cluster, "Warning" if is_bad else "Normal", Reason.RESTORING, message)
         status = status.model_copy(update={"restore": restore})
         return self._show(cluster, status, reason, stalled=stalled) if is_ready else status
+
+    async def _find_forgotten_restore(self, cluster: Cluster, kafka_id: str | None) -> RestoreStatus | None:
+        """The status for an unfinished restore that another object has begun, and may still be running.
+
+        It has no ``kafka_id``, so the missing ``restoreFrom`` doesn't abandon that restore.
+        """
+        record = None
+        with suppress(KafkaRefusedError):  # a restore needs the same rights
+            record = await RestoreRecords(
+                await self._context.clusters.admin_of(cluster.key), self._context.fence
+            ).read()
+        if record is None or record.stage is RestoreStage.ENDED:
+            self._whole[cluster.key] = cluster.uid, kafka_id
+            return None
+        message = (
+            "this Kafka is only half restored, so keep clients away. Unless another MessagingCluster is restoring it,"
+            " set spec.restoreFrom again. Then let the restore finish, or remove that field to abandon it"
+        )
+        return RestoreStatus(phase=RestorePhase.PENDING, archive_id=record.plan.archive_id, message=message)
 
     def _show(
         self, cluster: Cluster, status: MessagingClusterStatus, reason: Reason, *, stalled: bool

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
-from datetime import UTC, datetime
 from typing import Final, NamedTuple
 
 from sluice.api.restore import RestoreFrom
@@ -16,7 +15,7 @@ from sluice.plan.kafka_types import AclBinding, TopicPartition
 from sluice.plan.replay.ledger_key import RUN_PREFIX
 from sluice.plan.replay.position.bookmarks import MOST_BOOKMARKS
 from sluice.plan.text import format_count, join_some, name_items
-from sluice.plan.times import format_time, to_utc
+from sluice.plan.times import format_ms, format_time, to_utc
 from sluice.plan.workers.logins import run_prefix
 
 NOUN: Final = "restore"
@@ -122,11 +121,6 @@ class RestorePlan:
         """The plan in words."""
         topics, groups = sum(not topic.is_journal for topic in self.topics), len(self.groups)
         return f"{format_count(topics, 'topic')} and {format_count(groups, 'group')} as of {format_ms(self.point_ms)}"
-
-
-def format_ms(time_ms: int) -> str:
-    """The time of a restore point, to the second."""
-    return format_time(datetime.fromtimestamp(time_ms // 1000, UTC))
 
 
 def explain_missing_consent(spec: RestoreFrom, chosen: NumberedPoint, newest: NumberedPoint) -> str | None:

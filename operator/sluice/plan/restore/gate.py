@@ -23,7 +23,7 @@ def waits_for_restore(cluster: Cluster) -> bool:
     """
     restore, kafka_id = cluster.status.restore, cluster.status.cluster_id
     if cluster.spec.restore_from is None:
-        return has_open_restore(cluster)
+        return restore is not None and restore.phase not in ENDED
     if restore is None:
         return kafka_id is None
     return restore.phase not in ENDED or restore.kafka_id != kafka_id

@@ -26,6 +26,7 @@ from tests.simulation.bucket import make_root_key
 from tests.unit.engine.world import ADDRESS, BUCKET, CLUSTER, KilledError, World, refuse_writes
 
 VAULT = {"vault": {"address": "https://vault.example", "secretName": "vault"}}
+JOURNAL = {"sluice-replay-ledger", "sluice-replay-audit"}
 LABEL = {"archive": "yes"}
 BY_LABEL = {"selector": {"matchLabels": LABEL}}
 METRIC = "sluice_archive_restore_point_timestamp_seconds"
@@ -151,6 +152,7 @@ def put_pod(world, job, phase, state):
 async def replace_kafka(world, cluster_id):
     await world.context.clusters.forget(CLUSTER)
     world.kafka = world.add_kafka(ADDRESS, cluster_id=cluster_id)
+    world.merge(CLUSTER, {"status": {"clusterId": cluster_id}})
     fill_kafka(world)
 
 
@@ -166,7 +168,7 @@ def set_restore(world, archive, phase, **fields):
 async def test_the_writer_gets_its_topics_keys_ahead_and_rights_to_read_but_never_the_root_key(world, archive):
     await go_on(world, archive)
     given, assignment, (job,) = read_topics(world), read_assignment(world), find_jobs(world)
-    assert set(given.names.values()) == {"orders", "sluice-replay-audit"}
+    assert set(given.names.values()) == {"orders", *JOURNAL}
     assert {key.day for key in given.keys} == {f"{world.now + timedelta(days=n):%Y-%m-%d}" for n in range(8)}
     assert given.keys == await (await open_bucket(world)).keyrings.get(given.keys)
     assert (assignment.kafka_id, assignment.timeline, assignment.group) == ("cluster", 1, "sluice-archive.kafka.main")
@@ -294,7 +296,7 @@ async def test_labels_names_and_prefixes_add_up_and_what_is_left_out_is_told(wor
     world.put("Topic", "american", {"residency": ["us"]}, **marked)
     topics = {"selector": {"matchLabels": marked["labels"]}, "names": ["orders", "odrers"], "prefixes": ["s"]}
     await world.settle(key := world.put_archive(topics=topics, regions=["eu"]))
-    assert set(read_topics(world).names.values()) == {"orders", "shop.a", "labelled", "european", "sluice-replay-audit"}
+    assert set(read_topics(world).names.values()) == {"orders", "shop.a", "labelled", "european", *JOURNAL}
     assert world.condition(key, "AllTopicsArchived") == ("False", "TopicsLeftOut")
     message = world.message(key, "AllTopicsArchived")
     assert "american: its Topic's spec.residency doesn't allow eu" in message
@@ -380,6 +382,10 @@ async def test_a_topic_that_its_residency_kept_out_stays_out_without_its_topic_o
     world.put("Topic", "orders", {})
     await go_on(world, key)
     assert list_archived(world) == {"orders"}
+
+
+async def test_the_writer_has_the_ledger_before_the_first_replay(world, archive):
+    assert {*read_topics(world).names.values()} >= JOURNAL
 
 
 async def test_a_new_topic_reaches_the_running_writer(world, archive):

@@ -130,16 +130,43 @@ async def test_a_restore_goes_on_if_kubernetes_is_lost_midway(world):
 
 @pytest.mark.parametrize("consent", [{}, {"allowTakeoverFrom": "cluster"}])
 @story
-async def test_the_archive_tells_of_a_half_restored_kafka_whose_cluster_lacks_restore_from(world, consent):
+async def test_a_half_restored_kafka_whose_cluster_lacks_restore_from_is_neither_ready_nor_archived(world, consent):
     await archive_kafka(world)
     lost = await lose_everything(world)
     assert (await advance(world, 2, workers=False))["phase"] == "Running"
     await lose_kubernetes(world, restore=None)
-    await world.settle(CLUSTER)
-    assert "is only half restored" in (await world.try_reconcile(world.put_archive(**consent))).message
+    archive, topic = world.put_archive(**consent), world.put("Topic", "orders", {})
+    assert (await world.try_reconcile(archive)).reason == ("Progressing" if consent else "OtherTimeline")
+    changes = len(world.kafka.journal)
+    for _ in range(2):
+        await world.settle(CLUSTER)
+        assert world.condition(CLUSTER) == ("False", "RestoreBlocked")
+        assert "is only half restored" in world.message(CLUSTER)
+        assert [(await world.try_reconcile(key)).reason for key in (archive, topic)] == ["Restoring"] * 2
+        await restart_operator(world)
+    assert len(world.kafka.journal) == changes
     world.merge(CLUSTER, {"spec": {"restoreFrom": RESTORE}})
     await advance(world)
     check_restored(world, lost)
+
+
+@story
+async def test_without_a_lost_commit_the_point_before_is_restored_as_the_message_says(world):
+    await archive_kafka(world)
+    objects, records = world.bucket().objects, read_records(world.kafka)
+    earlier = {*objects}
+    world.kafka.produce("orders", 1, b"later")
+    await archive_kafka(world)
+    first, *later = sorted(name for name in objects.keys() - earlier if name.startswith("commits/"))
+    world.bucket().lose(first)
+    await lose_everything(world)
+    message = (await advance(world, 2))["message"]
+    assert f"{first} is missing" in message
+    assert "without the commits and summaries from that number on" in message
+    for name in later:
+        world.bucket().lose(name)
+    await lose_kubernetes(world)
+    assert ((await advance(world))["phase"], read_records(world.kafka)) == ("Completed", records)
 
 
 @pytest.mark.parametrize("kafka_id", ["another", "after-cluster"])
@@ -315,7 +342,7 @@ async def test_it_waits_for_approvals_which_the_audit_log_gets(world):
         world.merge(CLUSTER, {"metadata": {"annotations": {APPROVED_BY: record}}})
 
     plan = (await advance(world, 2))["planHash"]
-    assert f'messagingclusters.sluice.dev demo sluice.dev/approve="{plan} $USER"' in world.message(CLUSTER)
+    assert f"kubectl sluice restore approve demo -n kafka (sluice.dev/approve: {plan})" in world.message(CLUSTER)
     for user, named in (("ann", plan), ("bob", "another")):
         approve(user, named)
         await advance(world, 1)

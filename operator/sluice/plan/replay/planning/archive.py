@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from datetime import UTC, datetime
 from typing import Final
 
 from sluice.api.choices import OnExpired
@@ -22,7 +21,7 @@ from sluice.plan.replay.planning.plan_input import (
 from sluice.plan.replay.planning.range import AskedBounds
 from sluice.plan.replay.planning.range_and_target_warnings import ARCHIVE_LACKS, NOT_READ, Ranges
 from sluice.plan.text import format_count, join_some, name_items
-from sluice.plan.times import format_day, format_time
+from sluice.plan.times import format_ms
 
 _SKIP: Final = "To replay what is there, set spec.source.onExpired to Skip"
 
@@ -114,7 +113,7 @@ def explain_refused_archive(
     if late := [
         str(number) for number, bounds in asked.items() if _begins_later(bounds, observed.partitions[number], archived)
     ]:
-        first = f" (the topic's oldest record there is of {_format_ms(oldest)})" if oldest >= 0 else ""
+        first = f" (the topic's oldest record there is of {format_ms(oldest)})" if oldest >= 0 else ""
         return (
             f"the range begins before {title} does, in {name_items('partition', late)} of topic {name}{first}: earlier"
             f" records have expired, or were never archived. {_SKIP}, or begin the range later or at Earliest"
@@ -169,7 +168,7 @@ def _explain_earlier(name: str, asked: Mapping[int, AskedBounds], archived: Sour
     if (point := earlier[-1].restored_ms) is not None and since < point:
         steps = (
             f"The cluster was restored, so both have some of the records. Replay the id {earlier[-1].topic_id} up to"
-            f" {_format_ms(point)}, and then the id {own.topic_id} from that time on"
+            f" {format_ms(point)}, and then the id {own.topic_id} from that time on"
         )
     return (
         f"the range reaches back into {_describe_others(name, earlier)}, and a replay reads only one topic. {steps},"
@@ -216,12 +215,5 @@ def _find_reached(asked: Mapping[int, AskedBounds], archived: SourceInArchive) -
 
 
 def _describe_others(name: str, others: Sequence[Incarnation]) -> str:
-    each = [f"id {o.topic_id}, with records from {_format_ms(o.min_ms)} to {_format_ms(o.max_ms)}" for o in others]
+    each = [f"id {o.topic_id}, with records from {format_ms(o.min_ms)} to {format_ms(o.max_ms)}" for o in others]
     return f"{'another topic' if len(others) == 1 else 'other topics'} named {name} ({join_some(each)})"
-
-
-def _format_ms(time_ms: int) -> str:
-    try:
-        return format_time(datetime.fromtimestamp(time_ms / 1000, UTC))
-    except (OverflowError, OSError, ValueError):
-        return format_day(time_ms)

@@ -1,0 +1,27 @@
+"""``sluice restore approve``: the approval of a cluster's restore from its archive."""
+
+from __future__ import annotations
+
+import typer
+
+from sluice.api.objects import Cluster
+from sluice.api.restore import RestorePhase
+from sluice.cli.kubectl_flags import fail
+from sluice.cli.kubernetes import annotate_resource, get_resource, with_kubernetes
+from sluice.cli.replay.control import approval_annotation
+from sluice.kube.client import Kube
+
+
+@with_kubernetes
+async def run_restore_approve(kube: Kube, name: str, plan: str | None, reason: str | None, namespace: str) -> int:
+    """Approve a restore's plan or, with a ``reason``, let it begin without approvals; return the exit code."""
+    cluster: Cluster = await get_resource(kube, "MessagingCluster", namespace, name)
+    restore = cluster.status.restore
+    if restore is None or restore.phase is not RestorePhase.AWAITING_APPROVAL:
+        fail(f"no restore of {name} waits for approval" + (f": {restore.message}" if restore else ""))
+    if plan is not None and plan != restore.plan_hash:
+        fail(f"you named plan {plan}, but the plan of {name} is {restore.plan_hash}. Read its status.restore again")
+    await annotate_resource(kube, cluster, approval_annotation(cluster.annotations, restore.plan_hash, reason))
+    did = f"plan {restore.plan_hash} is approved" if reason is None else "the glass is broken"
+    typer.echo(f"{name}: {did}; its status.restore tells how the restore goes on")
+    return 0
