@@ -49,6 +49,6 @@ THEMES = {
     "pods": (ExternalCluster, Faults, ReplayWorkers, WorkerPods, Copies),
     "tokens": (ExternalCluster, Faults, ReplayWorkers, Tokens, Copies),
     "archives": ARCHIVING,
-    "disasters": (*ARCHIVING, archives.Disasters),
+    "disasters": (*ARCHIVING, archives.Disasters, archives.ArchivedRevocations),
 }
 """A seed's remainder chooses the theme, and subjects' variants too: keep their number free of the factors 2 and 5."""

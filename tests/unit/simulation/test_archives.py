@@ -60,3 +60,18 @@ def test_a_restore_whose_positions_have_expired_ends_when_it_is_begun_again_as_i
         simulation.faults.skip(time="25h")
         simulation.faults.skip(time="10d")
         assert "or they expired" in simulation.get_status(CLUSTER)["restore"]["message"]
+
+
+def test_an_approved_restore_outlasts_a_spoiled_pack_and_revives_no_revoked_password():
+    with story("disasters", 3) as simulation:
+        simulation.revocations.leak_and_revoke(then=35)
+        simulation.disasters.lose_everything(point="newest", order=0, approvals=1, then=12)
+        simulation.disasters.approve(name=CLUSTER.name, user="admin", then=12)
+        assert simulation.get_condition(CLUSTER)["reason"] == "AwaitingApproval"
+        simulation.faults.spoil_pack(how="changed", back=1)
+        simulation.disasters.approve(name=CLUSTER.name, user="bob", then=35)
+        assert "was changed" in simulation.get_status(CLUSTER)["restore"]["message"]
+        simulation.faults.mend()
+        simulation.disasters.heal()
+        assert simulation.is_ready(Key("User", "shop", "app"))
+        assert simulation.revocations.is_restored()

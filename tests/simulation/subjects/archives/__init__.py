@@ -5,6 +5,7 @@ from tests.simulation.subjects.archives.contents import ArchiveContents
 from tests.simulation.subjects.archives.disasters import Disasters
 from tests.simulation.subjects.archives.replays import ArchiveReplays
 from tests.simulation.subjects.archives.retention import ArchiveRetention
+from tests.simulation.subjects.archives.revocations import ArchivedRevocations
 from tests.simulation.subjects.archives.secrecy import ArchiveSecrecy
 from tests.simulation.subjects.archives.storage import ArchiveStorage, StorageFaults
 
@@ -15,6 +16,7 @@ __all__ = [
     "ArchiveSecrecy",
     "ArchiveStorage",
     "ArchivedClients",
+    "ArchivedRevocations",
     "Disasters",
     "StorageFaults",
 ]

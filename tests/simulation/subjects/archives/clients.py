@@ -10,6 +10,7 @@ from tests.simulation.subjects.cluster import CLUSTER_REF
 
 ORDERS, CUSTOMERS, CLICKS = NAMES = "orders", "customers", "clicks"
 GROUPS = ("billing", "mail")
+LABELS = {"archive": "yes"}
 MOST_PARTITIONS = 3
 VALUE_PREFIX = b"a customer's value "
 KEYS = (b"key a", b"key b", b"key c")
@@ -45,7 +46,7 @@ class ArchivedClients(Subject):
     def begin(self):
         for name, config in _DECLARED.items():
             spec = {"clusterRef": CLUSTER_REF, "partitions": 2, "replicas": 3, "config": config}
-            self.simulation.apply(*Key("Topic", "shop", name), spec)
+            self.simulation.apply(*Key("Topic", "shop", name), spec, labels=LABELS)
         self.simulation.wait(2)
         for name in _DECLARED:
             self.produce(name=name, kind="plain", age="0s", then=0)

@@ -215,6 +215,7 @@ class ArchiveContents(Subject):
             topic.id: name
             for name, topic in simulation.kafka.topics.items()
             if name in (*simulation.storage.selected, *_OWN_TOPICS) or name.startswith(COPIES)
+            if not simulation.expiry.may_be_left_out(name)
         }
         shown = simulation.get_status(ARCHIVE).get("restorePoint")
         if simulation.now - point.time_ms / 1000 > 30 or not simulation.is_ready(ARCHIVE):

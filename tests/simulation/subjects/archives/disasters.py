@@ -3,6 +3,7 @@
 import itertools
 import math
 import random
+import re
 from datetime import datetime
 
 from sluice.api.objects import Key
@@ -32,6 +33,7 @@ class Disasters(Subject):
         self._numbers = itertools.count(1)
         self._empty = self.simulation.kubernetes.snapshot()
         self._disasters, self._finished, self._chosen = 0, {}, None
+        self._is_unapproved = False
         self.simulation.kubernetes.watch(self._note_cluster, {"MessagingCluster"})
 
     @action(
@@ -40,9 +42,10 @@ class Disasters(Subject):
         when=lambda disasters, **_: disasters._disasters < _MOST_DISASTERS or disasters.simulation.storage.is_foreign,
         point=("newest", "newest", "newest", "older", "none"),
         order=range(4),
+        approvals=(0, 0, 1),
     )
-    def lose_everything(self, point, order):
-        """With the ``point`` "none", the cluster comes back without ``restoreFrom``."""
+    def lose_everything(self, point, order, approvals=0):
+        """With the ``point`` "none", the cluster comes back without ``restoreFrom``. Approvals end with the restore."""
         simulation = self.simulation
         self._disasters += 1
         simulation.clients.heal()
@@ -61,12 +64,24 @@ class Disasters(Subject):
         self.restoring = {} if point == "none" else {CLUSTER: simulation.kafka}
         simulation.manifests.pop(REHEARSAL, None)
         changes = {"spec": {"restoreFrom": None if point == "none" else self._choose_point(point)}}
+        self._is_unapproved = bool(approvals and self.restoring)
+        changes["spec"]["replayPolicy"] = {"approvals": 1} if self._is_unapproved else None
         simulation.manifests[CLUSTER] = merge_patch(simulation.manifests[CLUSTER], changes)
         simulation.start_operator()
         manifests = list(simulation.manifests.values())
         random.Random(order).shuffle(manifests)  # noqa: S311 - it has to be repeatable
         for manifest in manifests:
             simulation.apply_manifest(manifest)
+
+    def _list_unapproved(self):
+        phases = {key: (self.simulation.get_status(key).get("restore") or {}).get("phase") for key in self.restoring}
+        return [key.name for key, phase in phases.items() if phase == "AwaitingApproval"]
+
+    @action(12, always=True, name=_list_unapproved, user=("admin", "bob", "bob"))
+    def approve(self, name, user):
+        """The user admin has asked for the restore."""
+        self._is_unapproved &= (name, user) != (CLUSTER.name, "bob")
+        self.simulation.command("restore", "approve", name, "-n", CLUSTER.namespace, user=user)
 
     def _is_without_restore(self):
         return self.simulation.storage.is_foreign and CLUSTER not in self.restoring
@@ -110,6 +125,8 @@ class Disasters(Subject):
 
     def check(self):
         simulation = self.simulation
+        if self._is_unapproved and (early := simulation.kafka.topics.keys() & {*NAMES, _RECORD}):
+            simulation.violate("a restore waits for another user's approval", sorted(early))
         for key, kafka in list(self.restoring.items()):
             if (status := simulation.get_status(key).get("restore") or {}).get("phase") == "Completed":
                 del self.restoring[key]
@@ -144,8 +161,23 @@ class Disasters(Subject):
                     kafka.delete_topic(name)
                 simulation.wait(90)
 
+    def _mend_restores(self):
+        """Approve, and replace workers that met a spoiled pack, as the messages say."""
+        simulation = self.simulation
+        for name in self._list_unapproved():
+            self.approve(name=name, user="bob", then=60)
+        for key in list(self.restoring) if simulation.storage.was_damaged else ():
+            if job := re.search(r"delete Job (\S+):", simulation.get_status(key).get("restore", {}).get("message", "")):
+                simulation.delete(Key("Job", key.namespace, job[1]))
+                simulation.wait(60)
+
+    def heal(self):
+        self.simulation.wait(10)
+        self._mend_restores()
+
     def check_calm(self):
         self._begin_expired_restores_again()
+        self._mend_restores()
         for key in self.restoring:
             status = self.simulation.get_status(key).get("restore") or {}
             if self.simulation.get(key) and "no restore point at or before" not in status.get("message", ""):
@@ -154,6 +186,8 @@ class Disasters(Subject):
     def _note_return(self, status):
         simulation = self.simulation
         simulation.clients.are_stopped = False
+        if "replayPolicy" in simulation.manifests[CLUSTER]["spec"]:
+            simulation.edit(CLUSTER, {"replayPolicy": None})
         if status["commit"] != self._chosen.number:
             simulation.violate("a restore takes the point that was chosen", f"{self._chosen.number}: {status}")
         point = self._chosen.point

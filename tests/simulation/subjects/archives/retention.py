@@ -16,6 +16,10 @@ ERASED_KEY = KEYS[0]
 _DAY = 86_400
 _SLACK_DAYS = 4
 """The manual: records are deleted within four days after the end of keep."""
+_AT_MOST = {"name": "personal", "keep": "2d", "atMost": "18d"}
+_ROOM = 4 * _DAY
+"""The manual: the longest keep is atMost, less the class's keep, 8 days for segments, and 4 days."""
+_LIMITED = Key("Topic", "shop", ORDERS)
 
 
 def _can_work(retention, **_):
@@ -34,6 +38,8 @@ class ArchiveRetention(Subject):
         self._numbers = itertools.count(1)
         self._holds, self._held, self._erasures, self._destroyed = {}, set(), {}, set()
         self._without_archive = set()
+        self.simulation.cluster.spec["retention"] = {"classes": [_AT_MOST]}
+        self._was_limited = False
 
     @property
     def _keep(self):
@@ -94,6 +100,28 @@ class ArchiveRetention(Subject):
     def replace_keys(self, keys):
         self.simulation.annotate(ARCHIVE, {"sluice.dev/replace-keys": f"{keys} # {next(self._numbers)}"})
 
+    @action(0.7)
+    def limit_orders(self):
+        self._was_limited = True
+        self.simulation.edit(_LIMITED, {"config": None, "retention": {"class": _AT_MOST["name"]}})
+
+    def may_be_left_out(self, name):
+        return name == ORDERS and self._was_limited and self._keep > _ROOM
+
+    def _check_ceiling(self):
+        simulation, spec = self.simulation, (self.simulation.get(_LIMITED) or {}).get("spec", {})
+        if "retention" not in spec or not (simulation.is_ready(_LIMITED) and simulation.is_ready(ARCHIVE)):
+            return
+        archived, kept = (simulation.get_condition(_LIMITED, type_) for type_ in ("Archived", "CeilingKept"))
+        in_point = any(topic.name == ORDERS for topic in simulation.contents.newest.point.topics)
+        if self._keep > _ROOM and (in_point or archived.get("status") != "False"):
+            simulation.violate("a topic is archived only within its atMost, and says so", f"{in_point}, {archived}")
+        oldest_ms = (simulation.now - to_seconds(_AT_MOST["atMost"]) - 3600) * 1000
+        for history in self._history.topics.values() if kept.get("status") != "False" else ():
+            for one in history.list_all() if history.name == ORDERS else ():
+                if one.is_readable and one.record.timestamp < oldest_ms:
+                    simulation.violate("a Topic tells of archived records beyond its atMost", f"{one}: {kept}")
+
     def may_be_erased(self, history, written):
         return written.record.key == ERASED_KEY and any(name == history.name for name, _ in self._erasures.values())
 
@@ -129,6 +157,7 @@ class ArchiveRetention(Subject):
 
     def check_calm(self):
         simulation = self.simulation
+        self._check_ceiling()
         for key in self._erasures if not simulation.storage.is_foreign else ():
             status = simulation.get_status(key)
             has_ended = status.get("phase") in ("Erased", "ValuesErased", "Expiring", "KeyNotFound")

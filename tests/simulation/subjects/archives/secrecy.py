@@ -61,7 +61,7 @@ class ArchiveSecrecy(Subject):
             if (at := text.find(secret)) >= 0:
                 self.simulation.violate("no status, Event or log has a secret", text[max(0, at - 200) : at + 100])
         for name, versions in storage.bucket.objects.items():
-            if any(plain in one.data for one in versions for plain in (VALUE_PREFIX, CUSTOMERS.encode())):
+            if any(plain in (one.data or b"") for one in versions for plain in (VALUE_PREFIX, CUSTOMERS.encode())):
                 self.simulation.violate("everything in the bucket is encrypted", name)
 
     def _collect_keys(self, method):

@@ -15,7 +15,7 @@ from sluice.worker.archiver import maintenance, process
 from tests.simulation import processes
 from tests.simulation.bucket import MemoryBucket, MemoryVault
 from tests.simulation.subject import Subject, action
-from tests.simulation.subjects.archives.clients import CLICKS, CUSTOMERS, ORDERS
+from tests.simulation.subjects.archives.clients import CLICKS, CUSTOMERS, LABELS, NAMES, ORDERS
 from tests.simulation.subjects.cluster import CLUSTER
 from tests.simulation.subjects.faults import Faults
 
@@ -30,12 +30,10 @@ class StorageFaults(Faults):
     """Adds the faults of the bucket, of the key manager and of single partitions."""
 
     def is_calm(self):
-        bucket, vault = self.simulation.storage.bucket, self.simulation.storage.vault
-        is_faulty = bucket.unreachable or bucket.full or bucket.refuses_credentials or vault.sealed
-        return (
-            not (is_faulty or self.simulation.storage.upload_seconds or self.simulation.kafka.offline)
-            and super().is_calm()
-        )
+        storage, bucket = self.simulation.storage, self.simulation.storage.bucket
+        is_faulty = bucket.unreachable or bucket.full or bucket.refuses_credentials or storage.vault.sealed
+        is_faulty = is_faulty or storage.spoiled or storage.upload_seconds
+        return not (is_faulty or self.simulation.kafka.offline) and super().is_calm()
 
     @action(4, always=True, time=("15m", "2h", "25h", "25h", "2d", "10d"))
     def skip(self, time):
@@ -53,6 +51,27 @@ class StorageFaults(Faults):
     def lose_answers(self, writes):
         self.simulation.storage.bucket.lost_answers = writes
 
+    @action(1.5, how=("changed", "missing"), back=(1, 1, 2, 4))
+    def spoil_pack(self, how, back):
+        """The pack is put back from a copy when the faults are mended."""
+        storage = self.simulation.storage
+        for name in storage.choose_objects("packs/", back):
+            storage.spoiled[name], storage.was_damaged = how, True
+
+    @action(
+        2,
+        when=lambda faults, **_: faults.simulation.storage.is_locked,
+        folder=("commits/", "commits/", "packs/", "amendments/", "keys/", "summaries/", "archive.json"),
+        data=(None, b"something else"),
+        back=(1, 1, 2, 4),
+    )
+    def overwrite_object(self, folder, data, back):
+        """Without ``data`` it is hidden. The lock keeps its first version, so nobody has to mend it."""
+        storage = self.simulation.storage
+        for name in storage.choose_objects(folder, back):
+            storage.bucket.overwrite(name, data)
+            storage.was_damaged = True
+
     @action(1, when=lambda faults: faults.simulation.storage.uses_vault)
     def seal_vault(self):
         self.simulation.storage.vault.sealed = True
@@ -67,19 +86,21 @@ class StorageFaults(Faults):
         bucket.unreachable = bucket.full = bucket.refuses_credentials = vault.sealed = False
         bucket.lost_answers = self.simulation.storage.upload_seconds = 0
         self.simulation.kafka.offline.clear()
+        self.simulation.storage.spoiled.clear()
 
 
 class ArchiveStorage(Subject):
-    """The seed chooses the kind of root key, the lock and ``keep``.
+    """The seed chooses the kind of root key, the lock, ``keep``, and whether labels select the Topics.
 
     Attributes:
         root_keys: all that the Secret has ever had, by fingerprint.
         is_foreign: whether the Archive's Kafka has no right to the bucket.
         upload_seconds: how long the bucket takes for a pack.
+        spoiled: the packs that are "changed" or "missing" for all but the inspection.
     """
 
     name = "storage"
-    is_foreign = False
+    is_foreign = was_damaged = False
     upload_seconds = 0
 
     def prepare(self):
@@ -88,6 +109,8 @@ class ArchiveStorage(Subject):
         self.uses_vault, self.is_locked = (self._chance.random() < 0.5 for _ in range(2))
         self.keep = self._chance.choice(("3d", "3d", "6d", "400d"))
         self.bucket = MemoryBucket(self.is_locked, before=self._receive, after_write=self._note_write)
+        self.spoiled, self.bucket.read_range = {}, self._read_range
+        self._by_label = (ORDERS, CUSTOMERS) if simulation.seed % 3 == 0 else ()
         self.vault = MemoryVault(before=self._receive)
         self.root_keys, self._in_secret = {}, []
         self._deleted, self._breaches = set(), []
@@ -100,9 +123,10 @@ class ArchiveStorage(Subject):
     def begin(self):
         simulation = self.simulation
         vault = {"vault": {"address": "https://vault.example:8200", "secretName": ROOT_SECRET}}
+        topics = {"names": [name for name in NAMES if name not in self._by_label], "prefixes": [COPIES]}
         spec = {
             "clusterRef": {"name": CLUSTER.name},
-            "topics": {"names": [ORDERS, CUSTOMERS, CLICKS], "prefixes": [COPIES]},
+            "topics": topics | ({"selector": {"matchLabels": LABELS}} if self._by_label else {}),
             "storage": {"url": self.bucket.url, "secretName": "bucket", "operatorSecretName": "bucket-operator"},
             "encryption": vault if self.uses_vault else {"secretName": ROOT_SECRET, "confirmedCopy": self._add_key()},
             "keep": self.keep,
@@ -113,8 +137,17 @@ class ArchiveStorage(Subject):
         assert simulation.is_ready(ARCHIVE), simulation.notices
 
     @property
-    def selected(self):
+    def _named(self):
         return self.simulation.manifests[ARCHIVE]["spec"]["topics"]["names"]
+
+    @property
+    def selected(self):
+        labelled = [name for name in self._by_label if self.simulation.get(Key("Topic", "shop", name))]
+        return [*self._named, *labelled]
+
+    def choose_objects(self, folder, back):
+        """The object that was created ``back`` objects ago in a folder, or its first; none if it is empty."""
+        return [name for name in self.bucket.objects if name.startswith(folder)][-back:][:1]
 
     def put_secrets(self):
         """Play the tool that keeps Secrets in step with a store outside of Kubernetes."""
@@ -158,7 +191,7 @@ class ArchiveStorage(Subject):
 
     @action(1)
     def select_or_drop_clicks(self):
-        self.simulation.edit(ARCHIVE, {"topics": {"names": sorted({*self.selected} ^ {CLICKS})}})
+        self.simulation.edit(ARCHIVE, {"topics": {"names": sorted({*self._named} ^ {CLICKS})}})
 
     @action(0.7)
     def delete_archive(self):
@@ -179,7 +212,7 @@ class ArchiveStorage(Subject):
         for breach in self._breaches:
             self.simulation.violate(*breach)
         verified = self.simulation.get_condition(ARCHIVE, "Verified")
-        if "defect" in verified.get("message", ""):
+        if "defect" in verified.get("message", "") and not self.was_damaged:
             self.simulation.violate("an archive that nobody has damaged is sound", verified)
 
     def heal(self):
@@ -204,6 +237,11 @@ class ArchiveStorage(Subject):
 
     def _open_store(self, address, lock=None):
         return self.bucket.open(lock, may_delete=address.credentials["AWS_ACCESS_KEY_ID"] == "bucket-operator")
+
+    def _read_range(self, name, at, size, version):
+        how = self.spoiled.get(name)
+        data = MemoryBucket.read_range(self.bucket, name, at, size, "gone" if how == "missing" else version)
+        return bytes(byte ^ 1 for byte in data) if how == "changed" else data
 
     async def _receive(self, action, name):
         processes.end_if_killed()
