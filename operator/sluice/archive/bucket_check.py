@@ -6,16 +6,15 @@ import secrets
 from contextlib import suppress
 
 from sluice.archive.errors import BucketRefusedError, ForeignBucketError, NameTakenError
-from sluice.archive.identity import IDENTITY_NAME, ArchiveIdentity, read_identity
+from sluice.archive.identity import IDENTITY_NAME, read_identity
 from sluice.archive.store import DAY_MS, ObjectStore, read_clock_ms
 
 
-async def check_bucket(store: ObjectStore, now_ms: int | None = None) -> ArchiveIdentity | None:
-    """Raise an ``ArchiveError`` unless an archive can be written here. Return the identity of one that is here."""
+async def check_bucket(store: ObjectStore, now_ms: int | None = None) -> None:
+    """Raise an ``ArchiveError`` unless an archive can be written here."""
     # Listing comes first: the objects of an archive that is created meanwhile are then found with their identity.
     others = [name for name in await store.list("", limit=1000) if not name.startswith("checks/")]
-    identity = await read_identity(store)
-    if identity is None and others:
+    if await read_identity(store) is None and others:
         raise ForeignBucketError(
             f"{store.url} has objects, such as {others[0]}, but no {IDENTITY_NAME}. Choose an empty prefix. "
             f"If these objects are an archive, put its {IDENTITY_NAME} back from a copy of the bucket"
@@ -34,4 +33,3 @@ async def check_bucket(store: ObjectStore, now_ms: int | None = None) -> Archive
             f"{store.url} ignores If-None-Match and overwrites objects, so two writers could damage the archive. "
             "Upgrade the store, or use one with conditional writes"
         )
-    return identity

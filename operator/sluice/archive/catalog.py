@@ -100,12 +100,9 @@ class Catalog:
         expiry = self.amendments.expiry
         return min((expiry.first_commit, *expiry.kept.values()))
 
-    async def refresh(self, known: int = 0, digest: str = "") -> None:
-        """Find the newest commit and amendment. A chain that lacks what the caller has seen is damaged."""
-        await self.refresh_amendments()
-        if (named := find_named_commit(self.amendments)) > known:
-            known, digest = named, ""
-        head = await self.commit_chain.find_head(known, digest)
+    async def refresh(self) -> None:
+        """Find the newest commit and amendment."""
+        head = await self.commit_chain.find_head(find_named_commit(await self.refresh_amendments()))
         if head and (self.head is None or head.number > self.head.number):
             self.head = head
 
@@ -140,9 +137,9 @@ class Catalog:
         """The commits from ``first`` to ``last`` as stored, without amendments."""
         return self.tree.walk(cover_commits(first, last), None, lambda _: True, whole=True)
 
-    async def topics(self, *, as_of: int | None = None) -> list[ArchivedTopic]:
+    async def topics(self) -> list[ArchivedTopic]:
         """All incarnations of all topics in unexpired commits, by name and then oldest first."""
-        return sorted((await self._add_up(as_of)).topics.values(), key=attrgetter("name", "first_commit", "topic_id"))
+        return sorted((await self._add_up(None)).topics.values(), key=attrgetter("name", "first_commit", "topic_id"))
 
     async def extents(self, topic_id: str, *, as_of: int | None = None) -> dict[int, PartitionExtent]:
         """The extent of each partition of a topic, by number."""
@@ -240,24 +237,20 @@ class Catalog:
                 keys = {chunk.key for chunk in chunks}
         return chunks
 
-    async def first_chunks(
-        self, ranges: OffsetRanges, time_ms: int, *, as_of: int | None = None
-    ) -> dict[PartitionId, tuple[Chunk, int]]:
+    async def first_chunks(self, ranges: OffsetRanges, time_ms: int) -> dict[PartitionId, tuple[Chunk, int]]:
         """In each range, the first chunk with a timestamp at or after ``time_ms``, and the offset from which it counts.
 
         `ArchiveRepository.offsets_for_time` goes on to the very record.
         """
-        return await self._search(ranges, as_of, lambda part: part.max_ms >= max(0, time_ms), backwards=False)
+        return await self._search(ranges, lambda part: part.max_ms >= max(0, time_ms), backwards=False)
 
-    async def last_offsets(
-        self, ranges: OffsetRanges, time_ms: int, *, as_of: int | None = None
-    ) -> dict[PartitionId, int]:
+    async def last_offsets(self, ranges: OffsetRanges, time_ms: int) -> dict[PartitionId, int]:
         """In each range, the end of the last chunk in which a batch begins before ``time_ms``, if any."""
 
         def is_early(part: Chunk | ChunkRun) -> bool:
             return part.min_ms < time_ms and (part.records > 0 or part.max_ms >= 0)
 
-        found = await self._search(ranges, as_of, is_early, backwards=True)
+        found = await self._search(ranges, is_early, backwards=True)
         return {place: end for place, (_, end) in found.items()}
 
     async def find_point(self, before_ms: int | None = None) -> ArchiveCommit | None:
@@ -285,10 +278,10 @@ class Catalog:
                     break
         return await self.read_commit(last) if last >= first else None
 
-    async def refresh_amendments(self, known: int = 0) -> Amendments:
+    async def refresh_amendments(self) -> Amendments:
         """Read only the index keys and the amendments again."""
         self.commit_chain.objects.index_keys = self.amendment_chain.objects.index_keys = await self._read_index_keys()
-        return await self.amendment_chain.refresh(known)
+        return await self.amendment_chain.refresh()
 
     def _last(self, as_of: int | None) -> int:
         newest = self.head.number if self.head else 0
@@ -329,10 +322,10 @@ class Catalog:
         }
 
     async def _search(
-        self, ranges: OffsetRanges, as_of: int | None, fits: Callable[[Chunk | ChunkRun], bool], *, backwards: bool
+        self, ranges: OffsetRanges, fits: Callable[[Chunk | ChunkRun], bool], *, backwards: bool
     ) -> dict[PartitionId, tuple[Chunk, int]]:
         """The lowest chunk that fits with its first offset, or the highest with its end."""
-        chosen = await self._choose(ranges, as_of, False)
+        chosen = await self._choose(ranges, None, False)
         order = -1 if backwards else 1
         chosen = {place: fitting[::order] for place, runs in chosen.items() if (fitting := list(filter(fits, runs)))}
         found: dict[PartitionId, tuple[Chunk, int]] = {}

@@ -117,11 +117,6 @@ class AmendmentChain:
         self.amendments = Amendments()
         self._digest = ""
 
-    async def find_head(self, known: int = 0) -> int:
-        """The number of the newest amendment, or 0. Raises `DamagedArchiveError` if that is below ``known``."""
-        head = await _fetch_head(self.objects, "amendments", max(known, self.amendments.count))
-        return head[0] if head else 0
-
     async def read(self, number: int) -> AmendmentLink:
         """One amendment, which must exist."""
         name = amendment_name(number)
@@ -137,9 +132,10 @@ class AmendmentChain:
             amendment = decode_amendment(document["amendment"], name)
             return AmendmentLink(amendment, require_type(str, document["previous"]), digest_of(data), earlier)
 
-    async def refresh(self, known: int = 0) -> Amendments:
+    async def refresh(self) -> Amendments:
         """Read the amendments that are new: at most 64, however many there are."""
-        last = await self.find_head(known)
+        head = await _fetch_head(self.objects, "amendments", self.amendments.count)
+        last = head[0] if head else 0
         total, digest = self.amendments, self._digest
         numbers = range(max(total.count + 1, last - last % FAN_OUT), last + 1)
         for number, link in zip(numbers, await run_concurrently(*map(self.read, numbers)), strict=True):
@@ -182,12 +178,8 @@ class CommitChain:
         self.objects = SealedObjects(store, archive_id, index_keys)
         self._known: int | None = None
 
-    async def find_head(self, known: int = 0, digest: str = "") -> ArchiveCommit | None:
-        """The newest commit, or None in an empty archive.
-
-        Args:
-            known: a commit that the caller has seen.
-            digest: that commit's hash, if the caller has it. It is compared while that commit is the head.
+    async def find_head(self, known: int = 0) -> ArchiveCommit | None:
+        """The newest commit, or None in an empty archive. ``known`` is a commit that the caller has seen.
 
         Raises:
             DamagedArchiveError: the chain ends below a commit that the caller, an amendment or a summary knows.
@@ -202,12 +194,7 @@ class CommitChain:
         while first_time and (summarized := await list_next_link(objects.store, "summaries/1", head[0] if head else 0)):
             head = await _fetch_head(objects, "commits", summarized)
         self._known = max(self._known or 0, head[0] if head else 0)
-        if head is None:
-            return None
-        commit = self.decode(*head)
-        if digest and commit.number == known and commit.digest != digest:
-            raise DamagedArchiveError(f"the object {commit_name(known)} was replaced; {RESTORE_OBJECT}")
-        return commit
+        return self.decode(*head) if head else None
 
     async def read(self, number: int) -> ArchiveCommit:
         """One commit, which must exist."""

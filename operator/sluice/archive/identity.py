@@ -17,10 +17,9 @@ FORMAT_VERSION = 1
 
 @dataclass(frozen=True)
 class ArchiveIdentity:
-    """An archive's random id, and the version of its format."""
+    """An archive's random id."""
 
     archive_id: str
-    format_version: int = FORMAT_VERSION
 
 
 async def read_identity(store: ObjectStore) -> ArchiveIdentity | None:
@@ -43,6 +42,11 @@ async def read_identity(store: ObjectStore) -> ArchiveIdentity | None:
         f"{IDENTITY_NAME} in {store.url} is damaged, or isn't Sluice's. "
         "Put it back from a copy of the bucket, or choose an empty prefix"
     )
+
+
+async def is_unfinished(store: ObjectStore) -> bool:
+    """Whether an archive that has its identity is still without its first key."""
+    return not any([await store.list(folder, limit=1) for folder in ("keys", "amendments", "commits")])
 
 
 async def create_identity(store: ObjectStore) -> ArchiveIdentity:

@@ -25,7 +25,7 @@ from sluice.archive.errors import (
     NameTakenError,
     ObjectLockedError,
 )
-from sluice.archive.identity import IDENTITY_NAME
+from sluice.archive.identity import IDENTITY_NAME, is_unfinished
 from sluice.archive.root_keys import RootKey, WrappedKey, decrypt_text, encrypt_to_text
 from sluice.archive.store import DAY_MS, ObjectStore, read_clock_ms
 from sluice.plan.archive.commits import KeyId
@@ -66,14 +66,10 @@ class Keyrings:
 
     async def create(self) -> None:
         """Create the first index key of a new archive. An archive that has one is left as it is."""
-        used = [
-            name for folder in ("keys", "amendments", "commits") for name in await self._store.list(folder, limit=1)
-        ]
-        if used:
-            await self._read_index()
-        else:
+        if await is_unfinished(self._store):
             await self.root_key.create(self._archive_id)
             await self._change(INDEX, partial(_add_keys, [KeyId("", "")]))
+        await self._read_index()
 
     async def index_keys(self) -> dict[int, bytes]:
         """The index keys by number. The highest seals new objects."""

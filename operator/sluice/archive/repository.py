@@ -63,15 +63,13 @@ class ArchiveRepository:
         try:
             return remove_erased(data, chunk.place, self.catalog.amendments.erased)
         except CorruptBatchError as error:
-            raise _refuse_batches(chunk, error) from error
+            raise refuse_batches(chunk, error) from error
 
     async def read_records(self, chunk: Chunk, start: int = 0) -> Iterator[Record]:
         """A chunk's records from ``start`` on, without erased ones."""
         return _each_record_of(chunk, await self.read_chunk(chunk), max(start, chunk.first))
 
-    async def offsets_for_time(
-        self, ranges: OffsetRanges, time_ms: int, *, as_of: int | None = None
-    ) -> dict[PartitionId, int]:
+    async def offsets_for_time(self, ranges: OffsetRanges, time_ms: int) -> dict[PartitionId, int]:
         """In each range, the first record with a timestamp at or after ``time_ms``, if any: as Kafka's ListOffsets."""
         found: dict[PartitionId, int] = {}
 
@@ -82,7 +80,7 @@ class ArchiveRepository:
                     return
 
         while ranges:  # again where a chunk's late records are erased, or outside the range
-            chunks = list((await self.catalog.first_chunks(ranges, time_ms, as_of=as_of)).values())
+            chunks = list((await self.catalog.first_chunks(ranges, time_ms)).values())
             for at in range(0, len(chunks), _READS_AT_ONCE):
                 await run_concurrently(*(look_into(*each) for each in chunks[at : at + _READS_AT_ONCE]))
             ranges = {c.place: (c.end, ranges[c.place][1]) for c, _ in chunks if c.place not in found}
@@ -95,8 +93,9 @@ def _each_record_of(chunk: Chunk, data: memoryview, start: int) -> Iterator[Reco
             if batch.next_offset > start and batch.base_offset < chunk.end:
                 yield from (record for record in each_record(batch) if start <= record.offset < chunk.end)
     except CorruptBatchError as error:
-        raise _refuse_batches(chunk, error) from error
+        raise refuse_batches(chunk, error) from error
 
 
-def _refuse_batches(chunk: Chunk, error: CorruptBatchError) -> DamagedArchiveError:
+def refuse_batches(chunk: Chunk, error: CorruptBatchError) -> DamagedArchiveError:
+    """The error for a chunk that is authentic, and has a malformed batch."""
     return DamagedArchiveError(f"{describe_chunk(chunk)} can't be read ({error}); choose a range without them")

@@ -81,7 +81,7 @@ class ArchiveVerification:
         """Add a finding, unless it is known."""
         if len(self.findings) >= MOST_FINDINGS:
             self.unlisted += 1
-        elif finding.place is not None or all(finding.message != known.message for known in self.findings):
+        elif finding.place is not None or not any(finding.message.startswith(one.message) for one in self.findings):
             self.findings.append(finding)
 
     @contextmanager
@@ -94,19 +94,15 @@ class ArchiveVerification:
 
 
 async def verify_archive(
-    repository: ArchiveRepository,
-    on_progress: Callable[[ArchiveVerification], None] = lambda _: None,
-    *,
-    known: int = 0,
-    digest: str = "",
+    repository: ArchiveRepository, on_progress: Callable[[ArchiveVerification], None] = lambda _: None
 ) -> ArchiveVerification:
     """Check an archive, and go on after damage. It writes nothing, and reads past the repository's catalog.
 
-    ``known`` and ``digest`` are a commit that the caller has seen. Raises `ArchiveError` if the archive can't be
-    checked: the bucket or the key manager fails, the index keys don't open, or the format is newer.
+    Raises `ArchiveError` if the archive can't be checked: the bucket or the key manager fails, the index keys don't
+    open, or the format is newer.
     """
     fresh = ArchiveRepository(repository.identity, repository.store, repository.keyrings)
-    return await _Verifier(fresh, on_progress).run(known, digest)
+    return await _Verifier(fresh, on_progress).run()
 
 
 class _Verifier:
@@ -118,13 +114,13 @@ class _Verifier:
         self._open_blocks: dict[int, CommitSummary] = {}
         """By level, the summary of the block so far, if all its commits were intact."""
 
-    async def run(self, known: int, digest: str) -> ArchiveVerification:
+    async def run(self) -> ArchiveVerification:
         catalog, result = self._catalog, self._result
         await self._repository.keyrings.index_keys()
         with result.noting("keys"):
             await self._repository.keyrings.list_keys()
         with result.noting("commits"):
-            await catalog.refresh(known, digest)
+            await catalog.refresh()
         await self._check_amendments()
         result.first_commit = catalog.first_commit
         if catalog.head:

@@ -131,13 +131,13 @@ async def test_a_folder_is_listed_in_order_and_deleting_can_be_repeated(bucket: 
 
 async def test_the_check_accepts_an_empty_prefix_and_an_archive_but_nothing_else(bucket: BucketUnderTest) -> None:
     store = bucket.open()
-    assert await check_bucket(store) is None
+    await check_bucket(store)
     await store.create("photos/cat.png", b"x")
     with pytest.raises(ForeignBucketError, match=r"such as photos/cat\.png"):
         await check_bucket(store)
     await store.delete("photos/cat.png")
-    identity = await create_identity(store)
-    assert await check_bucket(store) == identity
+    await create_identity(store)
+    await check_bucket(store)
 
 
 @WITH_VERSIONS
@@ -192,7 +192,8 @@ async def test_a_lock_only_grows_and_prevents_deletion(bucket: BucketUnderTest) 
 @WITH_VERSIONS
 async def test_an_archive_begins_in_a_locked_bucket_without_a_right_to_delete(bucket: BucketUnderTest) -> None:
     store = bucket.open(LOCK, may_delete=False)
-    assert await check_bucket(store) is await check_bucket(store) is None
+    for _ in range(2):
+        await check_bucket(store)
     archive_id = (await create_identity(store)).archive_id
     keyrings = Keyrings(store, archive_id, make_root_key())
     await keyrings.create()

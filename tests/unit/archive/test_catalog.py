@@ -287,7 +287,7 @@ async def test_an_empty_archive_has_nothing_and_a_commit_beyond_the_head_is_refu
     assert (await catalog.find_point(), await catalog.find_point(5), await catalog.commit_at(5)) == (None, None, None)
     assert [chunk async for chunk in catalog.chunks({PartitionId(ORDERS, 0): (0, MAX_OFFSET)})] == []
     with pytest.raises(ArchiveError, match="has no commit 1"):
-        await catalog.topics(as_of=1)
+        await catalog.extents(ORDERS, as_of=1)
 
 
 async def test_a_prefix_without_an_archive_is_refused_and_stays_empty():

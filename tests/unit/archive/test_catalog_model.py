@@ -142,7 +142,6 @@ async def compare(repository, model: CatalogModel, draw: random.Random, as_of: i
     catalog = repository.catalog
     followed = [c for c in model.commits if any(model.counts(c.number, t, as_of) for t in c.names)]
     names = {t: name for c in followed for t, name in c.names.items() if model.counts(c.number, t, as_of)}
-    assert {topic.topic_id: topic.name for topic in await catalog.topics(as_of=as_of)} == names
     ranges = {}
     for topic_id in names:
         last = [commit for commit in followed if topic_id in commit.names][-1]
@@ -168,11 +167,14 @@ async def compare(repository, model: CatalogModel, draw: random.Random, as_of: i
             assert chunk.end > positions[chunk.place]
             positions[chunk.place] = chunk.end
         assert read == {place: model.records(place, *ranges[place], as_of, newest) for place in ranges}
+    if as_of < catalog.head.number:
+        return
+    assert {topic.topic_id: topic.name for topic in await catalog.topics()} == names
     expected = {place: model.records(place, *ranges[place], as_of) for place in ranges}
     time_ms = draw.choice((300, 900, 990))
     late = {place: [r.offset for r in records if r.timestamp >= time_ms] for place, records in expected.items()}
-    assert await repository.offsets_for_time(ranges, time_ms, as_of=as_of) == {p: o[0] for p, o in late.items() if o}
-    ends = await catalog.last_offsets(ranges, 1000 - time_ms, as_of=as_of)
+    assert await repository.offsets_for_time(ranges, time_ms) == {p: o[0] for p, o in late.items() if o}
+    ends = await catalog.last_offsets(ranges, 1000 - time_ms)
     for place, records in expected.items():
         assert all(r.offset < ends[place] for r in records if r.timestamp < 1000 - time_ms)
         if place in ends:

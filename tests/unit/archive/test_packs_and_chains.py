@@ -262,11 +262,6 @@ async def test_a_chain_that_ends_below_a_known_commit_was_cut_off(witness):
             await chain.find_head(64 if witness == "caller" else 0)
 
 
-async def test_a_head_with_another_hash_than_the_caller_knows_was_replaced():
-    with pytest.raises(DamagedArchiveError, match="was replaced"):
-        await open_chain(await write_commits(2)).find_head(2, "another hash")
-
-
 async def test_a_reader_needs_at_most_sixty_four_amendments_however_many_there_are():
     bucket = MemoryBucket()
     writer, follower, newcomer = (AmendmentChain(bucket.open(), "an-archive", INDEX_KEYS) for _ in range(3))

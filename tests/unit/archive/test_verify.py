@@ -92,13 +92,6 @@ async def test_a_missing_commit_is_one_finding(archive, number):
     assert ([finding.name for finding in result.findings], result.chunks) == ([commit_name(number)], 34)
 
 
-async def test_a_cut_off_chain_is_found_by_what_the_caller_knows(archive):
-    archive.bucket.lose(commit_name(18))
-    result = await check(archive, known=18)
-    assert ["cut off" in finding.message for finding in result.findings] == [True]
-    assert result.chunks == 34
-
-
 @pytest.mark.parametrize("name", [commit_name(5), amendment_name(1)])
 async def test_a_hidden_object_is_reported_although_nothing_is_lost(archive, name):
     archive.bucket.hide(name)

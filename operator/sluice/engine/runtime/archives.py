@@ -15,7 +15,7 @@ from sluice.api.objects import Archive, InvalidSpecError, Key, key_of
 from sluice.api.reasons import Reason
 from sluice.archive import errors
 from sluice.archive.access import ArchiveAccess
-from sluice.archive.identity import read_identity
+from sluice.archive.identity import is_unfinished, read_identity
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.root_keys import RootKey, VaultAddress
 from sluice.archive.store import BucketAddress, BucketLock, ObjectStore, open_store
@@ -50,11 +50,6 @@ def explain_archive_error(error: errors.ArchiveError) -> tuple[Reason, str]:
     if isinstance(error, NoArchiveError):
         return Reason.ARCHIVE_NOT_FOUND, str(error)
     return next(_REASONS[kind] for kind in type(error).__mro__ if kind in _REASONS), str(error)
-
-
-async def _is_unfinished(store: ObjectStore) -> bool:
-    """Whether the creation of an archive has ended before its first key."""
-    return not any([await store.list(folder, limit=1) for folder in ("keys", "amendments", "commits")])
 
 
 @dataclass
@@ -166,7 +161,7 @@ class OpenArchives:
                 f"{store.url} has {found}, but it had archive {status.archive_id}. Correct spec.storage, or put the"
                 f" objects back from a copy of the bucket. {_ACCEPT}"
             )
-        if identity is None or (status.archive_id is None and await _is_unfinished(store)):
+        if identity is None or (status.archive_id is None and await is_unfinished(store)):
             raise NoArchiveError(f"{store.url} has no archive. If it should have one, correct the Archive's storage")
 
         repository = await ArchiveRepository.open(store, self.make_root_key(access), self.read_clock_ms)

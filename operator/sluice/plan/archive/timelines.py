@@ -11,11 +11,11 @@ from typing import Final
 from sluice.api.objects import Archive, Body, Key
 from sluice.api.restore import RestorePhase, RestoreStatus
 from sluice.plan.archive.amendments import NewTimeline
+from sluice.plan.restore.gate import ENDED
 from sluice.plan.times import format_time
 
 SILENCE: Final = timedelta(minutes=1)
 """Time without a commit after which the former Kafka's writer counts as gone."""
-_ENDED: Final = (RestorePhase.COMPLETED, RestorePhase.ABANDONED, RestorePhase.REFUSED)
 
 
 @dataclass(frozen=True)
@@ -29,7 +29,7 @@ class TimelineRefusal:
 def is_restore_pending(cluster: Body) -> bool:
     """Whether a MessagingCluster has ``restoreFrom``, and its restore hasn't ended."""
     restore = (cluster.get("status") or {}).get("restore") or {}
-    return "restoreFrom" in (cluster.get("spec") or {}) and restore.get("phase") not in _ENDED
+    return "restoreFrom" in (cluster.get("spec") or {}) and restore.get("phase") not in ENDED
 
 
 def choose_timeline(

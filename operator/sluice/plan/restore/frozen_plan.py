@@ -6,6 +6,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
+from sluice.api.archive import WRITER_GROUPS
 from sluice.api.restore import RestoreFrom
 from sluice.api.topic import CLEANUP_POLICY
 from sluice.manifests.names import content_hash
@@ -19,7 +20,7 @@ from sluice.plan.times import format_ms, format_time, to_utc
 from sluice.plan.workers.logins import run_prefix
 
 NOUN: Final = "restore"
-_WORKERS_GROUPS: Final = (RUN_PREFIX, run_prefix(NOUN), "sluice-archive.")
+_WORKERS_GROUPS: Final = (RUN_PREFIX, run_prefix(NOUN), WRITER_GROUPS)
 """Their offsets are positions of workers, which mean nothing in another Kafka."""
 CAVEAT: Final = (
     "Offsets have changed, so offsets that are kept outside of Kafka name other records now. A transaction over several"

@@ -9,8 +9,7 @@ from contextlib import aclosing
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
-from sluice.archive.errors import DamagedArchiveError
-from sluice.archive.packs import describe_chunk
+from sluice.archive.repository import ArchiveRepository, refuse_batches
 from sluice.concurrent_tasks import run_concurrently
 from sluice.engine.replay.planning.range_end import EndCandidate, read_range_ends
 from sluice.kafka.admin.client import KafkaAdmin
@@ -24,7 +23,6 @@ from sluice.plan.replay.planning.range_end import RangeTail
 
 if TYPE_CHECKING:
     from sluice.archive.catalog import PartitionExtent
-    from sluice.archive.repository import ArchiveRepository
 
 _READS_AT_ONCE: Final = 8
 _CHUNKS_FOR_A_SAMPLE: Final = 8
@@ -140,7 +138,7 @@ class ArchivedLog:
                     if first <= record.offset < chunk.end and record.timestamp >= time_ms:
                         return OffsetAndTime(record.offset, record.timestamp)
         except CorruptBatchError as error:
-            raise _refuse_chunk(chunk, error) from error
+            raise refuse_batches(chunk, error) from error
         return OffsetAndTime(chunk.end, None)  # the late records are erased
 
     async def _read_sample(self, place: TopicPartition, offset: int) -> bytes | None:
@@ -161,8 +159,4 @@ class ArchivedLog:
         try:
             return [b for b in split_batches(data, "a batch") if offset < b.next_offset and b.base_offset < chunk.end]
         except CorruptBatchError as error:
-            raise _refuse_chunk(chunk, error) from error
-
-
-def _refuse_chunk(chunk: Chunk, error: CorruptBatchError) -> DamagedArchiveError:
-    return DamagedArchiveError(f"{describe_chunk(chunk)} can't be read ({error}); choose a range without them")
+            raise refuse_batches(chunk, error) from error
