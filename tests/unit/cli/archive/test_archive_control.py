@@ -16,7 +16,7 @@ from sluice.cli.main import app
 from sluice.manifests.metadata import decode_secret
 from sluice.plan.archive.commits import ArchivePosition, PartitionId
 from tests.simulation.bucket import make_root_key
-from tests.unit.engine.archive.test_archive_reconciler import (
+from tests.unit.engine.archive.archives import (
     VAULT,
     commit,
     find_jobs,

@@ -1,7 +1,6 @@
-"""An Archive's reconciler between the doubles of Kubernetes, Kafka, a bucket and Vault. Tests play the writer."""
+"""An Archive's beginning, status and upkeep."""
 
 import json
-from base64 import b64decode
 from contextlib import nullcontext
 from dataclasses import replace
 from datetime import timedelta
@@ -9,158 +8,34 @@ from datetime import timedelta
 import pytest
 
 from sluice.api.objects import Key
-from sluice.archive.access import ArchiveAccess
 from sluice.archive.errors import BucketRefusedError
-from sluice.archive.maintenance import run_task
-from sluice.archive.repository import ArchiveRepository
-from sluice.engine.archive.reconciler import ArchiveReconciler
 from sluice.engine.archive.writer import ARCHIVE_WORKERS
-from sluice.engine.runtime.reconciler import Outcome
 from sluice.engine.workers.orphaned_credentials import OrphanedCredentials
 from sluice.manifests.metadata import decode_secret
 from sluice.plan.archive.amendments import NewTimeline
-from sluice.plan.archive.commits import ArchiveCommit, ArchivePosition, Gap, GapCause, PartitionId, RestorePoint
+from sluice.plan.archive.commits import ArchivePosition, Gap, GapCause, PartitionId
 from sluice.plan.times import format_time
-from sluice.worker.archiver.assignment import WriterAssignment, WriterTopics
 from tests.simulation.bucket import make_root_key
-from tests.unit.engine.world import ADDRESS, BUCKET, CLUSTER, KilledError, World, refuse_writes
-
-VAULT = {"vault": {"address": "https://vault.example", "secretName": "vault"}}
-JOURNAL = {"sluice-replay-ledger", "sluice-replay-audit"}
-LABEL = {"archive": "yes"}
-BY_LABEL = {"selector": {"matchLabels": LABEL}}
-METRIC = "sluice_archive_restore_point_timestamp_seconds"
-
-
-def make_archive_world():
-    """Sluice logs in by SCRAM, so the writer gets a password of its own."""
-    world = World(ArchiveReconciler)
-    world.put_secret(CLUSTER.namespace, "login", {"username": "boss", "password": "secret"})
-    world.put_secret(CLUSTER.namespace, "vault", {"token": "t"})
-    login = {"type": "SCRAM-SHA-512", "secretName": "login"}
-    world.merge(CLUSTER, {"spec": {"external": {"tls": {}, "authentication": login}}})
-    fill_kafka(world)
-    return world
-
-
-def fill_kafka(world):
-    world.kafka.set_password("boss", "secret", "SCRAM-SHA-512")
-    world.kafka.super_users.add("User:boss")
-    world.kafka.create_topic("orders", 2)
-    world.context.clusters.invalidate(CLUSTER)
-
-
-@pytest.fixture
-def world():
-    return make_archive_world()
-
-
-@pytest.fixture
-async def archive(world):
-    """An Archive with a writer and a restore point."""
-    key = world.put_archive()
-    await world.settle(key)
-    await commit(world)
-    await world.settle(key)
-    assert world.condition(key) == ("True", "Ready")
-    return key
-
-
-async def open_bucket(world, root_key=None):
-    return await ArchiveRepository.open(world.bucket().open(), root_key or make_root_key())
-
-
-async def commit(world, *, point=True, **fields):
-    catalog = (await open_bucket(world)).catalog
-    head, timeline, now = catalog.head, catalog.amendments.timelines[-1], int(world.now.timestamp() * 1000)
-    number = head.number + 1 if head else 1
-    new = ArchiveCommit(number, head.digest if head else "", "w", now, timeline.number, timeline.kafka_id, **fields)
-    points = (
-        {"point": RestorePoint(now, (), {}), "point_commit": number} if point else {"point_commit": head.point_commit}
-    )
-    return await catalog.commit_chain.append(replace(new, **points))
-
-
-async def fail(world, key, seconds=11):
-    """The reason and message with which the next pass ends."""
-    world.now += timedelta(seconds=seconds)
-    error = await world.try_reconcile(key)
-    assert not isinstance(error, Outcome)
-    return error.reason.value, error.message
-
-
-async def go_on(world, key, seconds=11):
-    world.now += timedelta(seconds=seconds)
-    await world.settle(key)
-
-
-def find_jobs(world, noun="archive"):
-    jobs = map(world.get, world.find_keys("Job"))
-    return [job for job in jobs if job["metadata"]["labels"]["app.kubernetes.io/name"] == f"sluice-{noun}"]
-
-
-def read_volume(world, job, name):
-    (volume,) = (one for one in job["spec"]["template"]["spec"]["volumes"] if one["name"] == name)
-    if "configMap" in volume:
-        return world.get(Key("ConfigMap", "kafka", volume["configMap"]["name"]))["data"]
-    data = world.get(Key("Secret", "kafka", volume["secret"]["secretName"]))["data"]
-    return {file: b64decode(value) for file, value in data.items()}
-
-
-def read_topics(world):
-    return WriterTopics.from_bytes(read_volume(world, *find_jobs(world), "topics")["topics"])
-
-
-def read_assignment(world):
-    return WriterAssignment.from_json(read_volume(world, *find_jobs(world), "plan")["plan.json"])
-
-
-def list_archived(world):
-    return {name for name in read_topics(world).names.values() if not name.startswith("sluice-")}
-
-
-def list_writers(world):
-    return {name for name, passwords in world.kafka.credentials.items() if passwords} - {"boss"}
-
-
-def end_pod(world, job, exit_code, message):
-    ended = {"exitCode": exit_code, "message": json.dumps(message), "finishedAt": format_time(world.now)}
-    put_pod(world, job, "Failed" if exit_code else "Succeeded", {"terminated": ended})
-
-
-def put_pod(world, job, phase, state):
-    meta = job["metadata"]
-    owner = {"apiVersion": "batch/v1", "kind": "Job", "name": meta["name"], "uid": meta["uid"], "controller": True}
-    world.kubernetes.put(
-        {
-            "kind": "Pod",
-            "metadata": {
-                "namespace": "kafka",
-                "name": f"{meta['name']}-0",
-                "labels": {"batch.kubernetes.io/job-name": meta["name"]},
-                "ownerReferences": [owner],
-            },
-            "spec": job["spec"]["template"]["spec"],
-            "status": {
-                "phase": phase,
-                "containerStatuses": [{"name": "worker", "state": state}],
-            },
-        }
-    )
-
-
-async def replace_kafka(world, cluster_id):
-    await world.context.clusters.forget(CLUSTER)
-    world.kafka = world.add_kafka(ADDRESS, cluster_id=cluster_id)
-    world.merge(CLUSTER, {"status": {"clusterId": cluster_id}})
-    fill_kafka(world)
-
-
-def set_restore(world, archive, phase, **fields):
-    restore = {"phase": phase, "kafkaId": world.kafka.cluster_id, "archiveId": world.status(archive).get("archiveId")}
-    spec = {"restoreFrom": {"archive": {"name": "main"}}}
-    world.merge(CLUSTER, {"spec": spec, "status": {"clusterId": world.kafka.cluster_id, "restore": restore | fields}})
-
+from tests.unit.engine.archive.archives import (
+    JOURNAL,
+    METRIC,
+    VAULT,
+    commit,
+    end_pod,
+    fail,
+    find_jobs,
+    go_on,
+    list_archived,
+    list_writers,
+    make_archive_world,
+    open_bucket,
+    play_verification,
+    put_pod,
+    read_assignment,
+    read_topics,
+    read_volume,
+)
+from tests.unit.engine.world import BUCKET, CLUSTER, KilledError, refuse_writes
 
 # Its beginning
 
@@ -281,122 +156,6 @@ async def test_an_archive_outside_its_clusters_namespace_gets_nothing(world):
     reason, message = await fail(world, key)
     assert (reason, message[-18:]) == ("InvalidSpec", "create it in kafka")
     assert (world.bucket().requests, world.acls) == ([], set())
-
-
-# Topics
-
-
-async def test_labels_names_and_prefixes_add_up_and_what_is_left_out_is_told(world):
-    for name in ("shop.a", "labelled", "foreign", "european", "american", "sluice-probe", "other"):
-        world.kafka.create_topic(name, 1)
-    marked = {"labels": {"archive": "yes"}}
-    world.put("Topic", "labelled", {}, **marked)
-    world.put("Topic", "foreign", {}, namespace="stranger", **marked)
-    world.put("Topic", "european", {"residency": ["eu"]}, **marked)
-    world.put("Topic", "american", {"residency": ["us"]}, **marked)
-    topics = {"selector": {"matchLabels": marked["labels"]}, "names": ["orders", "odrers"], "prefixes": ["s"]}
-    await world.settle(key := world.put_archive(topics=topics, regions=["eu"]))
-    assert set(read_topics(world).names.values()) == {"orders", "shop.a", "labelled", "european", *JOURNAL}
-    assert world.condition(key, "AllTopicsArchived") == ("False", "TopicsLeftOut")
-    message = world.message(key, "AllTopicsArchived")
-    assert "american: its Topic's spec.residency doesn't allow eu" in message
-    assert "odrers: Kafka has no such topic" in message
-
-
-async def test_a_topic_in_its_deletion_window_keeps_its_residency(world):
-    former = {"namespace": "ns", "name": "orders", "spec": {"residency": ["eu"]}}
-    topic_id = (await (await world.admin()).describe_topics(["orders"]))["orders"].id
-    spec = {"topicName": "orders", "topicId": topic_id, "deletedAt": format_time(world.now), "former": former}
-    world.put("DeletedTopic", "orders", spec, namespace="kafka")
-    await world.settle(key := world.put_archive())
-    assert list_archived(world) == set()
-    assert "Set the bucket's regions" in world.message(key, "AllTopicsArchived")
-
-
-async def archive_by_label(world):
-    """``orders`` and ``payments`` are archived for their labels, and the writer has committed that."""
-    for name in ("payments", "other"):
-        world.kafka.create_topic(name, 1)
-    topics = [world.put("Topic", name, {}, labels=LABEL) for name in ("orders", "payments")]
-    await world.settle(key := world.put_archive(topics=BY_LABEL))
-    await commit(world, names=read_topics(world).names)
-    return key, topics
-
-
-async def test_a_topic_stays_archived_without_its_topic_object_until_kafka_has_another(world):
-    key, (orders, _) = await archive_by_label(world)
-    world.delete(orders)
-    world.restart()
-    await go_on(world, key)
-    assert list_archived(world) == {"orders", "payments"}
-    assert "It goes on with topic orders without a Topic" in world.message(key)
-    world.kafka.delete_topic("orders")
-    world.kafka.create_topic("orders", 1)
-    await go_on(world, key)
-    assert list_archived(world) == {"payments"}
-
-
-async def test_removing_the_label_or_changing_the_topics_ends_it_although_the_writer_lags(world):
-    key, (orders, payments) = await archive_by_label(world)
-    world.merge(orders, {"metadata": {"labels": {"archive": None}}})
-    await go_on(world, key)
-    world.delete(orders)
-    world.delete(payments)
-    await go_on(world, key)
-    assert list_archived(world) == {"payments"}
-    world.put_archive(topics={"selector": {"matchLabels": {"archive": "always"}}})
-    for _ in range(2):
-        await go_on(world, key)
-        assert list_archived(world) == set()
-
-
-@pytest.mark.parametrize(
-    ("topics", "archived"), [(BY_LABEL, {"orders", "payments"}), ({"names": ["other"]}, {"other"})]
-)
-async def test_an_archive_that_comes_back_before_the_topic_objects_has_their_topics(world, topics, archived):
-    key, objects = await archive_by_label(world)
-    for one in (*objects, key):
-        world.delete(one)
-    await world.settle(key)
-    await world.settle(world.put_archive(topics=topics))
-    assert list_archived(world) == archived
-
-
-async def test_restored_topics_are_archived_before_their_topic_objects_are_back(world):
-    key, objects = await archive_by_label(world)
-    for one in objects:
-        world.delete(one)
-    await replace_kafka(world, "second")
-    set_restore(world, key, "Completed", commit=1, startTime=format_time(world.now))
-    await go_on(world, key, 61)
-    assert (read_assignment(world).timeline, list_archived(world)) == (2, {"orders"})
-
-
-async def test_a_topic_that_its_residency_kept_out_stays_out_without_its_topic_object(world):
-    topic = world.put("Topic", "orders", {"residency": ["eu"]})
-    await world.settle(key := world.put_archive(regions=["us"]))
-    world.delete(topic)
-    await go_on(world, key)
-    assert list_archived(world) == set()
-    assert "orders: it was left out when its Topic was deleted" in world.message(key, "AllTopicsArchived")
-    world.put("Topic", "orders", {})
-    await go_on(world, key)
-    assert list_archived(world) == {"orders"}
-
-
-async def test_the_writer_has_the_ledger_before_the_first_replay(world, archive):
-    assert {*read_topics(world).names.values()} >= JOURNAL
-
-
-async def test_a_new_topic_reaches_the_running_writer(world, archive):
-    (job,) = find_jobs(world)
-    world.kafka.create_topic("payments", 1)
-    await go_on(world, archive, 1)
-    given = read_topics(world)
-    assert "payments" in {given.names[topic_id] for topic_id in given.created}
-    assert {key.topic_id for key in given.keys} == set(given.names)
-    assert "payments" in {acl.name for acl in world.acls}
-    assert find_jobs(world) == [job]
 
 
 # Its status
@@ -543,76 +302,6 @@ async def test_deleting_it_revokes_the_writer_and_leaves_the_bucket(world, archi
     assert (find_jobs(world), list_writers(world), world.acls, world.bucket().requests) == ([], set(), set(), [])
 
 
-# Timelines
-
-
-async def test_it_can_be_read_before_its_cluster_exists(world, archive):
-    world.delete(archive, force=True)
-    world.delete(CLUSTER)
-    reason, message = await fail(world, world.put_archive())
-    assert reason == "ClusterNotFound"
-    assert "can be restored from it" in message
-    assert world.status(archive)["lastCommit"]["number"] == 1
-
-
-async def test_no_empty_archive_is_begun_while_a_cluster_is_to_be_restored_from_it(world):
-    key = world.put_archive()
-    spec = {"external": {"bootstrapServers": ["b:1"]}, "restoreFrom": {"archive": {"name": "main"}}}
-    other = world.put("MessagingCluster", "rehearsal", spec, namespace="kafka")
-    assert (await fail(world, key))[0] == "ArchiveNotFound"
-    world.delete(other)
-    set_restore(world, key, "Pending")
-    assert f"{BUCKET} has no archive" in (await fail(world, key))[1]
-    assert world.bucket().objects == {}
-
-
-async def test_another_kafka_writes_nothing_until_a_consent_names_the_former(world, archive):
-    await replace_kafka(world, "second")
-    before = set(world.bucket().objects)
-    reason, message = await fail(world, world.put_archive(allowTakeoverFrom="second"), 86400)
-    assert reason == "OtherTimeline"
-    assert "spec.allowTakeoverFrom: cluster" in message
-    assert (set(world.bucket().objects), find_jobs(world)) == (before, [])
-    await go_on(world, world.put_archive(allowTakeoverFrom="cluster"))
-    assert (read_assignment(world).timeline, read_assignment(world).kafka_id) == (2, "second")
-    assert world.facts[0] == "ArchiveTakenOver"
-    assert world.condition(archive) == ("False", "Progressing")
-
-    await (await open_bucket(world)).catalog.amend(NewTimeline(3, "cluster"))
-    assert "has taken the archive back" in (await fail(world, archive))[1]
-    assert find_jobs(world) == []
-
-
-async def test_a_restored_cluster_begins_a_timeline_once_the_former_writer_is_silent(world, archive):
-    await replace_kafka(world, "second")
-    set_restore(world, archive, "Running", commit=1, startTime=format_time(world.now))
-    assert (await fail(world, archive))[0] == "Restoring"
-    assert find_jobs(world) == []
-    set_restore(world, archive, "Completed")
-    assert "former writer is silent" in (await fail(world, archive))[1]
-    await go_on(world, archive, 60)
-    assert (await open_bucket(world)).catalog.amendments.timelines[-1] == NewTimeline(2, "second", 1)
-    assert world.facts[0] == "TimelineBegun"
-
-
-async def test_a_rehearsal_never_takes_over_even_when_the_live_writer_pauses_later(world, archive):
-    await replace_kafka(world, "second")
-    set_restore(world, archive, "Completed", commit=1, startTime=format_time(world.now))
-    world.now += timedelta(seconds=10)
-    await commit(world)
-    reason, message = await fail(world, archive, 3600)
-    assert reason == "OtherTimeline"
-    assert "rehearsal" in message
-
-
-async def test_of_two_archives_on_one_prefix_the_first_writes(world, archive):
-    second = world.put_archive("another")
-    reason, message = await fail(world, second)
-    assert (reason, message[:18]) == ("Conflict", "Archive kafka/main")
-    await go_on(world, archive)
-    assert read_assignment(world).name == "kafka/main"
-
-
 # The root key
 
 
@@ -639,13 +328,6 @@ async def test_an_annotation_rotates_vaults_key_once_and_the_audit_log_names_who
 
 
 # Verification
-
-
-async def play_verification(world):
-    (job,) = find_jobs(world, "archive-verify")
-    files = read_volume(world, job, "task")
-    repository = await open_bucket(world, ArchiveAccess.from_json(files["access.json"]).make_root_key())
-    end_pod(world, job, 0, {"result": await run_task(repository, json.loads(files["task.json"]), lambda _: None)})
 
 
 async def test_it_is_verified_on_its_schedule_and_on_request(world, archive):

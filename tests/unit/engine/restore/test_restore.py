@@ -16,7 +16,7 @@ from sluice.plan.approval import APPROVED_BY, REQUESTED_BY
 from sluice.plan.archive.amendments import ArchiveExpiry
 from tests.simulation.bucket import make_root_key
 from tests.simulation.kafka import NewRecord
-from tests.unit.engine.archive.test_archive_reconciler import end_pod
+from tests.unit.engine.archive.archives import end_pod
 from tests.unit.engine.restore.restores import (
     EXTERNAL,
     RESTORE,

@@ -1,0 +1,131 @@
+"""The topics that an Archive gives its writer."""
+
+import pytest
+
+from sluice.plan.times import format_time
+from tests.unit.engine.archive.archives import (
+    BY_LABEL,
+    JOURNAL,
+    LABEL,
+    commit,
+    find_jobs,
+    go_on,
+    list_archived,
+    read_assignment,
+    read_topics,
+    replace_kafka,
+    set_restore,
+)
+
+
+async def test_labels_names_and_prefixes_add_up_and_what_is_left_out_is_told(world):
+    for name in ("shop.a", "labelled", "foreign", "european", "american", "sluice-probe", "other"):
+        world.kafka.create_topic(name, 1)
+    marked = {"labels": {"archive": "yes"}}
+    world.put("Topic", "labelled", {}, **marked)
+    world.put("Topic", "foreign", {}, namespace="stranger", **marked)
+    world.put("Topic", "european", {"residency": ["eu"]}, **marked)
+    world.put("Topic", "american", {"residency": ["us"]}, **marked)
+    topics = {"selector": {"matchLabels": marked["labels"]}, "names": ["orders", "odrers"], "prefixes": ["s"]}
+    await world.settle(key := world.put_archive(topics=topics, regions=["eu"]))
+    assert set(read_topics(world).names.values()) == {"orders", "shop.a", "labelled", "european", *JOURNAL}
+    assert world.condition(key, "AllTopicsArchived") == ("False", "TopicsLeftOut")
+    message = world.message(key, "AllTopicsArchived")
+    assert "american: its Topic's spec.residency doesn't allow eu" in message
+    assert "odrers: Kafka has no such topic" in message
+
+
+async def test_a_topic_in_its_deletion_window_keeps_its_residency(world):
+    former = {"namespace": "ns", "name": "orders", "spec": {"residency": ["eu"]}}
+    topic_id = (await (await world.admin()).describe_topics(["orders"]))["orders"].id
+    spec = {"topicName": "orders", "topicId": topic_id, "deletedAt": format_time(world.now), "former": former}
+    world.put("DeletedTopic", "orders", spec, namespace="kafka")
+    await world.settle(key := world.put_archive())
+    assert list_archived(world) == set()
+    assert "Set the bucket's regions" in world.message(key, "AllTopicsArchived")
+
+
+async def archive_by_label(world):
+    """``orders`` and ``payments`` are archived for their labels, and the writer has committed that."""
+    for name in ("payments", "other"):
+        world.kafka.create_topic(name, 1)
+    topics = [world.put("Topic", name, {}, labels=LABEL) for name in ("orders", "payments")]
+    await world.settle(key := world.put_archive(topics=BY_LABEL))
+    await commit(world, names=read_topics(world).names)
+    return key, topics
+
+
+async def test_a_topic_stays_archived_without_its_topic_object_until_kafka_has_another(world):
+    key, (orders, _) = await archive_by_label(world)
+    world.delete(orders)
+    world.restart()
+    await go_on(world, key)
+    assert list_archived(world) == {"orders", "payments"}
+    assert "It goes on with topic orders without a Topic" in world.message(key)
+    world.kafka.delete_topic("orders")
+    world.kafka.create_topic("orders", 1)
+    await go_on(world, key)
+    assert list_archived(world) == {"payments"}
+
+
+async def test_removing_the_label_or_changing_the_topics_ends_it_although_the_writer_lags(world):
+    key, (orders, payments) = await archive_by_label(world)
+    world.merge(orders, {"metadata": {"labels": {"archive": None}}})
+    await go_on(world, key)
+    world.delete(orders)
+    world.delete(payments)
+    await go_on(world, key)
+    assert list_archived(world) == {"payments"}
+    world.put_archive(topics={"selector": {"matchLabels": {"archive": "always"}}})
+    for _ in range(2):
+        await go_on(world, key)
+        assert list_archived(world) == set()
+
+
+@pytest.mark.parametrize(
+    ("topics", "archived"), [(BY_LABEL, {"orders", "payments"}), ({"names": ["other"]}, {"other"})]
+)
+async def test_an_archive_that_comes_back_before_the_topic_objects_has_their_topics(world, topics, archived):
+    key, objects = await archive_by_label(world)
+    for one in (*objects, key):
+        world.delete(one)
+    await world.settle(key)
+    await world.settle(world.put_archive(topics=topics))
+    assert list_archived(world) == archived
+
+
+async def test_restored_topics_are_archived_before_their_topic_objects_are_back(world):
+    key, objects = await archive_by_label(world)
+    for one in objects:
+        world.delete(one)
+    await replace_kafka(world, "second")
+    set_restore(world, key, "Completed", commit=1, startTime=format_time(world.now))
+    await go_on(world, key, 61)
+    assert (read_assignment(world).timeline, list_archived(world)) == (2, {"orders"})
+
+
+async def test_a_topic_that_its_residency_kept_out_stays_out_without_its_topic_object(world):
+    topic = world.put("Topic", "orders", {"residency": ["eu"]})
+    await world.settle(key := world.put_archive(regions=["us"]))
+    world.delete(topic)
+    await go_on(world, key)
+    assert list_archived(world) == set()
+    assert "orders: it was left out when its Topic was deleted" in world.message(key, "AllTopicsArchived")
+    world.put("Topic", "orders", {})
+    await go_on(world, key)
+    assert list_archived(world) == {"orders"}
+
+
+async def test_the_writer_has_the_ledger_before_the_first_replay(world, archive):
+    assert {*read_topics(world).names.values()} >= JOURNAL
+
+
+async def test_a_new_topic_reaches_the_running_writer(world, archive):
+    (job,) = find_jobs(world)
+    world.kafka.create_topic("payments", 1)
+    await go_on(world, archive, 1)
+    given = read_topics(world)
+    assert "payments" in {given.names[topic_id] for topic_id in given.created}
+    assert {key.topic_id for key in given.keys} == set(given.names)
+    assert "payments" in {acl.name for acl in world.acls}
+    assert find_jobs(world) == [job]
