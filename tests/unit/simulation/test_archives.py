@@ -75,3 +75,20 @@ def test_an_approved_restore_outlasts_a_spoiled_pack_and_revives_no_revoked_pass
         simulation.disasters.heal()
         assert simulation.is_ready(Key("User", "shop", "app"))
         assert simulation.revocations.is_restored()
+
+
+def test_a_topic_that_waits_for_the_writers_group_keeps_its_records_until_they_are_archived():
+    with story("archives", 1) as simulation:
+        simulation.edit(CLUSTER, {"retention": {"classes": [{"name": "short", "keep": "2d"}]}})
+        until = {"groups": [f"sluice-archive.{ARCHIVE.namespace}.{ARCHIVE.name}"], "atMost": "14d"}
+        retention = {"class": "short", "untilConsumedBy": until}
+        simulation.edit(Key("Topic", "shop", "orders"), {"config": None, "retention": retention})
+        simulation.wait(12)
+        simulation.faults.break_bucket(fault="unreachable", then=0)
+        simulation.clients.produce(name="orders", kind="plain", age="0s")
+        late = simulation.clients.history.find(simulation.kafka, "orders").list_committed(0)[-1]
+        simulation.faults.skip(time="10d")
+        assert (late.archived, late.removed) == (math.inf, math.inf)
+        simulation.faults.mend(then=70)
+        simulation.faults.skip(time="2h")
+        assert late.archived < late.removed < math.inf

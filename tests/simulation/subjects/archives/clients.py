@@ -112,10 +112,11 @@ class ArchivedClients(Subject):
 
     @action(1.5, when=_is_open, name=NAMES, batches=(1, 2))
     def elect_unclean(self, name, batches):
-        """Partition 0 loses its last batches. A replica that lags has compacted nothing that the leader has."""
+        """Partition 0 loses its last batches. A replica that lacks a batch can't have compacted others by it."""
         self._end_transaction()
         partition = self.simulation.kafka.topics[name].partitions[0]
-        starts = [one.base for one in partition.batches if not one.control and one.base >= partition.start]
+        first = max(partition.start, partition.compacted_to)
+        starts = [one.base for one in partition.batches if not one.control and one.base >= first]
         if starts:
             partition.elect_unclean(starts[-batches:][0])
             self.history.note_election(partition)
