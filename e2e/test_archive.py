@@ -167,7 +167,7 @@ def test_a_running_worker_has_no_credentials_for_the_bucket_and_gets_its_renewed
     wait_until(lambda: not space.list("secrets"), "the grant and the credentials are deleted", every=1)
 
 
-def test_no_replay_from_the_archive_has_a_value_of_an_erased_key(
+def test_a_replay_from_the_archive_has_neither_values_nor_tombstones_of_an_erased_key(
     environment: Environment, solo: KafkaCluster, home: Kubectl, space: Kubectl
 ) -> None:
     solo.produce("subscribers", [kafka.Write(key, b"address") for key in (KEY.encode(), b"bob@example.org")])
@@ -176,10 +176,12 @@ def test_no_replay_from_the_archive_has_a_value_of_an_erased_key(
     said = home.run(*erase, stdin=KEY, timeout=PATIENCE)
     assert f"Archive {NAME} hides the key from every reader" in " ".join(said.split())
 
+    # Behind the archive's end a replay reads Kafka, which still has the Erasure's tombstones.
+    archives.wait_for_restore_point(environment, home, NAME)
+    assert (KEY.encode(), None) in [(record.key, record.value) for record in solo.read("subscribers")]
     name = create_replay(space, solo, "subscribers")
     replays.completed(space, name)
-    # Behind the archive's end the replay reads Kafka, which still has the Erasure's last tombstone.
-    assert [record.key for record in solo.read(name) if record.value is not None] == [b"bob@example.org"]
+    assert [(record.key, record.value) for record in solo.read(name)] == [(b"bob@example.org", b"address")]
     assert KEY not in home.run("get", f"erasures,{archives.KIND},events", "--output=yaml")
 
 
