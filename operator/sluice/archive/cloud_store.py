@@ -110,7 +110,8 @@ class CloudStore:
 
     def explain_failure(self, action: str, text: str) -> ArchiveError:
         """The error for a library's text, of which only the status and the store's code are quoted."""
-        failed = f"{self.url} at {self._server} can't {action}"
+        endpoint = self.settings.get("endpoint", self._server) if self._location.cloud == "S3" else self._server
+        failed = f"{self.url} at {endpoint} can't {action}"
         for known in (self._root, self._location.bucket):  # Users choose these, so they may look like a code.
             text = text.replace(f"/{known}", "/") if known else text
         for pattern, cause in _REFUSALS.items():
@@ -125,6 +126,8 @@ class CloudStore:
         passing = status[1] in ("408", "409", "429") or (code and code[1] in ("BadDigest", "RequestTimeout"))
         if passing or (status[1] >= "500" and status[1] != "501"):
             return BucketUnreachableError(f"{answer}. Check the store's health and its free space")
+        if endpoint.endswith(f"/{self._location.bucket}") and endpoint != self._server:
+            return BucketRefusedError(f"{answer}. Remove the bucket's name from the endpoint: the URL has it already")
         return BucketRefusedError(
             f"{answer}. Check that the endpoint is the store's API, and that it has conditional writes and checksums"
         )

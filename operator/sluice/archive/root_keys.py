@@ -89,7 +89,7 @@ class SecretRootKey:
         for entry, value in sorted(data.items()):
             if (key := parse_root_key(value)) is None:
                 raise ArchiveKeyError(
-                    f"the root key {entry} isn't 32 random bytes as base64, as hex or raw, and a passphrase "
+                    f"the root key in {entry!r} isn't 32 random bytes as base64, as hex or raw, and a passphrase "
                     f"could be guessed. Create a key with `{MAKE_KEY}`"
                 )
             self.fingerprints[entry] = compute_fingerprint(key)
@@ -102,8 +102,11 @@ class SecretRootKey:
         """Raise ``ArchiveKeyError`` unless the user has confirmed a copy of one of the keys."""
         if self.name not in self._keys:
             choices = " or ".join(f'"{found}" (for {entry})' for entry, found in self.fingerprints.items())
+            cause = "no copy of the root key is confirmed"
+            if self.name:
+                cause = f"encryption.confirmedCopy is the fingerprint of no key in the Secret. So {cause}"
             raise ArchiveKeyError(
-                "no copy of the root key is confirmed, and the archive is lost without that key. "
+                f"{cause}, and the archive is lost without that key. "
                 f"Store a copy outside this Kubernetes, then set encryption.confirmedCopy to {choices}"
             )
 
@@ -178,6 +181,7 @@ class VaultRootKey:
             self._tls = build_tls_context(address.ca)
         except ValueError as error:
             raise ArchiveKeyError(f"the key manager can't be used: {error}") from None
+        self._title = f"the key manager at {self._url}"
         if not re.fullmatch("[!-~]+", self._token):
             raise ArchiveKeyError("the key manager needs credentials. Give it a token, without spaces")
 
@@ -219,10 +223,13 @@ class VaultRootKey:
         if status == 204 or (status == 200 and "data" in answer):
             return answer.get("data")
         if status == 403:
-            raise ArchiveKeyError(f"{self._url} denies {path}. Renew the token, or allow this path in its policy")
+            raise ArchiveKeyError(
+                f"{self._title} denies {path}. Renew the token, allow this path in its policy, or correct the transit "
+                "engine's mount"
+            )
         cause = " ".join(" ".join(answer.get("errors") or [f"HTTP {status}"]).split())[:200].rstrip(".")
         raise ArchiveKeyError(
-            f"{self._url} refuses {path}: {cause}. Check the address, the namespace, the transit engine's mount "
+            f"{self._title} refuses {path}: {cause}. Check the address, the namespace, the transit engine's mount "
             "and the key's prefix. If the key was deleted, restore it from the key manager's backup"
         )
 
@@ -243,12 +250,16 @@ class VaultRootKey:
             ):
                 status, data = response.status, await response.read()
         except aiohttp.ClientSSLError:
-            raise ArchiveKeyError(f"TLS with {self._url} failed. Check the address, and set the server's CA") from None
+            raise ArchiveKeyError(
+                f"TLS with {self._title} failed. Check the address, and set the server's CA"
+            ) from None
         except (aiohttp.ClientError, TimeoutError):
-            raise KeyManagerUnreachableError(f"{self._url} doesn't answer. Check the address and the network") from None
+            raise KeyManagerUnreachableError(
+                f"{self._title} doesn't answer. Check the address and the network"
+            ) from None
         if status >= 500 or status in (307, 412, 429):
             raise KeyManagerUnreachableError(
-                f"{self._url} is sealed, on standby or failing (HTTP {status}). Unseal it, or name the active server"
+                f"{self._title} is sealed, on standby or failing (HTTP {status}). Unseal it, or name the active server"
             )
         answer = None
         with suppress(ValueError):

@@ -121,3 +121,10 @@ async def test_gcs_signs_with_the_service_account_of_a_secret() -> None:
     url = await open_store(address).sign("packs/a", None, 60)
     assert url.startswith(f"{ENDPOINT}/acme/main")
     assert "X-Goog-Credential=me%40acme" in url
+
+
+def test_an_endpoint_that_ends_with_the_bucket_is_shown_whole_with_the_remedy() -> None:
+    store: Any = open_store(BucketAddress("s3://acme/main", f"{ENDPOINT}/acme", credentials=AWS))
+    said = str(store.explain_failure("list versions", "status code: 404 <Code>NoSuchKey</Code>"))
+    assert f"at {ENDPOINT}/acme can't" in said
+    assert "Remove the bucket's name from the endpoint" in said
