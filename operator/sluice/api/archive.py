@@ -273,6 +273,9 @@ class KeyReplacement(Model):
     after: Timestamp | None = Field(default=None, description="When the Job begins that writes the records again.")
     completion_time: Timestamp | None = Field(default=None, description="When it ended.")
     message: str = Field(default="", description="What happens, or until when the old keys open anything.")
+    next_request: str | None = Field(
+        default=None, description="A later value of the annotation. The writer has new keys for it, and its Job waits."
+    )
 
 
 class ArchiveStatus(Status):

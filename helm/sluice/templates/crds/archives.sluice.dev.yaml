@@ -815,6 +815,9 @@ spec:
                     default: ''
                     description: What happens, or until when the old keys open anything.
                     type: string
+                  nextRequest:
+                    type: string
+                    description: A later value of the annotation. The writer has new keys for it, and its Job waits.
                 required:
                 - request
                 - by

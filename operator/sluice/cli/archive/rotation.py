@@ -121,12 +121,13 @@ async def _replace_leaked_keys(kube: Kube, archive: Archive, keys: str, seconds:
     has_begun = state is not None and state.request == request
     if request.partition("#")[0].strip() != keys or (has_begun and state and state.completion_time):
         if request and not has_begun:
-            print_note(f"{archive.name}: this withdraws the request that Sluice hasn't begun: {request}")
+            print_note(f"{archive.name}: this withdraws a request that isn't carried out. Repeat it later: {request}")
         request = f"{keys} # {new_request_token()}"
         await annotate_resource(kube, archive, {REPLACE_KEYS_ANNOTATION: request})
 
     def has_taken_up(now: Archive) -> bool:
-        return now.status.key_replacement is not None and now.status.key_replacement.request == request
+        known = now.status.key_replacement
+        return known is not None and request in (known.request, known.next_request)
 
     def find_refusal(now: Archive) -> str | None:
         return next((one.message for one in now.status.conditions if request in one.message), None)
@@ -135,6 +136,9 @@ async def _replace_leaked_keys(kube: Kube, archive: Archive, keys: str, seconds:
         kube, archive, "replacing keys", seconds, lambda now: has_taken_up(now) or find_refusal(now) is not None
     )
     if (state := archive.status.key_replacement) is not None and has_taken_up(archive):
+        if state.request != request:
+            waits = f"the writer has new keys. The rest waits for an earlier request: {state.message}"
+            return print_note(f"{archive.name}: {waits}", INCOMPLETE)
         rest = "" if state.completion_time else f". kubectl sluice archive show {archive.name} tells the result"
         print(f"{archive.name}: {state.message}{rest}")
         return 0 if state.completion_time else INCOMPLETE

@@ -35,6 +35,7 @@ from sluice.plan.topic.requesters import NOT_RECORDED
 _ERASE: Final = "erase"
 _REKEY: Final = "rekey"
 _RETRY: Final = timedelta(hours=1)
+_NEXT_WAITS: Final = "The writer has new keys for a second request too, which Sluice carries out afterwards"
 
 
 class _RewriteFailedError(Exception):
@@ -105,7 +106,7 @@ class ErasedRecordsStep(ReportingStep[Archive, ArchiveScan]):
 
 
 class LeakedKeysStep(ReportingStep[Archive, ArchiveScan]):
-    """Carries out the annotation that replaces keys. A request is finished before the next one begins."""
+    """Carries out the annotation that replaces keys. A second request gives the writer new keys, and then waits."""
 
     conditions = (ConditionType.KEYS_REPLACED,)
 
@@ -116,12 +117,21 @@ class LeakedKeysStep(ReportingStep[Archive, ArchiveScan]):
             state = await _store_replacement(scan, await _begin_replacement(scan, request))
         if state is None:
             return {}
+        refusal = None
+        if request and request not in (state.request, state.next_request):
+            try:
+                await _begin_replacement(scan, request)
+                state = await _store_replacement(scan, state.model_copy(update={"next_request": request}))
+            except UserError as error:  # the first request goes on
+                refusal = error.message
+        has_next = request is not None and request == state.next_request
         try:
             state = state if state.completion_time else await _advance_replacement(scan, state)
             message = state.message
         except WaitingError as error:
             message = error.message
-        is_done = state.completion_time is not None
+        message = ". ".join(filter(None, [message, refusal, _NEXT_WAITS if has_next else None]))
+        is_done = state.completion_time is not None and not (refusal or has_next)
         condition = make_condition(
             self.conditions[0], is_done, Reason.APPLIED if is_done else Reason.PROGRESSING, message
         )

@@ -208,3 +208,9 @@ async def test_leaked_keys_are_replaced_and_a_mistake_is_refused(world):
     request = world.get(MAIN)["metadata"]["annotations"]["sluice.dev/replace-keys"]
     assert await run("rotate", "--leaked", "topic  orders") == (code, told)
     assert world.get(MAIN)["metadata"]["annotations"]["sluice.dev/replace-keys"] == request
+
+    code, told = await run("rotate", "--timeout 10 --leaked", "topic ordres")
+    assert (code, "names no key" in told) == (1, True)
+    code, told = await run("rotate", "--timeout 10 --leaked index")
+    assert (code, "the writer has new keys. The rest waits for an earlier request" in told) == (3, True)
+    assert len(await (await open_bucket(world)).keyrings.index_keys()) == 3

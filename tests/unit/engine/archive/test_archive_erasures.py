@@ -466,6 +466,30 @@ async def test_a_replays_keys_are_taken_from_the_writer_at_once_and_todays_recor
     await assert_sound(world)
 
 
+async def test_keys_of_a_second_leak_are_taken_from_the_writer_while_the_first_waits_for_midnight():
+    world = await archive_two_days(**VAULT)
+    keyrings = world.writer.repository.keyrings
+    ask_for_keys(world, "topic orders")
+    await go_on(world, minutes=1)
+    ask_for_keys(world, "topic ordres")
+    await go_on(world, minutes=1)
+    assert "correct the name" in world.message(ARCHIVE, "KeysReplaced")
+    ask_for_keys(world, "index")
+    for _ in range(3):
+        await go_on(world, minutes=1)
+    assert list(await keyrings.index_keys()) == [1, 2]
+    assert "new keys for a second request" in world.message(ARCHIVE, "KeysReplaced")
+    await go_on(world, hours=13)
+    await go_on(world, minutes=1)
+    assert await list_open(world) == [False, False]
+    assert world.condition(ARCHIVE, "KeysReplaced") == ("True", "Applied")
+    assert [one["request"] for one in world.read_facts() if one["fact"] == "ArchiveKeysReplaced"] == [
+        "index",
+        "topic orders",
+    ]
+    await assert_sound(world)
+
+
 async def test_new_keys_destroy_no_erased_record_of_a_held_topic():
     world = await archive_two_days(**VAULT)
     await world.writer.catalog.amend(erase_key("an-erasure", KEY, {PartitionId(world.orders, 0): 1}))
