@@ -4005,7 +4005,7 @@ spec:
                     format: int64
                   records:
                     type: integer
-                    description: Number of records that are restored so far.
+                    description: Number of records that are restored so far, without those of Sluice's own topics.
                     format: int64
                   startTime:
                     type: string

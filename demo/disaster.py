@@ -182,7 +182,6 @@ class Disaster:
             if restore.get("phase") != "Completed":
                 raise DemoError(f"the restore is {restore.get('phase')}: {restore.get('message')}")
             step.result(f"the new Kafka has the cluster id {restore['kafkaId']}")
-            step.result("the records below include those of Sluice's own topics, such as its audit log")
             for line in (restore["message"], *restore.get("warnings", [])):
                 step.result(line)
             self._wait_until_ready(step, _WAITING)

@@ -73,7 +73,9 @@ class RestoreStatus(Model):
     topics: int | None = Field(default=None, description="Number of topics in the plan.")
     groups: int | None = Field(default=None, description="Number of consumer groups in the plan.")
     percent: int | None = Field(default=None, description="Share of the planned offsets that is restored.")
-    records: int | None = Field(default=None, description="Number of records that are restored so far.")
+    records: int | None = Field(
+        default=None, description="Number of records that are restored so far, without those of Sluice's own topics."
+    )
     start_time: str | None = Field(default=None, description="When Sluice began to create the topics.")
     completion_time: str | None = Field(default=None, description="When the restore was completed or abandoned.")
     warnings: list[str] = Field(

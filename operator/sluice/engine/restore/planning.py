@@ -101,19 +101,28 @@ async def plan_restore(current: RestorePass, spec: RestoreFrom) -> RestoreRecord
 async def _find_points(
     current: RestorePass, spec: RestoreFrom, archive: Archive, archive_id: str, catalog: Catalog
 ) -> tuple[NumberedPoint, NumberedPoint]:
-    """The chosen and the newest point. For a rehearsal that stays the first one seen: else no consent could name it."""
+    """The chosen and the newest point.
+
+    For a rehearsal the newest stays the first one seen, since else no consent could name it, until ``time`` chooses a
+    point that came after it.
+    """
     before, is_rehearsal = current.cluster.status.restore, archive.spec.cluster_ref.name != current.cluster.name
     seen = before.newest_commit if is_rehearsal and before and before.archive_id == archive_id else None
-    is_pinned = seen is not None and seen >= catalog.amendments.expiry.first_commit
-    newest = await (catalog.read_commit(seen or 0) if is_pinned else catalog.find_point())
+    # Times of points are shown to the second.
+    time_ms = None if spec.time is None else int(to_utc(spec.time).timestamp()) * 1000 + 999
+    newest = await catalog.find_point()
+    if seen is not None and seen >= catalog.amendments.expiry.first_commit:
+        is_past = time_ms is not None and newest and newest.point and time_ms < newest.point.time_ms
+        asked = await catalog.find_point(time_ms) if is_past else None
+        if asked is None or asked.number <= seen:
+            newest = await catalog.read_commit(seen)
     if newest is None or newest.point is None:
         raise block_restore(
             f"{archive.key} has no restore point. Check its spec.storage, or remove spec.restoreFrom to begin empty"
         )
     latest = NumberedPoint(newest.number, newest.point)
-    if spec.time is None:
+    if spec.time is None or time_ms is None:
         return latest, latest
-    time_ms = int(to_utc(spec.time).timestamp()) * 1000 + 999  # times of points are shown to the second
     chosen = newest if time_ms >= newest.point.time_ms else await catalog.find_point(time_ms)
     if chosen is None or chosen.point is None:
         raise block_restore(

@@ -36,7 +36,7 @@ from sluice.kafka.errors import KafkaError, KafkaRefusedError, KafkaUnreachableE
 from sluice.manifests.names import RECORD_TOPIC
 from sluice.plan.restore.frozen_plan import CAVEAT
 from sluice.plan.restore.gate import ENDED, has_open_restore, waits_for_restore
-from sluice.plan.restore.progress import measure_percent
+from sluice.plan.restore.progress import count_records, measure_percent
 from sluice.plan.text import format_count, join_some
 from sluice.plan.times import format_time
 
@@ -223,7 +223,7 @@ class ClusterRestores:
             return None
         delay = await self._workers.keep_running(current, record, archive, positions)
         message = "; ".join(filter(None, [f"restoring {plan.describe()}: {percent} % done", delay]))
-        count = sum(position.counts.records for position in positions.values())
+        count = count_records(plan, positions)
         return record.status.model_copy(update={"percent": percent, "records": count, "message": message})
 
     async def _end(self, current: RestorePass, record: RestoreRecord) -> RestoreStatus:
@@ -239,7 +239,7 @@ class ClusterRestores:
                 raise block_restore(f"somebody deleted {join_some(gone)} during the restore")
             await require_no_other_writer(current, existing, positions)
         warnings = await finish_restore(current, record, existing, positions)
-        percent, count = measure_percent(plan, positions), sum(at.counts.records for at in positions.values())
+        percent, count = measure_percent(plan, positions), count_records(plan, positions)
         warnings = [*record.status.warnings, *warnings]
         if is_wanted:
             message = f"restored {plan.describe()}, with {format_count(count, 'record')}"

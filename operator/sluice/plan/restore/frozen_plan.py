@@ -171,7 +171,7 @@ def make_restore_plan(
     ]
     groups, strays = _choose_groups(chosen.point, topics)
     gaps = [gap for topic in topics for of in coverage[topic.source_id].missing.values() for gap in of]
-    warnings = _warn_of_coverage(topics, coverage)
+    warnings = _warn_of_coverage(topics, coverage, chosen.point.time_ms)
     if others := chosen.point.others:
         named = chosen.point.other_names
         rest = f" and {others - len(named):,} more" if others > len(named) else ""
@@ -230,7 +230,9 @@ def _choose_groups(
     return groups, sorted(strays)
 
 
-def _warn_of_coverage(topics: Sequence[RestoredTopic], coverage: Mapping[str, TopicCoverage]) -> list[str]:
+def _warn_of_coverage(
+    topics: Sequence[RestoredTopic], coverage: Mapping[str, TopicCoverage], point_ms: int
+) -> list[str]:
     covered = [(topic.name, coverage[topic.source_id]) for topic in topics]
     gaps = [
         f"{first} to {end - 1} of {name}-{number}"
@@ -247,8 +249,10 @@ def _warn_of_coverage(topics: Sequence[RestoredTopic], coverage: Mapping[str, To
         )
     if names := [name for name, of in covered if of.later]:
         later = format_count(sum(of.later for _, of in covered), "offset")
+        ids = join_some([f"{topic.source_id} for {topic.name}" for topic in topics if topic.name in names])
         warnings.append(
-            f"the archive has {later} of {name_items('topic', names)} after the point, which aren't restored. A"
-            " ReplayJob with source.archive can copy them"
+            f"the archive has {later} of {name_items('topic', names)} after the point, which aren't restored. To copy"
+            f" records with timestamps from {format_ms(point_ms)} on, replay them from that time, with the former id in"
+            f" source.archive.topicId: {ids}"
         )
     return warnings

@@ -30,6 +30,12 @@ def measure_percent(plan: RestorePlan, positions: Positions) -> int:
     return done * 100 // whole if whole else 100
 
 
+def count_records(plan: RestorePlan, positions: Positions) -> int:
+    """The number of restored records in the topics that the plan tells of, so without those of Sluice's journal."""
+    journal = {topic.name for topic in plan.topics if topic.is_journal}
+    return sum(position.counts.records for at, position in positions.items() if at.topic not in journal)
+
+
 def choose_next_ranges(plan: RestorePlan, positions: Positions) -> tuple[dict[PartitionId, tuple[int, int]], int]:
     """The ranges that workers read next, and the commit as of which. A journal of a newer commit goes first."""
     topics = {topic.name: topic for topic in plan.topics}

@@ -51,7 +51,8 @@ async def test_a_completed_replay_doesnt_run_again_and_the_audit_log_has_lost_no
     await reconcile_often(world, key)
     await archive_kafka(world)
     facts, lost = world.facts, await lose_everything(world)
-    await advance(world)
+    count = sum(len(records) for name in ("orders", "copy") for records in read_records(lost, name))
+    assert (await advance(world))["records"] == count, "those of ledger and audit log don't count"
     await reconcile_often(world, world.put("ReplayJob", "copy", REPLAY))
     assert world.status(key)["phase"] == "AlreadyCompleted"
     assert read_records(world.kafka, "copy") == read_records(lost, "copy")
@@ -80,6 +81,17 @@ async def test_the_end_can_be_repeated_after_the_ledger_was_updated(world):
     world.kafka.leave("mail")
     assert (await advance(world))["phase"] == "Completed", world.message(CLUSTER)
     assert read_records(world.kafka, "sluice-replay-ledger") == ledger
+
+
+@story
+async def test_a_replay_into_a_topic_that_was_just_restored_takes_no_worker_for_a_live_writer(world):
+    world.kafka.create_topic("copy", 3)
+    world.kafka.produce("copy", 0, b"recent")
+    await archive_kafka(world)
+    await lose_everything(world)
+    await advance(world)
+    await reconcile_often(world, key := world.put("ReplayJob", "copy", REPLAY))
+    assert world.status(key)["phase"] == "Running", world.message(key)
 
 
 @story

@@ -36,6 +36,10 @@ from tests.unit.engine.restore.restores import (
 from tests.unit.engine.world import CLUSTER, KilledError
 
 
+async def open_catalog(world):
+    return (await ArchiveRepository.open(world.bucket().open(), make_root_key())).catalog
+
+
 def list_warnings(world):
     return "\n".join(read_restore(world).get("warnings", ()))
 
@@ -314,6 +318,9 @@ async def test_an_older_point_needs_a_consent_that_names_the_newest(world):
     assert (await advance(world))["pointTime"] == older
     assert (read_records(world.kafka), read_unconsumed(world.kafka, "billing")) == (expected, unconsumed)
     assert "the archive has 1 offset of topic orders after the point" in list_warnings(world)
+    former = next(id_ for id_, name in (await open_catalog(world)).head.names.items() if name == "orders")
+    assert f"from {older} on, replay them" in list_warnings(world)
+    assert f"source.archive.topicId: {former} for orders" in list_warnings(world)
     assert "topic later from after the point" in list_warnings(world)
 
 
@@ -368,6 +375,31 @@ async def test_a_rehearsal_keeps_its_plan_while_the_archive_goes_on(world):
     world.kafka = new
     assert (await advance(world, 1))["planHash"] == before["planHash"]
     assert "this is a rehearsal" in list_warnings(world)
+
+
+@story
+async def test_a_rehearsal_that_has_waited_gets_the_point_of_a_time_that_is_set_later(world):
+    async def archive_live_kafka():
+        world.network.add("a:1", live)
+        world.kafka = live
+        point = await archive_kafka(world)
+        world.network.add("a:1", new)
+        world.kafka = new
+        return point
+
+    first = await archive_kafka(world)
+    live = await lose_everything(world, replayPolicy={"approvals": 1})
+    world.put_archive(clusterRef={"name": "live"})
+    await advance(world, 2)
+    new = world.kafka
+    second, third = await archive_live_kafka(), await archive_live_kafka()
+    world.merge(CLUSTER, {"spec": {"restoreFrom": {"time": first}}})
+    assert (await advance(world, 1))["pointTime"] == first
+    world.merge(CLUSTER, {"spec": {"restoreFrom": {"time": second}}})
+    assert f'allowOlderThan: "{third}"' in (await advance(world, 1))["message"]
+    await archive_live_kafka()
+    world.merge(CLUSTER, {"spec": {"restoreFrom": {"allowOlderThan": third}}})
+    assert (await advance(world, 1))["pointTime"] == second
 
 
 @story

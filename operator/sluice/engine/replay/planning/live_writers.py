@@ -1,4 +1,4 @@
-"""Live writers of a replay's target, observed before the replay begins. Other replays are no live writers."""
+"""Live writers of a replay's target, observed before the replay begins. Replays and restores are no live writers."""
 
 from __future__ import annotations
 
@@ -23,7 +23,11 @@ from sluice.plan.replay.planning.live_writers import (
     list_writers_between,
     undated_warning,
 )
+from sluice.plan.restore import frozen_plan
+from sluice.plan.workers.logins import run_prefix
 
+_WORKERS: Final = (RUN_PREFIX, run_prefix(frozen_plan.NOUN))
+"""Beginnings of the transactional ids of Sluice's workers."""
 _PAUSE_SECONDS: Final = 1.0
 """Between two readings of the topic's end offsets: the brokers' producer states don't show every writer."""
 _MOST_SAMPLES: Final = 10
@@ -106,7 +110,7 @@ async def _sample_writers(admin: KafkaAdmin, places: Sequence[TopicPartition], a
         at,
         ends,
         {place: {producer.producer_id: producer for producer in states} for place, states in producers.items()},
-        frozenset(t.producer_id for t in transactions if t.transactional_id.startswith(RUN_PREFIX)),
+        frozenset(t.producer_id for t in transactions if t.transactional_id.startswith(_WORKERS)),
         frozenset(t.producer_id for t in transactions),
     )
 
