@@ -231,7 +231,9 @@ class ArchiveWriters:
         if (found := await find_worker_job(kube, objects)) is not None:
             listed = await list_worker_pods(kube, objects.namespace, objects.job)  # also those of former Jobs
             pods = [pod for pod in listed if is_controlled_by(pod, found["metadata"]["uid"])]
-            state.failure = _find_failure(found, pods, state.failure, now)
+            known, state.failure = state.failure, _find_failure(found, pods, state.failure, now)
+            if state.failure and state.failure != known:  # Ready tells it only once the point is old
+                workers.publish_event(self._context, "Warning", state.failure.message, Reason.WORKER_FAILED)
             digest = plan_digest_of(found)
             running = [pod for pod in pods if not has_ended(pod)]
             ended = max((end.at for end in worker_exits(pods) if end.at), default=None)

@@ -234,6 +234,16 @@ async def test_a_writer_comes_back_after_any_failure_and_its_sentence_stays(worl
     assert world.condition(archive) == ("True", "Ready")
 
 
+async def test_a_failure_of_the_writer_is_an_event_while_the_restore_point_is_still_fresh(world, archive):
+    await commit(world)
+    end_pod(world, find_jobs(world)[0], 13, {"code": "REFUSED", "error": "it refuses the credentials"})
+    await go_on(world, archive)
+    assert world.condition(archive) == ("True", "Ready")
+    assert world.find_events("WorkerFailed") == [
+        "the writer failed, and Sluice starts it again: it refuses the credentials"
+    ]
+
+
 async def test_the_writer_follows_a_new_image_and_a_new_spec(world, archive):
     world.context.settings = replace(world.context.settings, operator_image="sluice:next")
     await go_on(world, archive)
