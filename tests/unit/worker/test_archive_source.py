@@ -299,7 +299,7 @@ async def test_a_damaged_pack_ends_the_replay_after_the_records_before_it(source
     name = (await source.store(0, END))[5].pack.name
     await source.grant()
     getattr(source.bucket, fault)(name)
-    with pytest.raises(RangeLostError, match=f"has lost offsets 40 to 47 .*{name}.* back from"):
+    with pytest.raises(RangeLostError, match=f"has lost offsets 40 to 47 .*{name}.* back from.* apply it again"):
         await source.run(skip_expired=True)
     assert source.brokers.values == VALUES[:40]
 
