@@ -92,3 +92,14 @@ def test_a_topic_that_waits_for_the_writers_group_keeps_its_records_until_they_a
         simulation.faults.mend(then=70)
         simulation.faults.skip(time="2h")
         assert late.archived < late.removed < math.inf
+
+
+def test_a_topic_that_hasnt_changed_for_long_tells_that_a_new_archive_leaves_it_out():
+    with story("archives", 1) as simulation:
+        simulation.storage.delete_archive(then=5)
+        simulation.expiry.limit_orders()
+        simulation.faults.skip(time="15m")
+        simulation.edit(ARCHIVE, {"keep": "400d"})
+        simulation.storage.keep = "400d"
+        simulation.wait(12)
+        assert simulation.get_condition(Key("Topic", "shop", "orders"), "Archived")["status"] == "False"

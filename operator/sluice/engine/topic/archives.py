@@ -20,6 +20,12 @@ def list_archives(scan: TopicScan) -> list[Archive]:
     return [archive for key in keys if (archive := get_readable(scan.context, key)) is not None]
 
 
+def list_reported_by_archives(scan: TopicScan) -> set[str]:
+    """The topics whose Topics get a condition from an Archive, although neither they nor Kafka have changed."""
+    statuses = [archive.status for archive in list_archives(scan)]
+    return {name for status in statuses for name in (*status.left_out_for_at_most, *status.beyond_at_most)}
+
+
 async def report_left_out(scan: TopicScan) -> Reports:
     """Step: report ``Archived`` for topics that an Archive selects, and can't have."""
     verdicts = {}

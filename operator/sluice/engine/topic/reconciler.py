@@ -19,7 +19,7 @@ from sluice.engine.runtime.steps import (
     run_steps,
 )
 from sluice.engine.topic.apply import apply_topic_plans, count_shortenings, plan_topics
-from sluice.engine.topic.archives import report_left_out
+from sluice.engine.topic.archives import list_reported_by_archives, report_left_out
 from sluice.engine.topic.deletion import finalize_topics
 from sluice.engine.topic.drift_scan import DriftScan
 from sluice.engine.topic.observation import observe_topics
@@ -30,6 +30,7 @@ from sluice.engine.topic.scan import TopicScan
 from sluice.engine.topic.status import write_topic_status
 from sluice.engine.topic.windows_and_floors import add_floors_and_windows, add_restored_status
 from sluice.kafka.errors import KafkaRefusedError
+from sluice.plan.topic.changes import kafka_name
 
 _OPENING: Final = (resolve_cluster, connect_to_cluster)
 
@@ -114,7 +115,10 @@ class TopicReconciler:
         drift.note_cluster_spec(self._context.index.get(cluster))
         fingerprint = await drift.find_difference(scan.admin) if drift.due else None
         if drift.verified:
-            scan.resources = [t for t in scan.resources if self._matching.get(t.key) != t.resource_version]
+            told = list_reported_by_archives(scan)
+            scan.resources = [
+                t for t in scan.resources if self._matching.get(t.key) != t.resource_version or kafka_name(t) in told
+            ]
         results, settled = await self._apply(scan), _is_settled(scan)
         if fingerprint is not None:
             async for topics in drift.read_topics(except_for=due):
