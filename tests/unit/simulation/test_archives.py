@@ -60,3 +60,46 @@ def test_a_restore_whose_positions_have_expired_ends_when_it_is_begun_again_as_i
         simulation.faults.skip(time="25h")
         simulation.faults.skip(time="10d")
         assert "or they expired" in simulation.get_status(CLUSTER)["restore"]["message"]
+
+
+def test_an_approved_restore_outlasts_a_spoiled_pack_and_revives_no_revoked_password():
+    with story("disasters", 3) as simulation:
+        simulation.revocations.leak_and_revoke(then=35)
+        simulation.disasters.lose_everything(point="newest", order=0, approvals=1, then=12)
+        simulation.disasters.approve(name=CLUSTER.name, user="admin", then=12)
+        assert simulation.get_condition(CLUSTER)["reason"] == "AwaitingApproval"
+        simulation.faults.spoil_pack(how="changed", back=1)
+        simulation.disasters.approve(name=CLUSTER.name, user="bob", then=35)
+        assert "was changed" in simulation.get_status(CLUSTER)["restore"]["message"]
+        simulation.faults.mend()
+        simulation.disasters.heal()
+        assert simulation.is_ready(Key("User", "shop", "app"))
+        assert simulation.revocations.is_restored()
+
+
+def test_a_topic_that_waits_for_the_writers_group_keeps_its_records_until_they_are_archived():
+    with story("archives", 1) as simulation:
+        simulation.edit(CLUSTER, {"retention": {"classes": [{"name": "short", "keep": "2d"}]}})
+        until = {"groups": [f"sluice-archive.{ARCHIVE.namespace}.{ARCHIVE.name}"], "atMost": "14d"}
+        retention = {"class": "short", "untilConsumedBy": until}
+        simulation.edit(Key("Topic", "shop", "orders"), {"config": None, "retention": retention})
+        simulation.wait(12)
+        simulation.faults.break_bucket(fault="unreachable", then=0)
+        simulation.clients.produce(name="orders", kind="plain", age="0s")
+        late = simulation.clients.history.find(simulation.kafka, "orders").list_committed(0)[-1]
+        simulation.faults.skip(time="10d")
+        assert (late.archived, late.removed) == (math.inf, math.inf)
+        simulation.faults.mend(then=70)
+        simulation.faults.skip(time="2h")
+        assert late.archived < late.removed < math.inf
+
+
+def test_a_topic_that_hasnt_changed_for_long_tells_that_a_new_archive_leaves_it_out():
+    with story("archives", 1) as simulation:
+        simulation.storage.delete_archive(then=5)
+        simulation.expiry.limit_orders()
+        simulation.faults.skip(time="15m")
+        simulation.edit(ARCHIVE, {"keep": "400d"})
+        simulation.storage.keep = "400d"
+        simulation.wait(12)
+        assert simulation.get_condition(Key("Topic", "shop", "orders"), "Archived")["status"] == "False"

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
-from datetime import UTC, datetime
 from typing import Final, NamedTuple
 
+from sluice.api.archive import WRITER_GROUPS
 from sluice.api.restore import RestoreFrom
 from sluice.api.topic import CLEANUP_POLICY
 from sluice.manifests.names import content_hash
@@ -16,11 +16,11 @@ from sluice.plan.kafka_types import AclBinding, TopicPartition
 from sluice.plan.replay.ledger_key import RUN_PREFIX
 from sluice.plan.replay.position.bookmarks import MOST_BOOKMARKS
 from sluice.plan.text import format_count, join_some, name_items
-from sluice.plan.times import format_time, to_utc
+from sluice.plan.times import format_ms, format_time, to_utc
 from sluice.plan.workers.logins import run_prefix
 
 NOUN: Final = "restore"
-_WORKERS_GROUPS: Final = (RUN_PREFIX, run_prefix(NOUN), "sluice-archive.")
+_WORKERS_GROUPS: Final = (RUN_PREFIX, run_prefix(NOUN), WRITER_GROUPS)
 """Their offsets are positions of workers, which mean nothing in another Kafka."""
 CAVEAT: Final = (
     "Offsets have changed, so offsets that are kept outside of Kafka name other records now. A transaction over several"
@@ -124,11 +124,6 @@ class RestorePlan:
         return f"{format_count(topics, 'topic')} and {format_count(groups, 'group')} as of {format_ms(self.point_ms)}"
 
 
-def format_ms(time_ms: int) -> str:
-    """The time of a restore point, to the second."""
-    return format_time(datetime.fromtimestamp(time_ms // 1000, UTC))
-
-
 def explain_missing_consent(spec: RestoreFrom, chosen: NumberedPoint, newest: NumberedPoint) -> str | None:
     """The reason not to restore an older point than the newest, with the remedy; None if it may be restored."""
     latest = format_ms(newest.point.time_ms)
@@ -176,7 +171,7 @@ def make_restore_plan(
     ]
     groups, strays = _choose_groups(chosen.point, topics)
     gaps = [gap for topic in topics for of in coverage[topic.source_id].missing.values() for gap in of]
-    warnings = _warn_of_coverage(topics, coverage)
+    warnings = _warn_of_coverage(topics, coverage, chosen.point.time_ms)
     if others := chosen.point.others:
         named = chosen.point.other_names
         rest = f" and {others - len(named):,} more" if others > len(named) else ""
@@ -235,7 +230,9 @@ def _choose_groups(
     return groups, sorted(strays)
 
 
-def _warn_of_coverage(topics: Sequence[RestoredTopic], coverage: Mapping[str, TopicCoverage]) -> list[str]:
+def _warn_of_coverage(
+    topics: Sequence[RestoredTopic], coverage: Mapping[str, TopicCoverage], point_ms: int
+) -> list[str]:
     covered = [(topic.name, coverage[topic.source_id]) for topic in topics]
     gaps = [
         f"{first} to {end - 1} of {name}-{number}"
@@ -252,8 +249,10 @@ def _warn_of_coverage(topics: Sequence[RestoredTopic], coverage: Mapping[str, To
         )
     if names := [name for name, of in covered if of.later]:
         later = format_count(sum(of.later for _, of in covered), "offset")
+        ids = join_some([f"{topic.source_id} for {topic.name}" for topic in topics if topic.name in names])
         warnings.append(
-            f"the archive has {later} of {name_items('topic', names)} after the point, which aren't restored. A"
-            " ReplayJob with source.archive can copy them"
+            f"the archive has {later} of {name_items('topic', names)} after the point, which aren't restored. To copy"
+            f" records with timestamps from {format_ms(point_ms)} on, replay them from that time, with the former id in"
+            f" source.archive.topicId: {ids}"
         )
     return warnings

@@ -10,6 +10,7 @@ from tests.simulation.subjects.cluster import CLUSTER_REF
 
 ORDERS, CUSTOMERS, CLICKS = NAMES = "orders", "customers", "clicks"
 GROUPS = ("billing", "mail")
+LABELS = {"archive": "yes"}
 MOST_PARTITIONS = 3
 VALUE_PREFIX = b"a customer's value "
 KEYS = (b"key a", b"key b", b"key c")
@@ -45,7 +46,7 @@ class ArchivedClients(Subject):
     def begin(self):
         for name, config in _DECLARED.items():
             spec = {"clusterRef": CLUSTER_REF, "partitions": 2, "replicas": 3, "config": config}
-            self.simulation.apply(*Key("Topic", "shop", name), spec)
+            self.simulation.apply(*Key("Topic", "shop", name), spec, labels=LABELS)
         self.simulation.wait(2)
         for name in _DECLARED:
             self.produce(name=name, kind="plain", age="0s", then=0)
@@ -111,10 +112,11 @@ class ArchivedClients(Subject):
 
     @action(1.5, when=_is_open, name=NAMES, batches=(1, 2))
     def elect_unclean(self, name, batches):
-        """Partition 0 loses its last batches. A replica that lags has compacted nothing that the leader has."""
+        """Partition 0 loses its last batches. A replica that lacks a batch can't have compacted others by it."""
         self._end_transaction()
         partition = self.simulation.kafka.topics[name].partitions[0]
-        starts = [one.base for one in partition.batches if not one.control and one.base >= partition.start]
+        first = max(partition.start, partition.compacted_to)
+        starts = [one.base for one in partition.batches if not one.control and one.base >= first]
         if starts:
             partition.elect_unclean(starts[-batches:][0])
             self.history.note_election(partition)

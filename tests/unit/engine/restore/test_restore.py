@@ -16,7 +16,7 @@ from sluice.plan.approval import APPROVED_BY, REQUESTED_BY
 from sluice.plan.archive.amendments import ArchiveExpiry
 from tests.simulation.bucket import make_root_key
 from tests.simulation.kafka import NewRecord
-from tests.unit.engine.archive.test_archive_reconciler import end_pod
+from tests.unit.engine.archive.archives import end_pod
 from tests.unit.engine.restore.restores import (
     EXTERNAL,
     RESTORE,
@@ -34,6 +34,10 @@ from tests.unit.engine.restore.restores import (
     story,
 )
 from tests.unit.engine.world import CLUSTER, KilledError
+
+
+async def open_catalog(world):
+    return (await ArchiveRepository.open(world.bucket().open(), make_root_key())).catalog
 
 
 def list_warnings(world):
@@ -130,16 +134,43 @@ async def test_a_restore_goes_on_if_kubernetes_is_lost_midway(world):
 
 @pytest.mark.parametrize("consent", [{}, {"allowTakeoverFrom": "cluster"}])
 @story
-async def test_the_archive_tells_of_a_half_restored_kafka_whose_cluster_lacks_restore_from(world, consent):
+async def test_a_half_restored_kafka_whose_cluster_lacks_restore_from_is_neither_ready_nor_archived(world, consent):
     await archive_kafka(world)
     lost = await lose_everything(world)
     assert (await advance(world, 2, workers=False))["phase"] == "Running"
     await lose_kubernetes(world, restore=None)
-    await world.settle(CLUSTER)
-    assert "is only half restored" in (await world.try_reconcile(world.put_archive(**consent))).message
+    archive, topic = world.put_archive(**consent), world.put("Topic", "orders", {})
+    assert (await world.try_reconcile(archive)).reason == ("Progressing" if consent else "OtherTimeline")
+    changes = len(world.kafka.journal)
+    for _ in range(2):
+        await world.settle(CLUSTER)
+        assert world.condition(CLUSTER) == ("False", "RestoreBlocked")
+        assert "is only half restored" in world.message(CLUSTER)
+        assert [(await world.try_reconcile(key)).reason for key in (archive, topic)] == ["Restoring"] * 2
+        await restart_operator(world)
+    assert len(world.kafka.journal) == changes
     world.merge(CLUSTER, {"spec": {"restoreFrom": RESTORE}})
     await advance(world)
     check_restored(world, lost)
+
+
+@story
+async def test_without_a_lost_commit_the_point_before_is_restored_as_the_message_says(world):
+    await archive_kafka(world)
+    objects, records = world.bucket().objects, read_records(world.kafka)
+    earlier = {*objects}
+    world.kafka.produce("orders", 1, b"later")
+    await archive_kafka(world)
+    first, *later = sorted(name for name in objects.keys() - earlier if name.startswith("commits/"))
+    world.bucket().lose(first)
+    await lose_everything(world)
+    message = (await advance(world, 2))["message"]
+    assert f"{first} is missing" in message
+    assert "without the commits and summaries from that number on" in message
+    for name in later:
+        world.bucket().lose(name)
+    await lose_kubernetes(world)
+    assert ((await advance(world))["phase"], read_records(world.kafka)) == ("Completed", records)
 
 
 @pytest.mark.parametrize("kafka_id", ["another", "after-cluster"])
@@ -287,6 +318,9 @@ async def test_an_older_point_needs_a_consent_that_names_the_newest(world):
     assert (await advance(world))["pointTime"] == older
     assert (read_records(world.kafka), read_unconsumed(world.kafka, "billing")) == (expected, unconsumed)
     assert "the archive has 1 offset of topic orders after the point" in list_warnings(world)
+    former = next(id_ for id_, name in (await open_catalog(world)).head.names.items() if name == "orders")
+    assert f"from {older} on, replay them" in list_warnings(world)
+    assert f"source.archive.topicId: {former} for orders" in list_warnings(world)
     assert "topic later from after the point" in list_warnings(world)
 
 
@@ -315,7 +349,7 @@ async def test_it_waits_for_approvals_which_the_audit_log_gets(world):
         world.merge(CLUSTER, {"metadata": {"annotations": {APPROVED_BY: record}}})
 
     plan = (await advance(world, 2))["planHash"]
-    assert f'messagingclusters.sluice.dev demo sluice.dev/approve="{plan} $USER"' in world.message(CLUSTER)
+    assert f"kubectl sluice restore approve demo -n kafka (sluice.dev/approve: {plan})" in world.message(CLUSTER)
     for user, named in (("ann", plan), ("bob", "another")):
         approve(user, named)
         await advance(world, 1)
@@ -341,6 +375,31 @@ async def test_a_rehearsal_keeps_its_plan_while_the_archive_goes_on(world):
     world.kafka = new
     assert (await advance(world, 1))["planHash"] == before["planHash"]
     assert "this is a rehearsal" in list_warnings(world)
+
+
+@story
+async def test_a_rehearsal_that_has_waited_gets_the_point_of_a_time_that_is_set_later(world):
+    async def archive_live_kafka():
+        world.network.add("a:1", live)
+        world.kafka = live
+        point = await archive_kafka(world)
+        world.network.add("a:1", new)
+        world.kafka = new
+        return point
+
+    first = await archive_kafka(world)
+    live = await lose_everything(world, replayPolicy={"approvals": 1})
+    world.put_archive(clusterRef={"name": "live"})
+    await advance(world, 2)
+    new = world.kafka
+    second, third = await archive_live_kafka(), await archive_live_kafka()
+    world.merge(CLUSTER, {"spec": {"restoreFrom": {"time": first}}})
+    assert (await advance(world, 1))["pointTime"] == first
+    world.merge(CLUSTER, {"spec": {"restoreFrom": {"time": second}}})
+    assert f'allowOlderThan: "{third}"' in (await advance(world, 1))["message"]
+    await archive_live_kafka()
+    world.merge(CLUSTER, {"spec": {"restoreFrom": {"allowOlderThan": third}}})
+    assert (await advance(world, 1))["pointTime"] == second
 
 
 @story
