@@ -10,7 +10,7 @@ from collections import defaultdict
 
 from tests.simulation.clock import BEGINNING
 from tests.simulation.history import ACTS, draw, shrink
-from tests.simulation.themes import THEMES
+from tests.simulation.themes import THEMES, TURNS
 
 
 def parse_arguments():
@@ -34,7 +34,7 @@ def print_notices(history):
 
 def main():
     options, begun = parse_arguments(), time.monotonic()
-    themes = options.theme or list(THEMES)
+    themes = options.theme or TURNS
     failures, count = defaultdict(list), 0
     gc.freeze()  # what was imported stays, and needn't be searched for garbage again and again
     gc.set_threshold(50_000)

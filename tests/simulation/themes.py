@@ -3,6 +3,7 @@
 from tests.simulation.subjects import archives
 from tests.simulation.subjects.cluster import ExternalCluster
 from tests.simulation.subjects.consumers import Consumers
+from tests.simulation.subjects.contracts import CONTRACTS
 from tests.simulation.subjects.erasures import Erasures
 from tests.simulation.subjects.faults import Faults
 from tests.simulation.subjects.gitops import GitOps
@@ -50,5 +51,7 @@ THEMES = {
     "tokens": (ExternalCluster, Faults, ReplayWorkers, Tokens, Copies),
     "archives": ARCHIVING,
     "disasters": (*ARCHIVING, archives.Disasters, archives.ArchivedRevocations),
+    "contracts": (ExternalCluster, ServiceFaults, GitOps, ReplayWorkers, *CONTRACTS),
 }
-"""A seed's remainder chooses the theme, and subjects' variants too: keep their number free of the factors 2 and 5."""
+TURNS = (*THEMES, "contracts", "replays", "archives")
+"""A seed's remainder picks one of these, and subjects' variants too: keep their number free of the factors 2, 3, 5."""

@@ -1,0 +1,97 @@
+"""The schema registries of two clusters."""
+
+import asyncio
+from contextlib import asynccontextmanager
+from unittest.mock import patch
+
+from sluice.engine.runtime import schemas
+from sluice.kafka.schema_registry import RegistryDownError
+from tests.simulation import processes
+from tests.simulation.kubernetes.values import merge_patch
+from tests.simulation.subject import Subject, action
+from tests.simulation.subjects.contracts.model import find_shape
+from tests.support.schema_registry import StandInRegistry
+
+OTHER_CLUSTER = {"name": "test", "namespace": "kafka"}
+_OTHER_ADDRESS = "test.example:9092"
+_URLS = {"here": "http://registry.example", "elsewhere": "http://registry.test.example"}
+_LATENCY = 0.004
+
+
+class Registries(Subject):
+    """``here`` belongs to the usual cluster, and ``elsewhere`` to ``other_kafka``.
+
+    Attributes:
+        after_registration: called with the subject in which Sluice has added a version.
+    """
+
+    name = "registries"
+
+    def prepare(self):
+        simulation = self.simulation
+        self.here, self.elsewhere = StandInRegistry(extended=True), StandInRegistry(extended=True, first_id=501)
+        self.after_registration = lambda subject: None
+        self._deletions = []
+        self.other_kafka = other = simulation.add_kafka(_OTHER_ADDRESS)
+        other.authorizer, other.super_users = True, simulation.kafka.super_users
+        other.set_password("sluice", "secret")
+        simulation.cluster.spec["schemaRegistry"] = {"url": _URLS["here"]}
+        simulation.keep(patch.object(schemas, "connect_by_http", self._connect))
+
+    def begin(self):
+        changes = {"external": {"bootstrapServers": [_OTHER_ADDRESS]}, "schemaRegistry": {"url": _URLS["elsewhere"]}}
+        spec = merge_patch(self.simulation.cluster.spec, changes)
+        self.simulation.apply("MessagingCluster", OTHER_CLUSTER["namespace"], OTHER_CLUSTER["name"], spec)
+
+    @action(1, which=("here", "here", "elsewhere"))
+    def cut_off(self, which):
+        getattr(self, which).is_down = True
+
+    @action(6, always=True, when=lambda registries: registries.here.is_down or registries.elsewhere.is_down)
+    def mend(self):
+        self.heal()
+
+    def heal(self):
+        self.here.is_down = self.elsewhere.is_down = False
+
+    def check(self):
+        for path in self._deletions:
+            self.simulation.violate("Sluice deletes no subject and no version", path)
+
+    @asynccontextmanager
+    async def _connect(self, access):
+        registry = self.here if access.url == _URLS["here"] else self.elsewhere
+
+        async def send(method, path, body):
+            await asyncio.sleep(_LATENCY)
+            processes.end_if_killed()
+            if registry.is_down:
+                raise RegistryDownError("can't be reached: connection refused")
+            before = {subject: len(versions) for subject, versions in registry.subjects.items()}
+            answer = registry.answer(method, path, body)
+            grown = [name for name, versions in registry.subjects.items() if len(versions) > before.get(name, 0)]
+            self._deletions += [path] * (method == "DELETE")
+            for subject in grown:
+                self.after_registration(subject)
+            if grown or method == "PUT":
+                processes.count_write()
+            return answer
+
+        yield send
+
+
+def register(registry, subject, text):
+    """Register as another client does; returns the id, or None if the registry refuses."""
+    return registry.answer("POST", f"/subjects/{subject}/versions", {"schema": text})[1].get("id")
+
+
+def register_all(registry, subject, texts):
+    """Fill a subject that allows any change; returns the ids."""
+    registry.levels[subject] = "NONE"
+    return [register(registry, subject, text) for text in texts]
+
+
+def list_versions(registry, subject, *, deleted=True):
+    """The id and the shape of each version, oldest first."""
+    ids = [one.id for one in registry.subjects.get(subject, {}).values() if deleted or not one.is_deleted]
+    return [(id_, find_shape(registry.answer("GET", f"/schemas/ids/{id_}")[1]["schema"])) for id_ in ids]
