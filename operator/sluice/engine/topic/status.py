@@ -133,7 +133,7 @@ def _list_warnings(topic: Topic, adopted: TopicDescription | None) -> str:
 def problem_to_error(problem: Problem, again: float | None = None) -> Exception:
     """The exception that reports a plan's problem; ``again``: seconds until a retry that is due in any case."""
     if problem.waiting:
-        return WaitingError(problem.reason, problem.message, retry_after=CALM_SECONDS)
+        return WaitingError(problem.reason, problem.message, retry_after=min(CALM_SECONDS, again or CALM_SECONDS))
     return UserError(problem.reason, problem.message, again)
 
 
