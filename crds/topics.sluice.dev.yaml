@@ -598,6 +598,10 @@ spec:
                   topicId:
                     description: Kafka's id of the topic that is read.
                     type: string
+                  observedGeneration:
+                    type: integer
+                    description: The Topic's generation at its start.
+                    format: int64
                   startTime:
                     description: When it began. Later records aren't read.
                     format: date-time

@@ -97,6 +97,7 @@ class TopicVerification(Model):
 
     request: str | None = Field(default=None, description="Value of the annotation `sluice.dev/verify` at its start.")
     topic_id: str = Field(description="Kafka's id of the topic that is read.")
+    observed_generation: int | None = Field(default=None, description="The Topic's generation at its start.")
     start_time: Timestamp = Field(description="When it began. Later records aren't read.")
     percent: int | None = Field(default=None, description="Progress; missing while it waits for its turn.")
     completion_time: Timestamp | None = Field(default=None, description="When it ended.")

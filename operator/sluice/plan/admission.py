@@ -145,9 +145,9 @@ def check_topic_schema(body: Body, old_body: Body | None, now: datetime.datetime
     old_body = _drop_if_moved(body, old_body)
     status = read_what_is_known(TopicStatus, (old_body or {}).get("status") or {}) or TopicStatus()
     verdict = check_schema_change(_read_schema(body), _read_schema(old_body or {}), status)
-    retained = find_retained_ids(status, now)
-    waits = [verdict.describe_wait()] if verdict.unless_gone and retained is None else []
-    return [problem.message for problem in verdict.list_refusals(retained)], [*waits, *verdict.warnings]
+    refusals = [problem.message for problem in verdict.list_refusals(find_retained_ids(status, now))]
+    waits = [verdict.describe_wait()] if verdict.unless_gone and not refusals else []
+    return refusals, [*waits, *verdict.warnings]
 
 
 def _read_schema(body: Body) -> TopicSchema | None:

@@ -27,7 +27,7 @@ from sluice.plan.schema.subjects import choose_level, find_registering_topics, i
 from sluice.plan.schema.texts import SchemaText, SchemaVersion, make_text
 from sluice.plan.text import join_some
 from sluice.plan.topic.changes import kafka_name
-from sluice.plan.topic.verification import find_retained_ids
+from sluice.plan.topic.verification import find_ids_since_change
 
 REGISTRY_SECONDS: Final = 30.0
 """Time for which a slow registry may delay a batch of Topics."""
@@ -112,7 +112,7 @@ def _is_accepted(topic: Topic, spec: TopicSchema) -> bool:
 
 def _require_acceptance(scan: TopicScan, topic: Topic, verdict: SchemaVerdict) -> None:
     """Raise the verdict's refusal, or ask for a full pass if the versions in the log decide."""
-    retained = find_retained_ids(topic.status, scan.context.clock()) if verdict.unless_gone else None
+    retained = find_ids_since_change(topic, scan.context.clock()) if verdict.unless_gone else None
     for problem in verdict.list_refusals(retained):
         raise UserError(problem.reason, problem.message)
     if verdict.unless_gone and retained is None:

@@ -64,6 +64,7 @@ class TopicPass:
         self._failures = 0
         self.subject = _subject_of(topic, found)
         self.request = topic.annotations.get(VERIFY_ANNOTATION)
+        self.generation = topic.generation
         self.start_time: datetime = context.clock().replace(microsecond=0)
         self.percent: int | None = None
 
@@ -234,7 +235,11 @@ class TopicVerifier:
             task.add_done_callback(lambda _: self._context.enqueue(topic.key))
             self._passes[topic.key] = run, task
         status = TopicVerification(
-            request=run.request, topic_id=found.id, start_time=run.start_time, percent=run.percent
+            request=run.request,
+            topic_id=found.id,
+            observed_generation=run.generation,
+            start_time=run.start_time,
+            percent=run.percent,
         )
         if not task.done() or (result := task.result()) is None:
             is_queued = run.percent is None and len(self._passes) > _AT_ONCE

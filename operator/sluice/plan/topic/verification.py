@@ -45,6 +45,12 @@ def find_retained_ids(status: TopicStatus, now: datetime) -> frozenset[int | str
     return frozenset(name for seen in result.versions for name in (seen.id, seen.guid) if name is not None)
 
 
+def find_ids_since_change(topic: Topic, now: datetime) -> frozenset[int | str] | None:
+    """As `find_retained_ids`, by a pass that began with the present spec: an old writer may have come back before."""
+    run = topic.status.verification
+    return find_retained_ids(topic.status, now) if run and run.observed_generation == topic.generation else None
+
+
 def is_pass_due(topic: Topic, now: datetime, *, for_schema: bool) -> bool:
     """Whether a pass has to run: it was begun or requested, or (``for_schema``) the retained versions are needed."""
     run, request = topic.status.verification, topic.annotations.get(VERIFY_ANNOTATION)
@@ -53,7 +59,7 @@ def is_pass_due(topic: Topic, now: datetime, *, for_schema: bool) -> bool:
     if run.completion_time is None or (request and request != run.request):
         return True
     has_just_failed = run.result is not None and bool(run.result.unread) and now - run.completion_time < _RETRY_AFTER
-    return for_schema and not has_just_failed and find_retained_ids(topic.status, now) is None
+    return for_schema and not has_just_failed and find_ids_since_change(topic, now) is None
 
 
 def reads_archives(spec: TopicSpec) -> bool:
