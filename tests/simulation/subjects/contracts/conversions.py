@@ -15,6 +15,7 @@ from tests.simulation.subjects.replays.workers import ENDED
 _KINDS = ("select", "validate", "Translate", "Migrate", "Migrate", "Migrate by expression")
 _SELECTION = "value.status == 'SHIPPED' && value.amount < 2.1"
 _ADDED = {"note": "migrated", "region": "unknown"}
+_LEDGER = "sluice-replay-ledger"
 _MOST = 3
 """Replays in a history: each costs as much as twenty other acts."""
 
@@ -111,6 +112,27 @@ class Conversions(Subject):
             facts = kind, kafka, shape, versions, key_ids, on_invalid, by_expression, attempt.applied
             self.replays.append(ConvertingReplay(attempt.key, *facts))
             simulation.operator.writes_left = dies_after
+
+    def _list_running(self):
+        return [one for one in self.replays if self.simulation.get_status(one.key).get("phase") == "Running"]
+
+    @action(
+        6,
+        when=lambda conversions, **_: conversions._list_running(),
+        shape=("noted", "regional"),
+        ledger=("kept", "lost"),
+    )
+    def disturb(self, shape, ledger):
+        """Both subjects get a version while a replay runs, and a new operator has to go on with it."""
+        simulation = self.simulation
+        simulation.schemas.evolve(checked=True, then=0)
+        for replay in self._list_running():
+            if replay.kafka is not simulation.kafka:
+                later = TEXTS[shape].replace('"record",', '"record", "doc": "later",')
+                register_all(simulation.registries.elsewhere, f"{replay.key.name}-value", [later])
+            for partition in replay.kafka.topics[_LEDGER].partitions if ledger == "lost" else ():
+                partition.move_start(partition.end, "DeleteRecords")
+        simulation.operator.kill()
 
     def check(self):
         simulation = self.simulation

@@ -14,6 +14,7 @@ from tests.simulation.subjects.contracts.topic_acts import apply_topic, create_t
 PAYMENTS = Key("Topic", "shop", "payments")
 _UNFIT = {"AtLeastOnce": ("Plain",), "ExactlyOnce": ("Plain", "Idempotent"), "AtMostOnce": ("Plain",)}
 _WRITERS = ("Plain", "Idempotent", "Idempotent", "Transactional", "Transactional", "Transactional", "aborted", "open")
+_GROUP = "accounting"
 _SAMPLED_OFFSETS = 100
 _PLENTY = 30
 """Misplaced keys by which a sample has to tell their partitioner."""
@@ -52,7 +53,7 @@ class DeclaredDelivery(Subject):
     name = "delivery"
 
     def prepare(self):
-        self.payments, self.repairs = {}, []
+        self.payments, self.repairs, self._rewind = {}, [], None
         self._transaction, self._broken, self._judged, self._targets = None, [], set(), 0
         self.simulation.kubernetes.watch(self._check_claims, {"Topic"})
 
@@ -228,6 +229,21 @@ class DeclaredDelivery(Subject):
         if attempt := simulation.workers.create(name, spec | ({"allowRepeatsIn": [name]} if consent else {})):
             is_forbidden = partitioner == "Custom" or (delivery == "AtMostOnce" and not consent)
             self.repairs.append(Repair(attempt.key, partitioner, is_forbidden, due))
+
+    @action(0.7, when=lambda subject, consent: subject._rewind is None and _can_look(subject), consent=(True, False))
+    def rewind(self, consent):
+        """A group that has read all goes back to the beginning."""
+        simulation, partitions = self.simulation, self.simulation.kafka.topics[PAYMENTS.name].partitions
+        simulation.edit(PAYMENTS, {"delivery": "AtMostOnce"})
+        simulation.kafka.commit(_GROUP, {one.place: one.end for one in partitions})
+        spec = {"mode": "Rewind", "rewind": {"group": _GROUP, "to": {"at": "Earliest"}}}
+        self._rewind = simulation.workers.create(
+            "back", spec | ({"allowRepeatsIn": [PAYMENTS.name]} if consent else {})
+        )
+        simulation.wait(3)
+        offsets = simulation.kafka.groups[_GROUP].offsets
+        if not consent and any(offsets[one.place] < one.end for one in partitions):
+            simulation.violate("a Rewind in an AtMostOnce topic needs a consent", offsets)
 
     def check(self):
         for promise, details in self._broken:

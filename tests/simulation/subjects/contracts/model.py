@@ -14,7 +14,7 @@ from kafka.partitioner.default import murmur2
 
 ID_HEADER = "__value_schema_id"
 PLACES = ("front", "header", "GUID in header")
-_FEW, _MORE = ["NEW", "SHIPPED", "CANCELLED"], ["NEW", "PAID", "CANCELLED", "SHIPPED"]
+_FEW, _MORE = ["NEW", "SHIPPED", "CANCELLED"], ["NEW", "CANCELLED", "SHIPPED", "PAID"]
 _NOTE = {"name": "note", "type": ["null", "string"]}
 
 

@@ -98,9 +98,10 @@ class ChangingSchemas(Subject):
         self.mode = ("Register", "Listed", "Follow")[simulation.seed % 3]
         self.orders, self.states, self.key_ids, self.is_misled = {}, [], [], False
         self._registry, self._commits, self._broken = simulation.registries.here, [], []
-        self._accepted, self._facts, self._changed = None, None, 0.0
+        self._accepted, self._facts, self._changed, self._unanswered = None, None, 0.0, 0.0
         simulation.registries.after_registration = self._check_registration
         simulation.kubernetes.watch(self._note_topic, {"Topic"})
+        self._note_state()
 
     def begin(self):
         simulation = self.simulation
@@ -322,8 +323,19 @@ class ChangingSchemas(Subject):
         simulation = self.simulation
         for promise, details in self._broken:
             simulation.violate(promise, details)
+        if self._registry.is_down:
+            self._unanswered = simulation.now
         if simulation.faults.has_had_time(self._changed):
             self._check_managed()
+        if simulation.faults.has_had_time(max(self._changed, self._unanswered, self.states[-1].since)):
+            self._check_waiting(self.states[-1])
+
+    def _check_waiting(self, state):
+        condition = self.simulation.get_condition(ORDERS, "SchemaReady")
+        is_there = condition.get("reason") == "SchemaNotRegistered" and state.shape in dict(state.live).values()
+        is_unread = (self.simulation.get_status(ORDERS).get("verification", {}).get("result") or {}).get("unread")
+        if is_managed(self.simulation, ORDERS) and (is_there or condition.get("status") == "Unknown") and not is_unread:
+            self.simulation.violate("a schema waits no longer than its cause lasts", condition)
 
     def _check_managed(self):
         simulation, topic = self.simulation, self.simulation.kafka.topics[ORDERS.name]

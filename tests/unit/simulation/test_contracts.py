@@ -1,0 +1,100 @@
+"""Contracts of topics: what histories have found, and defects that the checks have to find."""
+
+import pytest
+
+from sluice.api.reasons import Reason
+from sluice.engine.topic import delivery as sampling
+from sluice.engine.topic import log_tally
+from sluice.kafka.schema_registry import RegistryClient
+from sluice.plan.erasure import key_search
+from sluice.plan.replay.planning import delivery
+from sluice.plan.schema import compatibility
+from sluice.plan.schema.versions import VersionFinder
+from sluice.plan.topic.partitioners import DeliveryVerdict
+from tests.simulation.history import story
+from tests.simulation.simulation import ViolationError
+from tests.simulation.subjects.contracts.schemas import ORDERS
+
+_REGISTERS = 6
+"""A seed with which the Topic registers its versions."""
+_KEPT = DeliveryVerdict(True, Reason.KEPT, "all is well")
+
+
+def test_a_pass_from_before_a_change_does_not_show_that_a_version_is_gone():
+    with story("contracts", _REGISTERS) as simulation:
+        simulation.schemas.outgrow_first_version(wait="8d", old_writer=True)
+        simulation.wait(2)
+        assert "version 1 (id 1) still has records" in simulation.get_condition(ORDERS)["message"]
+        simulation.skip(8 * 86_400, looks=1)
+        assert simulation.get_status(ORDERS)["schema"]["version"] == 4
+
+
+def _replay_across_reordered_symbols(kind):
+    def act(simulation):
+        simulation.schemas.change(shape="noted", checked=True)
+        simulation.schemas.produce(version=-1, place="header")
+        simulation.schemas.change(shape="reordered", checked=True)
+        simulation.conversions.replay(kind=kind, shape="reordered", where="elsewhere", on_invalid="Skip", then=4)
+
+    return act
+
+
+def _change_to(shape):
+    return lambda simulation: simulation.schemas.change(shape=shape, checked=True)
+
+
+def _sample(kind, partitioner):
+    def act(simulation):
+        simulation.delivery.produce(kind=kind, partitioner=partitioner, count=70)
+        simulation.delivery.read_conditions()
+
+    return act
+
+
+def _repair(partitioner, guarantee):
+    return lambda simulation: simulation.delivery.repair(
+        partitioner=partitioner, delivery=guarantee, consent=False, then=4
+    )
+
+
+def _erase(simulation):
+    simulation.customers.erase(customer="ann", key_id=300)
+
+
+def _find_current_version(finder, frame):
+    return finder.current
+
+
+async def _read_after_deleting(client, subject, read=RegistryClient.read_subject):
+    await client._send("DELETE", f"/subjects/{subject}/versions/9", None)
+    return await read(client, subject)
+
+
+def _keep_aborted(batches, aborted, keep=log_tally._keep_committed):
+    return keep(batches, ())
+
+
+_DEFECTS = {
+    "no record is misread": (VersionFinder, "find", _find_current_version, _replay_across_reordered_symbols("select")),
+    "a converted record means": (
+        VersionFinder,
+        "find",
+        _find_current_version,
+        _replay_across_reordered_symbols("Migrate"),
+    ),
+    "nothing incompatible is registered": (compatibility, "_list_differences", lambda *_: [], _change_to("rescaled")),
+    "Sluice deletes no subject": (RegistryClient, "read_subject", _read_after_deleting, _change_to("noted")),
+    "a condition claims no more": (log_tally, "_keep_committed", _keep_aborted, _sample("aborted", "declared")),
+    "a writer that doesn't fit is told": (sampling, "assess_writers", lambda *_: _KEPT, _sample("Plain", "declared")),
+    "a misplaced key is told": (sampling, "assess_keys", lambda *_: _KEPT, _sample("Idempotent", "CRC32")),
+    "a repair puts each key": (delivery, "choose_partitioners", lambda *_: {}, _repair("CRC32", "ExactlyOnce")),
+    "a key is erased under each": (key_search, "split_schema_id", lambda _: None, _erase),
+}
+
+
+@pytest.mark.parametrize("promise", _DEFECTS)
+def test_a_planted_defect_is_found(promise, monkeypatch):
+    *defect, act = _DEFECTS[promise]
+    with pytest.raises(ViolationError, match=f"^{promise}"), story("contracts", _REGISTERS) as simulation:  # noqa: PT012
+        monkeypatch.setattr(*defect)
+        act(simulation)
