@@ -13,7 +13,7 @@ import typer
 
 from sluice.cli.archive import commands as archive_commands
 from sluice.cli.erasure_key import KeyEncoding, read_given_key
-from sluice.cli.kubectl_flags import describe_bad_name, fail, read_name
+from sluice.cli.kubectl_flags import PlainCommand, describe_bad_name, fail, read_name
 from sluice.cli.options import (
     ClusterName,
     Context,
@@ -46,7 +46,9 @@ StatusOutput = Annotated[
 
 def register(app: typer.Typer) -> None:
     """Add the commands to ``app``, in the order of the help."""
-    add_commands(app, status, doctor, rebalance, let_go)
+    add_commands(app, status, doctor)
+    app.command(cls=PlainCommand)(check)
+    add_commands(app, rebalance, let_go)
     add_commands(add_group(app, "upgrade", "Control a cluster's upgrade."), finalize, retry, roll)
     replay_commands.register(app)
     archive_commands.register(app)
@@ -102,6 +104,28 @@ def doctor(
     from sluice.cli.doctor.report import run_doctor
 
     raise typer.Exit(run_doctor(cluster, output.value if output else None, bundle, namespace, context))
+
+
+def check(
+    paths: Annotated[
+        list[str], typer.Argument(metavar="PATH...", help="Folders or files with manifests; - for standard input.")
+    ],
+    against: Annotated[
+        list[str] | None,
+        typer.Option(metavar="PATH", help="The manifests before the change: a folder, a file or -. May be repeated."),
+    ] = None,
+    output: Annotated[
+        ManifestFormat | None, typer.Option("--output", "-o", help="Print the findings in a machine-readable format.")
+    ] = None,
+    namespace: Annotated[str, typer.Option("--namespace", "-n", help="Namespace of objects without one.")] = "default",
+) -> None:
+    """Check manifests and their change as admission would, without a cluster or a registry.
+
+    Exit code 1 after an error, and 3 if the check is incomplete.
+    """
+    from sluice.cli.check import run_check
+
+    raise typer.Exit(run_check(paths, against or [], namespace, output.value if output else None))
 
 
 def rebalance(cluster: ClusterName, namespace: Namespace = None, context: Context = None) -> None:

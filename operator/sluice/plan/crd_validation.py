@@ -1,0 +1,153 @@
+"""What an API server does with a manifest by its CRD, without a server: defaults, validation, and rules in CEL."""
+
+from __future__ import annotations
+
+import difflib
+import json
+import math
+from collections.abc import Iterator
+from datetime import UTC, datetime
+from functools import cache
+from typing import Any, Final, NamedTuple
+
+import jsonschema_rs
+
+from sluice.api.crd import crd
+from sluice.api.objects import KINDS, Body
+from sluice.plan.replay.planning.cel_operations import STEPS_LEFT, NotEvaluatedError
+from sluice.plan.replay.planning.cel_parser import CelParser, Node
+
+FieldPath = tuple[str | int, ...]
+
+_TEXT: Final = {"type": "string"}
+_METADATA: Final = {
+    **{name: {"type": "object", "additionalProperties": _TEXT} for name in ("labels", "annotations")},
+    **{name: {} for name in ("uid", "resourceVersion", "generation", "creationTimestamp", "deletionTimestamp")},
+    **{name: {} for name in ("finalizers", "ownerReferences", "managedFields", "deletionGracePeriodSeconds")},
+    **dict.fromkeys(("name", "generateName", "namespace", "selfLink"), _TEXT),
+}
+_REWRITES: Final = {
+    ".__namespace__": ".namespace",
+    "!isQuantity(self) || quantity(self).isGreaterThan(quantity('0'))": "!self.matches('^[0.]+[A-Za-z]*$')",
+}
+"""What only Kubernetes' CEL has, and the same in Sluice's."""
+
+
+class FieldFault(NamedTuple):
+    """A fault at a field. ``is_old``: the value is unchanged, so that an API server lets it pass."""
+
+    path: FieldPath
+    message: str
+    is_old: bool = False
+
+
+@cache
+def compile_rule(rule: str) -> Node:
+    """Compile a CRD's rule about ``self`` and ``oldSelf``. Raises ValueError if Sluice's CEL lacks a part of it."""
+    for theirs, ours in _REWRITES.items():
+        rule = rule.replace(theirs, ours)
+    return CelParser(rule, ("self", "oldSelf")).root
+
+
+def _keeps_rule(rule: str, value: Any, old: Any) -> bool:
+    try:
+        return compile_rule(rule)({"self": value, "oldSelf": old, STEPS_LEFT: math.inf}) is True
+    except NotEvaluatedError:  # which breaks the rule in Kubernetes too
+        return False
+
+
+@cache
+def _load_schema(kind: str) -> tuple[Body, jsonschema_rs.Draft4Validator]:
+    schema = crd(KINDS[kind])["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
+    schema["properties"] |= {"metadata": {"type": "object", "properties": _METADATA}, "status": {}}
+    return schema, jsonschema_rs.Draft4Validator(schema, validate_formats=True)
+
+
+def apply_crd(body: Body) -> tuple[dict[str, Any], list[FieldFault]]:
+    """An object as it would be stored, with defaults and without nulls; and the faults of its fields and types."""
+    schema, validator = _load_schema(body["kind"])
+    faults: list[FieldFault] = []
+    stored = _fill(schema, body, (), faults)
+    for error in validator.iter_errors(stored):
+        message = error.message if len(error.message) < 300 else f"{error.message[:100]} … {error.message[-100:]}"
+        advice = ": put it in quotes" if message.endswith('type "string"') and message[0] not in "[{" else ""
+        faults.append(FieldFault(tuple(error.instance_path), message + advice))
+    return stored, faults
+
+
+def _fill(schema: Body, value: Any, path: FieldPath, faults: list[FieldFault]) -> Any:
+    if "x-kubernetes-int-or-string" in schema and type(value) not in (int, str):
+        faults.append(FieldFault(path, f"{json.dumps(value)} is neither a whole number nor text: put it in quotes"))
+    if isinstance(value, list) and "items" in schema:
+        items = [_fill(schema["items"], item, (*path, at), faults) for at, item in enumerate(value)]
+        names = [_identify(schema, item) for item in items]
+        twice = [at for at, name in enumerate(names) if name is not None and name in names[:at]]
+        faults += [FieldFault((*path, at), f"{names[at]} is listed twice: remove one") for at in twice]
+        return items
+    if not isinstance(value, dict) or schema.get("type") != "object":
+        return int(value) if isinstance(value, float) and value.is_integer() else value
+    fields, filled = schema.get("properties", {}), {}
+    defaults = {name: field["default"] for name, field in fields.items() if "default" in field}
+    for name, inner in (defaults | {name: inner for name, inner in value.items() if inner is not None}).items():
+        field = fields.get(name, schema.get("additionalProperties"))
+        if field is not None or "x-kubernetes-preserve-unknown-fields" in schema:
+            filled[name] = _fill(field or {}, inner, (*path, name), faults)
+        else:
+            similar = difflib.get_close_matches(name, fields, 1)
+            advice = f"did you mean {similar[0]}?" if similar else "remove it, or correct its indentation"
+            faults.append(FieldFault((*path, name), f"unknown field: {advice}"))
+    return filled
+
+
+def _identify(schema: Body, item: Any) -> str | None:
+    """What identifies an item of a list whose order doesn't count; None in other lists."""
+    if schema.get("x-kubernetes-list-type", "atomic") == "atomic":
+        return None
+    keys = schema.get("x-kubernetes-list-map-keys") if isinstance(item, dict) else None
+    return json.dumps({key: item.get(key) for key in keys} if keys else item, sort_keys=True)
+
+
+def find_broken_rules(body: Body, old: Body | None) -> list[FieldFault]:
+    """The CRD's rules that an object or its change breaks. Both have passed `apply_crd`."""
+    schema = _load_schema(body["kind"])[0]
+    new, before = (
+        one and {"metadata": {"name": one["metadata"]["name"]}, "spec": one["spec"], "status": one.get("status", {})}
+        for one in (body, old)
+    )
+    return list(_check_rules(schema, new, before, ()))
+
+
+def _check_rules(schema: Body, value: Any, old: Any, path: FieldPath) -> Iterator[FieldFault]:
+    if rules := schema.get("x-kubernetes-validations"):
+        now, before = _normalize(schema, value), _normalize(schema, old)
+        for rule in rules:
+            is_about_change = "oldSelf" in rule["rule"]
+            if (old is not None or not is_about_change) and not _keeps_rule(rule["rule"], now, before):
+                where = (*path, *rule.get("fieldPath", "").split(".")[1:])
+                yield FieldFault(where, rule["message"], now == before and not is_about_change)
+    if isinstance(value, dict):
+        for name, inner in value.items():
+            yield from _check_rules(
+                _find_field(schema, name), inner, old.get(name) if isinstance(old, dict) else None, (*path, name)
+            )
+    elif isinstance(value, list) and "items" in schema:
+        had = {_identify(schema, item): item for item in old or ()} if "x-kubernetes-list-map-keys" in schema else {}
+        for at, item in enumerate(value):
+            for fault in _check_rules(schema["items"], item, had.get(_identify(schema, item)), (*path, at)):
+                yield fault._replace(is_old=fault.is_old or value == old)
+
+
+def _find_field(schema: Body, name: str) -> Body:
+    return schema.get("properties", {}).get(name) or schema.get("additionalProperties") or {}
+
+
+def _normalize(schema: Body, value: Any) -> Any:
+    """A value that equals another one if it does for Kubernetes: unordered lists are sorted, and times are in UTC."""
+    if isinstance(value, dict):
+        return {name: _normalize(_find_field(schema, name), inner) for name, inner in value.items()}
+    if isinstance(value, list) and "items" in schema:
+        items = (_normalize(schema["items"], item) for item in value)
+        return sorted(items, key=lambda item: _identify(schema, item) or "")
+    if isinstance(value, str) and schema.get("format") == "date-time":
+        return datetime.fromisoformat(value.upper()).astimezone(UTC).isoformat()
+    return value

@@ -1,0 +1,65 @@
+"""``sluice check`` gives the verdicts of a real API server with Sluice's webhooks."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import subprocess
+from functools import partial
+from pathlib import Path
+
+from e2e.cluster.embedded import binaries
+from sluice.api.base import PAUSED_ANNOTATION
+from sluice.cli.check import run_check
+from tests.integration.support.admission import admission
+from tests.integration.support.replica import running_replica
+from tests.integration.support.waiting import eventually
+from tests.integration.support.world import World
+from tests.support.helm import Helm
+from tests.unit.cli.manifest_changes import CHANGES, CLUSTER, TOPIC, make_manifest
+
+
+async def test_the_same_manifests_get_the_same_verdicts(world: World, kubeconfig: Path, tmp_path: Path, capsys):
+    chart, home = await asyncio.to_thread(Helm(binaries.helm(), tmp_path).render), world.namespace
+    kubectl = [str(binaries.kubectl()), f"--kubeconfig={kubeconfig}", f"--cache-dir={tmp_path}", f"-n={home}"]
+
+    def make_paused(kind, name, spec):
+        """The operator writes no status for it, on which a verdict could depend."""
+        return make_manifest(kind, name, spec, annotations={PAUSED_ANNOTATION: "true"})
+
+    async def apply(body, verb="create"):
+        command = [*kubectl, *verb.split(), "-f-"]
+        return await asyncio.to_thread(subprocess.run, command, input=json.dumps(body), text=True, capture_output=True)
+
+    async def knows_the_cluster():
+        done = await apply(make_paused("Topic", "trial", TOPIC | {"replicas": 4}), "create --dry-run=server")
+        return "3 brokers" in done.stderr
+
+    async def is_judged_in_time(body):
+        """The webhook admits a schema that takes too long, but keeps what it has compiled."""
+        return "wasn't checked" not in (await apply(body, "apply --dry-run=server")).stderr
+
+    demo = make_paused("MessagingCluster", "demo", CLUSTER)
+    old = [make_paused(kind, f"n{at}", spec) for at, (kind, spec, _, _) in enumerate(CHANGES) if spec]
+    new = [make_paused(kind, f"n{at}", spec) for at, (kind, _, spec, _) in enumerate(CHANGES)]
+    for name, bodies in (("old", old), ("new", new)):
+        (tmp_path / f"{name}.json").write_text(json.dumps([demo, *bodies]))
+    assert run_check([str(tmp_path / "new.json")], [str(tmp_path / "old.json")], home, "json") == 1
+    errors = [found for found in json.loads(capsys.readouterr().out)["findings"] if found["level"] == "error"]
+
+    made = await apply({"apiVersion": "v1", "kind": "List", "items": [demo, *old]})
+    assert made.returncode == 0, made.stderr
+    with running_replica(kubeconfig, home, tmp_path) as replica:
+        await eventually(replica.ready, "the replica is ready")
+        async with (
+            admission(world.as_user, home, replica, chart, tmp_path),
+            admission(world.as_user, home, replica, chart, tmp_path, which="Validating"),
+        ):
+            await eventually(knows_the_cluster)
+            for body, (_, before, _, words) in zip(new, CHANGES, strict=True):
+                if "schema" in body["spec"]:
+                    await eventually(partial(is_judged_in_time, body))
+                done = await apply(body, "apply" if before else "create")
+                said = " ".join(found["message"] for found in errors if found["name"] == body["metadata"]["name"])
+                assert bool(done.returncode) == bool(said) == bool(words), (body, done.stderr, said)
+                assert not words or (words in said and words in done.stderr), (body, done.stderr, said)

@@ -1,0 +1,254 @@
+"""``sluice check`` judges manifests as people keep them, and says what it can't judge."""
+
+from __future__ import annotations
+
+import json
+from functools import cache
+from pathlib import Path
+
+import pytest
+import yaml
+from typer.testing import CliRunner
+
+from sluice.api.crd import crds
+from sluice.cli.main import app
+from sluice.plan.crd_validation import compile_rule
+from tests.integration.crds import test_changes, test_creation
+from tests.integration.crds.objects import EXTERNAL, GOOD, changed
+from tests.unit.cli.manifest_changes import (
+    CHANGES,
+    CLUSTER,
+    NEEDS_NOTE,
+    TOPIC,
+    V1,
+    V2,
+    make_manifest,
+    with_pattern,
+    with_versions,
+)
+
+EXAMPLES = Path(__file__).resolve().parents[3] / "examples"
+DEMO = make_manifest("MessagingCluster", "demo", CLUSTER)
+ORDERS = """\
+apiVersion: sluice.dev/v1alpha1
+kind: Topic
+metadata:
+  name: orders
+spec:
+  clusterRef: {name: demo}
+  partitions: 6
+"""
+FEWER = ORDERS.replace("6", "5")
+
+
+@pytest.fixture(autouse=True)
+def in_an_empty_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("KUBECONFIG", str(tmp_path / "none"))
+
+
+def write(name, content):
+    Path(name).parent.mkdir(parents=True, exist_ok=True)
+    Path(name).write_bytes(content.encode() if isinstance(content, str) else content)
+
+
+def run(*args, given=None):
+    result = CliRunner().invoke(app, ["check", *args], input=given, catch_exceptions=False)
+    return result.exit_code, result.output
+
+
+@cache
+def list_rules():
+    rules = []
+    json.loads(
+        json.dumps(crds()), object_hook=lambda part: rules.extend(part.get("x-kubernetes-validations", ())) or part
+    )
+    return rules
+
+
+def check_change(old, new):
+    write("old.json", json.dumps(old))
+    write("new.json", json.dumps(new))
+    return run("new.json", "--against", "old.json")
+
+
+def check_spec(kind, old, new):
+    return check_change([DEMO, *[make_manifest(kind, "it", old)] * bool(old)], [DEMO, make_manifest(kind, "it", new)])
+
+
+@pytest.mark.parametrize(("kind", "old", "new", "words"), CHANGES)
+def test_a_change_gets_the_verdict_of_admission(kind, old, new, words):
+    code, said = check_spec(kind, old, new)
+    assert code == bool(words), said
+    assert (words or "Passed") in said
+
+
+def test_what_the_tests_of_the_crds_see_refused_is_refused_with_the_same_sentence():
+    cases = [(kind, None, GOOD[kind], *rest) for kind, *rest in test_creation.REFUSED]
+    cases += [("MessagingCluster", None, EXTERNAL, *rest) for rest in test_creation.REFUSED_EXTERNAL]
+    cases += [("ReplayJob", None, test_creation.REWIND, *rest) for rest in test_creation.REFUSED_REWINDS]
+    cases += [("ReplayJob", None, test_creation.REDRIVE, *rest) for rest in test_creation.REFUSED_REDRIVES]
+    cases += [(kind, GOOD[kind], GOOD[kind], *rest) for kind, *rest in test_changes.TRANSITIONS]
+    old, new = [], []
+    for at, (kind, before, spec, path, value, _) in enumerate(cases):
+        old += [make_manifest(kind, f"n{at}", before)] * bool(before)
+        new.append(make_manifest(kind, f"n{at}", changed(spec, path, value)))
+    write("old.json", json.dumps(old))
+    found = json.loads(run("-", "--against", "old.json", "-o", "json", given=json.dumps(new))[1])["findings"]
+    messages = " ".join(rule["message"] for rule in list_rules())
+    for at, (*case, sentence) in enumerate(cases):
+        said = " ".join(one["message"] for one in found if one.get("name") == f"n{at}" and one["level"] == "error")
+        assert said, case
+        assert sentence in said or sentence not in messages, case
+
+
+def test_every_rule_of_the_crds_can_be_compiled():
+    assert len({compile_rule(rule["rule"]) for rule in list_rules()}) > 200
+
+
+def test_the_examples_pass():
+    code, said = run(str(EXAMPLES))
+    assert (code, "error: 0, incomplete: 0, warning: 0" in said) == (0, True), said
+
+
+def test_a_finding_has_file_line_and_remedy_as_text_and_as_json():
+    write("new/a.yaml", "kind: ConfigMap\n---\n" + ORDERS.replace("partitions", "partitons"))
+    message = "spec.partitons: unknown field: did you mean partitions?"
+    assert f"new/a.yaml:9: error: Topic shop/orders: {message}" in run("new", "-n", "shop")[1]
+    result = json.loads(run("new", "-o", "json")[1])
+    about = {"kind": "Topic", "namespace": "default", "name": "orders"}
+    assert result["findings"][0] == {"level": "error", "file": "new/a.yaml", "line": 9, **about, "message": message}
+    assert (result["passed"], result["objects"], result["changed"]) == (False, 1, 1)
+
+
+@pytest.mark.parametrize(
+    ("content", "line"),
+    [
+        (FEWER.encode("utf-8-sig"), 7),
+        (FEWER.replace("\n", "\r\n").encode("utf-16"), 7),
+        (json.dumps(yaml.safe_load(FEWER), indent="\t"), 11),
+        (json.dumps({"kind": "List", "items": [{"kind": "Pod"}, yaml.safe_load(FEWER)]}), 1),
+        ("---\n# Source: chart\n---\napiVersion: other.io/v1\nkind: Topic\n---\n" + FEWER, 13),
+    ],
+)
+def test_a_moved_file_is_compared_however_it_was_saved(content, line):
+    write("old/orders.yaml", ORDERS.replace("orders", "orders\n  namespace: shop"))
+    write("new/topics/moved.yml", content)
+    for path, file in (("new", "new/topics/moved.yml"), ("-", "-")):
+        code, said = run(path, "--against", "old", "-n", "shop", given=content)
+        assert code == 1
+        assert f"{file}:{line}: error: Topic shop/orders: spec.partitions: partitions can't be lowered" in said
+        assert "removed" not in said
+
+
+@pytest.mark.parametrize(
+    ("content", "words"),
+    [
+        ("", "found no object of Sluice"),
+        ("apiVersion: v1\nkind: ConfigMap\n", "found no object of Sluice"),
+        (ORDERS.replace("orders", "{{ .Values.name }}"), "it is a template"),
+        (ORDERS.replace("orders", '"{{ .Values.name }}"'), "it is a template"),
+        (ORDERS.replace("v1alpha1", "v1"), "set apiVersion: sluice.dev/v1alpha1"),
+        (ORDERS.replace("orders", ""), "set metadata.name"),
+        (ORDERS.replace("Topic", "topic"), "as kind one of"),
+        (ORDERS.replace("orders", "My_Orders"), "such as my-orders"),
+        (ORDERS.replace("{name: demo}", "{name: n}"), "put it in quotes"),
+        (ORDERS.replace("  name: orders", "  name: orders\n  lables: {}"), "did you mean labels?"),
+        (ORDERS + "  partitions: 7\n", "a second time"),
+        (f"{ORDERS}---\n{ORDERS}", "it is also in new/a.yaml:1"),
+        (f"{ORDERS}---\n{ORDERS.replace('orders', 'again')}  topicName: orders", "has the name orders in Kafka too"),
+        (f"{ORDERS.replace('orders', 'a.b')}---\n{ORDERS}  topicName: a_b", "collides with a.b"),
+    ],
+)
+def test_what_cannot_be_applied_fails_with_its_cause(content, words):
+    write("new/a.yaml", content)
+    code, said = run("new")
+    assert (code, words in said) == (1, True), said
+
+
+def test_dates_without_quotes_are_text_as_for_kubectl():
+    hold = yaml.safe_dump(make_manifest("RetentionHold", "case", GOOD["RetentionHold"] | {"until": "DAY"}))
+    replay = yaml.safe_dump(make_manifest("ReplayJob", "again", GOOD["ReplayJob"])).replace("'", "")
+    assert run("-", given=f"{hold.replace('DAY', '2999-01-01')}---\n{replay}")[0] == 0
+
+
+def test_paths_that_cannot_be_read_end_with_the_remedy():
+    write("new/a.yaml", ORDERS)
+    assert run("nwe") == (2, "'nwe' is no file or folder\n")
+    assert run("-", "--against", "-")[0] == run("new", "--against", "")[0] == 2
+    code, said = run("new", "--against", "origin/main")
+    assert (code, "git worktree add" in said) == (2, True)
+
+
+def test_a_patch_and_an_unreadable_former_file_leave_the_check_incomplete():
+    write("new/base/orders.yaml", ORDERS)
+    write("old/orders.yaml", ORDERS + " : [")
+    code, said = run("new", "--against", "old")
+    assert (code, "not compared with --against: old/orders.yaml" in said) == (3, True)
+    write("new/prod/more.yaml", ORDERS.replace("  clusterRef: {name: demo}\n", ""))
+    write("new/prod/kustomization.yaml", "resources: [../base]\npatches: [{path: more.yaml}]")
+    code, said = run("new")
+    assert (code, "new/prod/more.yaml:1: incomplete: this is a patch" in said) == (3, True)
+
+
+def test_what_only_a_cluster_knows_is_said():
+    registered = {"format": "Avro", "framing": "Confluent", "registry": "Register"}
+    old, new = (make_manifest("Topic", "it", TOPIC | {"schema": registered | {"definition": v}}) for v in (V1, V2))
+    code, said = check_change(old, new)
+    assert code == 0
+    assert "MessagingCluster default/demo isn't among the valid manifests" in said
+    assert "subject it-value are in the registry, so the schema was compared only with the former manifest" in said
+    assert "needs spec.schemaRegistry" in check_change([DEMO, old], [DEMO, new])[1]
+    assert check_change(old, changed(new, "spec.schema.definition", NEEDS_NOTE))[0] == 1
+    follows = make_manifest("Topic", "it", TOPIC | {"schema": registered | {"registry": "Follow"}})
+    assert "compared with nothing" in check_change(old, follows)[1]
+
+
+def test_a_change_that_depends_on_retained_records_is_incomplete():
+    default = NEEDS_NOTE.replace('"string"', '"string", "default": ""')
+    code, said = check_spec(
+        "Topic", with_versions(V1, default), with_versions(V1, default, NEEDS_NOTE, against="Retained")
+    )
+    assert (code, "no records of version 1 (id 1)" in said, "at Order.note" in said) == (3, True, True), said
+
+
+def test_cannot_tell_passes_with_its_consent():
+    consent = check_spec("Topic", with_pattern("^(ab)+$"), with_pattern("^(ab)*$"))[1].split("'")[-2]
+    assert check_spec("Topic", with_pattern("^(ab)+$"), with_pattern("^(ab)*$", allowUnproven=consent))[0] == 0
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "words"),
+    [
+        ({}, {}, "topic orders stays in Kafka, but is no longer managed"),
+        (
+            {"deletionPolicy": "Delete", "deletionWindow": "7d"},
+            {},
+            "deletes topic orders with all its records after 7d",
+        ),
+        ({"deletionPolicy": "Delete"}, {"topicName": "orders"}, "Topic default/renamed takes over orders"),
+    ],
+)
+def test_a_removed_or_renamed_topic_says_what_happens_in_kafka(before, after, words):
+    code, said = check_change(
+        make_manifest("Topic", "orders", TOPIC | before), make_manifest("Topic", "renamed", TOPIC | after)
+    )
+    assert (code, words in said) == (0, True), said
+
+
+def test_a_renamed_topic_is_held_to_its_former_schema():
+    new = make_manifest("Topic", "renamed", with_versions(V2) | {"topicName": "orders"})
+    code, said = check_change(make_manifest("Topic", "orders", with_versions(V1)), new)
+    assert (code, "has another definition now" in said) == (1, True)
+
+
+def test_a_cluster_is_held_to_its_topics_and_its_volumes():
+    topic = make_manifest("Topic", "orders", TOPIC | {"retention": {"class": "short"}})
+    assert "can't be removed" in check_change([DEMO, topic], [changed(DEMO, "spec.retention", None), topic])[1]
+    assert "can't shrink" in check_change(DEMO, changed(DEMO, "spec.nodePools.0.storage.size", "1Gi"))[1]
+
+
+def test_a_rule_that_an_unchanged_value_breaks_is_a_warning():
+    old = with_pattern("a", schemaId=1)
+    code, said = check_spec("Topic", old, old | {"partitions": 7})
+    assert (code, "warning: Topic default/it: spec" in said, "allowPartitions: 7" in said) == (0, True, True)
