@@ -162,7 +162,7 @@ class ManifestChange:
         refusals, warnings = check_topic_schema(body, old, self._now)
         spec = self._parsed[key_of(body)].spec.schema_
         with suppress(InvalidSpecError):  # then `check_topic_schema` has compared with nothing either
-            verdict = check_schema_change(spec, old and parse(old).spec.schema_)
+            verdict = check_schema_change(spec, parse(old).spec.schema_ if old else None)
             if verdict.unless_gone and verdict.describe_wait() in warnings:
                 warnings.remove(verdict.describe_wait())
                 why = f"{verdict.describe_wait()}. With such records, {verdict.unless_gone[0][1].message}"

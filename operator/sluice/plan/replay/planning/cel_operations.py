@@ -256,6 +256,7 @@ FUNCTIONS: Final[dict[str, _Overloads]] = {
     "replace": {(str, str, str): str.replace, (str, str, str, int): str.replace},
     "split": {(str, str): lambda a, by: a.split(by) if by else list(a)},
     "join": {(list,): "".join, (list, str): lambda a, by: by.join(a)},
+    "sum": {(list,): lambda a: total if type(total := sum(a)) is float else fit_number(total)},
     "substring": {
         (str, int): lambda a, begin: _require(0 <= begin <= len(a), a[begin:]),
         (str, int, int): lambda a, begin, end: _require(0 <= begin <= end <= len(a), a[begin:end]),
@@ -277,6 +278,7 @@ COSTS: Final[dict[str, Callable[..., int]]] = {
     **dict.fromkeys(("contains", "indexOf"), lambda a, part: len(a) // 64),
     "matches": lambda a, pattern: (len(a) // 64 + 8) * (len(pattern) // 8 + 1),
     "replace": lambda a, old, new, *_: (len(a) + a.count(old) * len(new)) // 4,
+    "sum": len,
     "split": lambda a, by: len(a) // 4 + 4 * a.count(by),
     "join": lambda a, by="": len(a) + (sum(map(len, a)) + len(a) * len(by)) // 4,
 }

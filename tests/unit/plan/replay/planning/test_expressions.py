@@ -45,6 +45,7 @@ def evaluate(text, value=VALUE):
         "'ÄB'.lowerAscii() == 'Äb' && 'äb'.upperAscii() == 'äB' && ' a\\n'.trim() == 'a'",
         "'a,b'.split(',') == ['a', 'b'] && 'ab'.split('') == ['a', 'b'] && ['a', 'b'].join('-') == 'a-b'",
         "'café'.substring(3) == 'é' && 'éa'.indexOf('a') == 1 && 'aaa'.replace('a', 'b', 2) == 'bba'",
+        "[1, 2].sum() == 3 && [0.5, 1].sum() == 1.5 && [].sum() == 0",
         "value.n * 1.5 == 4.5 && value.f * 2 == 3 && value.n / 2 == 1 && -7 / 2 == -3 && -7 % 2 == -1",
         "value.huge - 2u == 9223372036854775807 && -9223372036854775808 < 0 && 0x1F == 31 && 1.0 / 0.0 > 1e300",
         "true != 1 && [true] != [1] && !(1 in [true]) && 1 in [1.0] && {'a': 1} == {'a': 1u}",
