@@ -1,0 +1,1 @@
+"""Migration, translation and selection of Avro values in three versions."""
