@@ -205,3 +205,9 @@ def test_another_expression_is_another_replay_and_workers_are_told_it() -> None:
     told = build_record_rules(other, "ns/job")
     assert told == asked("true", "Exclude")
     assert RecordRules.read(json.loads(json.dumps(told.as_json()))) == told
+
+
+def test_json_values_are_read_with_their_topics_framing() -> None:
+    log: list[Row] = [(b"k", b'\0\0\0\0\x01{"n": %d}' % n, [], 0) for n in (2, 3)]
+    rules = replace(asked("value.n == 2"), read_by=Schema("JSONSchema", '{"type": "object"}', "Confluent"))
+    assert rows_of(pieces_of(log_bytes([Laid(log, 0)]), rules)) == log[:1]
