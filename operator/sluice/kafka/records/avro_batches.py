@@ -56,9 +56,9 @@ def validate_payloads(schema: AvroSchema, payloads: ByteRanges) -> dict[int, str
     return convert_payloads(schema.validation, payloads).misfits
 
 
-def read_payloads(plan: AvroPlan, payloads: ByteRanges) -> Iterator[Any]:
+def read_payloads(plan: AvroPlan, payloads: ByteRanges, *, exactly: bool = False) -> Iterator[Any]:
     """The decoded result of a plan for each payload in turn, or the MisfitError that says why there is none."""
-    decode = plan.decode
+    decode = plan.decode_exactly if exactly else plan.decode
     for piece, results in _run(plan, payloads, b"", _READ_BYTES):
         data, at = bytes(piece), 0
         for size in results.tolist():

@@ -13,7 +13,7 @@ from sluice.plan.schema.avro_plan import AvroOp, AvroPlan, AvroStep
 from sluice.plan.schema.avro_resolution import AvroResolution
 from sluice.plan.schema.avro_types import NO_DEFAULT, AvroType, parse_avro
 from sluice.plan.schema.compiled import ChangeVerdict, MisfitError, SchemaDifference, Violation
-from sluice.plan.schema.texts import SchemaText
+from sluice.plan.schema.texts import SchemaText, check_text_limits
 
 _MOST_EXAMPLES: Final = 50
 _CACHED_PLANS: Final = 1024
@@ -24,6 +24,7 @@ class AvroSchema:
 
     def __init__(self, text: SchemaText) -> None:
         """Parse the schema. Raises a ValueError with the location of a mistake."""
+        check_text_limits(text)
         self._type, self._named = parse_avro(text.definition, text.imports)
         if text.framed and self._type.kind == "bytes":
             self._type.is_bare = True
@@ -63,6 +64,10 @@ class AvroSchema:
     def make_reader(self, writer: AvroSchema) -> Callable[[bytes], Any]:
         """A function that decodes ``writer``'s payloads in this schema's shape, or raises MisfitError."""
         return self.resolve(writer).read
+
+    def read_exactly(self, payload: bytes) -> Any:
+        """Decode a payload of this schema without rounding. Raises MisfitError."""
+        return self.resolve(self).read(payload, exactly=True)
 
     def make_converter(self, writer: AvroSchema) -> Callable[[bytes], bytes]:
         """A function that writes ``writer``'s payloads in this schema, or raises MisfitError."""

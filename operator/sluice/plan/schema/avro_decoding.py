@@ -9,14 +9,17 @@ import math
 import struct
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
+from decimal import Decimal
 from typing import Any, Final
 from uuid import UUID
 
 from sluice.plan.schema.avro_types import AvroType
-from sluice.plan.schema.compiled import MisfitError
+from sluice.plan.schema.compiled import ExactValue, MisfitError, keep_nanos
 
 EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 FLOATS: Final = {"float": struct.Struct("<f"), "double": struct.Struct("<d")}
+SURE_DIGITS: Final = 15
+"""A double keeps so many decimal digits."""
 _MORE: Final = 0x80
 _ENTRY: Final = 4
 """A record, array or map takes as much memory as this many scalar values."""
@@ -29,17 +32,18 @@ _Read = Callable[[bytes, int, list[int], int], tuple[Any, int]]
 """Takes the data, an offset, the parts left (in a list) and the levels left. Returns the value and the next offset."""
 
 
-def make_decoder(root: AvroType) -> Callable[[bytes, int, int], Any]:
+def make_decoder(root: AvroType, *, exactly: bool = False) -> Callable[[bytes, int, int], Any]:
     """A function that decodes the valid payload between two offsets. It raises MisfitError for a too large one."""
     if root.is_bare:
-        convert = _choose_conversion(root) or bytes
+        convert = _choose_conversion(root, exactly) or bytes
         return lambda data, begin, end: convert(data[begin:end])
-    read = _Readers().build(root)
+    read = _Readers(exactly).build(root)
     return lambda data, begin, end: read(data, begin, [_MOST_PARTS], _DEEPEST_VALUE)[0]
 
 
 class _Readers:
-    def __init__(self) -> None:
+    def __init__(self, exactly: bool) -> None:
+        self._exactly = exactly
         self._known: dict[AvroType, _Read] = {}
         self._unfilled: list[tuple[AvroType, list[tuple[str, _Read]]]] = []
 
@@ -58,7 +62,7 @@ class _Readers:
             elif of.kind == "union":
                 self._known[of] = _union(parts)
             else:
-                self._known[of] = _blocks(parts[0], of.kind == "map") if parts else _with_meaning(of)
+                self._known[of] = _blocks(parts[0], of.kind == "map") if parts else _with_meaning(of, self._exactly)
         return self._known[of]
 
 
@@ -148,8 +152,8 @@ def _scalar(of: AvroType) -> _Read:
     return readers.get(of.kind, _number)
 
 
-def _with_meaning(of: AvroType) -> _Read:
-    read_plain, convert = _scalar(of), _choose_conversion(of)
+def _with_meaning(of: AvroType, exactly: bool) -> _Read:
+    read_plain, convert = _scalar(of), _choose_conversion(of, exactly)
     if convert is None:
         return read_plain
 
@@ -160,13 +164,15 @@ def _with_meaning(of: AvroType) -> _Read:
     return read
 
 
-def _choose_conversion(of: AvroType) -> Callable[[Any], Any] | None:
+def _choose_conversion(of: AvroType, exactly: bool) -> Callable[[Any], Any] | None:
     """From a value of the underlying type to that of its logical type."""
     if not of.logical or of.kind == "string":
         return None
     if of.logical == "uuid":
         return lambda value: str(UUID(bytes=value))
     if of.logical == "decimal":
+        if exactly:
+            return lambda value: _keep_digits(Decimal(f"{int.from_bytes(value, signed=True)}e-{of.scale}"))
         return lambda value: _divide(int.from_bytes(value, signed=True), 10**of.scale)
     micros, units = (86_400 * 10**6, 1) if of.logical == "date" else (10**6, of.per_second)
     origin: Any = timedelta() if of.day else EPOCH
@@ -177,7 +183,14 @@ def _choose_conversion(of: AvroType) -> Callable[[Any], Any] | None:
         except OverflowError:  # beyond the year 9999: an expression that asks for it finds a number
             return value
 
+    if exactly and of.logical.endswith("nanos"):
+        return lambda value: keep_nanos(convert(value), value)
     return convert
+
+
+def _keep_digits(number: Decimal) -> float | ExactValue:
+    near = float(number)
+    return near if Decimal(f"{near:.{SURE_DIGITS}g}") == number else ExactValue(near, f"{number:f}")
 
 
 def _divide(number: int, divisor: int) -> float:

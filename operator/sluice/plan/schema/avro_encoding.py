@@ -9,15 +9,13 @@ from fractions import Fraction
 from typing import Any, Final
 from uuid import UUID
 
-from sluice.plan.schema.avro_decoding import EPOCH, FLOATS
+from sluice.plan.schema.avro_decoding import EPOCH, FLOATS, SURE_DIGITS
 from sluice.plan.schema.avro_types import NO_DEFAULT, AvroType
-from sluice.plan.schema.compiled import MisfitError
+from sluice.plan.schema.compiled import ROUNDING_ADVICE, ExactValue, MisfitError
 
 _UUID: Final = re.compile(r"[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}")
 _DECIMAL: Final = re.compile(r"-?[0-9]{1,1000}(\.[0-9]{1,1000})?")
 _BITS: Final = {"int": 31, "long": 63}
-_SURE_DIGITS: Final = 15
-"""A double keeps so many decimal digits."""
 _DEEPEST: Final = 200
 _MOST_PARTS: Final = 1_000_000
 _PART_BYTES: Final = 32
@@ -142,17 +140,24 @@ def _read_default(of: AvroType, value: Any) -> Any:
 
 def _strip(of: AvroType, value: Any, where: str) -> Any:
     """The value of the underlying type for one of a logical type. Nothing is rounded."""
+    if isinstance(value, ExactValue):
+        if isinstance(value.near, datetime) and of.logical.endswith("nanos"):
+            return value.nanos
+        if value.nanos is not None or of.logical != "decimal":
+            raise _no_match(where, f"{of.logical or of} can't hold it exactly; {ROUNDING_ADVICE}")
+        value = value.text
+    if of.kind in FLOATS and type(value) is int and FLOATS[of.kind].unpack(FLOATS[of.kind].pack(value))[0] != value:
+        raise _no_match(where, f"{of} can't hold it exactly; {ROUNDING_ADVICE}")
     if of.logical == "decimal" and not isinstance(value, bytes):
         return _strip_decimal(of, value, where)
     if of.logical == "uuid" and of.kind == "fixed" and isinstance(value, str) and _UUID.fullmatch(value):
         return UUID(value).bytes
     if not of.logical or of.kind not in _BITS or not isinstance(value, timedelta if of.day else datetime):
         return value
-    if of.logical.endswith("nanos"):
-        raise _no_match(where, "an expression's timestamps have lost their nanoseconds; give a whole number")
     if isinstance(value, datetime):
         value = (value if value.tzinfo else value.replace(tzinfo=EPOCH.tzinfo)) - EPOCH
-    units, rest = divmod(value, timedelta(days=1) if of.logical == "date" else timedelta(seconds=1) / of.per_second)
+    nanos = value // timedelta(microseconds=1) * 1000
+    units, rest = divmod(nanos, 86_400 * 10**9 if of.logical == "date" else 10**9 // of.per_second)
     if rest:
         raise _no_match(where, f"it is more exact than {of.logical}")
     return units
@@ -160,9 +165,9 @@ def _strip(of: AvroType, value: Any, where: str) -> Any:
 
 def _strip_decimal(of: AvroType, value: Any, where: str) -> bytes:
     if isinstance(value, float) and abs(value) < float("inf"):
-        unscaled = Fraction(f"{value:.{_SURE_DIGITS}g}") * 10**of.scale
-        if abs(unscaled) >= 10**_SURE_DIGITS:
-            raise _no_match(where, f"a double has only {_SURE_DIGITS} sure digits; give the decimal as a string")
+        unscaled = Fraction(digits := f"{value:.{SURE_DIGITS}g}") * 10**of.scale
+        if abs(unscaled) >= 10**SURE_DIGITS and float(digits) != value:
+            raise _no_match(where, f"a double has only {SURE_DIGITS} sure digits; give the decimal as a string")
     elif type(value) is int or (isinstance(value, str) and _DECIMAL.fullmatch(value)):
         unscaled = Fraction(value) * 10**of.scale
     else:

@@ -84,6 +84,11 @@ class AvroPlan:
         """Decodes a payload that this plan has written, between two offsets. It may raise MisfitError."""
         return make_decoder(self._result)
 
+    @cached_property
+    def decode_exactly(self) -> Callable[[bytes, int, int], Any]:
+        """As `decode`, with ExactValue for what that rounds."""
+        return make_decoder(self._result, exactly=True)
+
     def convert(self, payload: bytes) -> bytes:
         """Run the plan over one payload. Raises MisfitError."""
         run = load_library(keeps_lock=True).avro_one
@@ -96,10 +101,10 @@ class AvroPlan:
             raise MisfitError(self.explain(size))
         return out.raw[:size]
 
-    def read(self, payload: bytes) -> Any:
+    def read(self, payload: bytes, *, exactly: bool = False) -> Any:
         """Run the plan over one payload, and decode the result. Raises MisfitError."""
         converted = self.convert(payload)
-        return self.decode(converted, 0, len(converted))
+        return (self.decode_exactly if exactly else self.decode)(converted, 0, len(converted))
 
     def explain(self, misfit: int) -> str:
         """The reason for a negative result of ``avro.c``."""

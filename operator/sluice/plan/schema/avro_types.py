@@ -31,8 +31,6 @@ _WORD: Final = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 _NAMESPACE: Final = re.compile(r"([\w-]+(\.[\w-]+)*)?", re.ASCII)
 """More than the specification allows: registries hold namespaces with hyphens."""
 _DEEPEST_SCHEMA: Final = 100
-_MOST_IMPORTS: Final = 100
-_MOST_CHARACTERS: Final = 1_000_000
 _MOST_DIGITS: Final = 1000
 """Of a decimal; that many need 416 bytes."""
 _BEYOND_ANY_VALUE: Final = 2**62
@@ -129,10 +127,6 @@ class _Place:
 
 def parse_avro(definition: str, imports: Sequence[tuple[str, str]]) -> tuple[AvroType, list[AvroType]]:
     """A schema's type, and all named types in it. Raises a ValueError with the location of a mistake."""
-    if len(imports) > _MOST_IMPORTS:
-        raise ValueError(f"it has more than {_MOST_IMPORTS} imports")
-    if len(definition) + sum(len(text) for _, text in imports) > _MOST_CHARACTERS:
-        raise ValueError(f"it has more than {_MOST_CHARACTERS:,} characters, with its imports")
     parser = _Parser({name: _load(text, _Place(file=name)) for name, text in imports})
     return parser.type_of(_load(definition, _Place()), _Place()), list(parser.defined.values())
 

@@ -4,8 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
+from datetime import datetime, timedelta
+from decimal import Decimal
 from enum import StrEnum
-from typing import Any, Protocol, Self
+from typing import Any, Final, Protocol, Self
+
+ROUNDING_ADVICE: Final = "to round it, use double(), timestamp() or duration()"
 
 
 class MisfitError(Exception):
@@ -37,6 +41,27 @@ class SchemaDifference:
     example: str | None = None
 
 
+@dataclass(frozen=True, slots=True)
+class ExactValue:
+    """A time or number that CEL's types would round to ``near``. A migration can pass it on, but not compute with it.
+
+    ``nanos``: a timestamp since 1970, or a duration. None for a number.
+    """
+
+    near: datetime | timedelta | float
+    text: str
+    nanos: int | None = None
+
+
+def keep_nanos(near: datetime | timedelta, nanos: int) -> datetime | timedelta | ExactValue:
+    """``near`` if it is exactly so many nanoseconds, else an ExactValue. A timestamp is in UTC, and rounded down."""
+    if not nanos % 1000:
+        return near
+    if isinstance(near, timedelta):
+        return ExactValue(near, f"{Decimal(nanos).scaleb(-9):f}s", nanos)
+    return ExactValue(near, near.isoformat(timespec="microseconds").replace("+", f"{nanos % 1000:03}+"), nanos)
+
+
 class CompiledSchema(Protocol):
     """A compiled schema. Its constructor takes a `SchemaText`, and raises a ValueError that says what is invalid."""
 
@@ -48,6 +73,9 @@ class CompiledSchema(Protocol):
 
     def make_reader(self, writer: Self) -> Callable[[bytes], Any]:
         """A function that decodes ``writer``'s payloads in this schema's shape, or raises MisfitError."""
+
+    def read_exactly(self, payload: bytes) -> Any:
+        """Decode a payload for a migration, with ExactValue for what readers round. Raises MisfitError."""
 
     def make_converter(self, writer: Self) -> Callable[[bytes], bytes]:
         """A function that writes ``writer``'s payloads in this schema by the format's rules, or raises MisfitError."""

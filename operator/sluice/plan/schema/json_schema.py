@@ -6,13 +6,14 @@ import json
 import re
 from collections.abc import Callable, Iterable
 from contextlib import suppress
-from datetime import date
+from datetime import timedelta
+from decimal import Decimal
 from functools import cached_property, reduce
 from operator import getitem
 from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import quote, unquote, urldefrag, urljoin
 
-from sluice.plan.schema.compiled import MisfitError, SchemaDifference, Violation
+from sluice.plan.schema.compiled import ExactValue, MisfitError, SchemaDifference, Violation
 from sluice.plan.schema.texts import SchemaText, check_text_limits
 
 if TYPE_CHECKING:
@@ -127,6 +128,10 @@ class JsonSchema:
 
         return read
 
+    def read_exactly(self, payload: bytes) -> Any:
+        """Parse a valid payload without a loss. Raises MisfitError."""
+        return parse_exactly(self._require_valid(payload))
+
     def make_converter(self, writer: JsonSchema) -> Callable[[bytes], bytes]:
         """A function that keeps a valid payload, and adds the defaults of required properties that are missing."""
 
@@ -142,8 +147,7 @@ class JsonSchema:
     def _add_defaults(self, payload: bytes) -> bytes:
         import orjson
 
-        # Numbers keep their digits, also beyond 64 bits.
-        value = json.loads(payload, parse_int=orjson.Fragment, parse_float=orjson.Fragment)
+        value = _parse_with(payload, orjson.Fragment)  # numbers keep their digits
         for error in self.validator.iter_errors(self._loads(payload)):
             if error.kind.name == "required":
                 name, parent = error.kind.as_dict()["property"], value
@@ -175,11 +179,21 @@ class JsonSchema:
 
     def encode(self, value: Any) -> bytes:
         """An expression's result as JSON, with timestamps as RFC 3339. Raises MisfitError."""
+        import orjson
+
+        def export(part: object) -> Any:
+            if not isinstance(part, ExactValue) or isinstance(part.near, timedelta):
+                raise TypeError(type(part))
+            return orjson.Fragment(part.text) if part.nanos is None else part.text
+
         try:
-            text = json.dumps(value, ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=_format_time)
-            return self._require_valid(text.encode())
+            json.dumps(value, allow_nan=False, default=str)  # orjson would write NaN as null
+            options = orjson.OPT_NON_STR_KEYS | orjson.OPT_PASSTHROUGH_DATACLASS
+            return self._require_valid(orjson.dumps(value, export, options))
         except (TypeError, ValueError, RecursionError):
-            raise MisfitError("it has a part that JSON can't hold, such as bytes, a duration or NaN") from None
+            raise MisfitError(
+                "it has a part that JSON can't hold, such as bytes, a duration, NaN or unknown fields"
+            ) from None
 
     def _require_valid(self, payload: bytes) -> bytes:
         if violation := self.validate(payload):
@@ -192,6 +206,32 @@ class JsonSchema:
 
         parts = [(s.text.checks_formats, json.dumps([s._document, s._imports], sort_keys=True)) for s in (self, writer)]
         return [] if parts[0] == parts[1] else compare_json_schemas(self, writer)
+
+
+def parse_exactly(payload: bytes) -> Any:
+    """Parse any JSON for a migration, with ExactValue for numbers that CEL would round. Raises MisfitError."""
+
+    def parse_number(text: str) -> Any:
+        if text.lstrip("-").isdigit():
+            return int(text) if -(2**63) <= int(text) < 2**64 else ExactValue(float(text), text)
+        return float(text) if Decimal(repr(float(text))) == Decimal(text) else ExactValue(float(text), text)
+
+    return _parse_with(payload, parse_number)
+
+
+def _parse_with(payload: bytes, parse_number: Callable[[str], Any]) -> Any:
+    import orjson
+
+    def make_object(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+        if len(made := dict(pairs)) < len(pairs):
+            raise MisfitError("an object has a key twice, and would lose one of its values")
+        return made
+
+    try:
+        orjson.loads(payload)  # which is stricter
+        return json.loads(payload, parse_int=parse_number, parse_float=parse_number, object_pairs_hook=make_object)
+    except (ValueError, ArithmeticError, RecursionError):
+        raise MisfitError("it isn't JSON, or is nested too deeply") from None
 
 
 def _parse_document(text: str, subject: str) -> Any:
@@ -234,12 +274,6 @@ def _explain_schema_error(error: ValidationError) -> str:
     message = re.sub(re.escape(_HOST) + "(_/)*", "", message)
     where = _pointer(error.instance_path)
     return f"at {where}: {message}" if where else message
-
-
-def _format_time(value: object) -> str:
-    if not isinstance(value, date):
-        raise TypeError(type(value))
-    return value.isoformat()
 
 
 def _pointer(path: Iterable[str | int]) -> str:

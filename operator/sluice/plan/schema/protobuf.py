@@ -98,6 +98,10 @@ class ProtobufSchema:
         parse = self._make_parser(writer)
         return lambda payload: view_message(parse(payload))
 
+    def read_exactly(self, payload: bytes) -> Any:
+        """Decode a payload of this schema without a loss. Raises MisfitError."""
+        return view_message(self._parse(payload), exactly=True)
+
     def make_converter(self, writer: ProtobufSchema) -> Callable[[bytes], bytes]:
         """A function that checks ``writer``'s payloads as readers do. They keep their bytes, and so unknown fields."""
         parse = self._make_parser(writer)

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import math
+import struct
 from datetime import UTC, datetime, timedelta
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from google.protobuf import json_format
+from google.protobuf.unknown_fields import UnknownFieldSet
 
-from sluice.plan.schema.compiled import MisfitError
+from sluice.plan.schema.compiled import ROUNDING_ADVICE, ExactValue, MisfitError, keep_nanos
 
 TIMESTAMP: Final = "google.protobuf.Timestamp"
 DURATION: Final = "google.protobuf.Duration"
@@ -18,6 +20,8 @@ _WRAPPERS: Final = {
     for name in ("Double", "Float", "Int64", "UInt64", "Int32", "UInt32", "Bool", "String", "Bytes")
 }
 _LARGEST_FLOAT: Final = 3.4028235e38
+_UNDECLARED: Final = "unknown fields"
+"""A key that no schema has, with a value that JSON lacks: so no encoder takes the message as a whole."""
 
 
 def is_map(field: Any) -> bool:
@@ -25,24 +29,26 @@ def is_map(field: Any) -> bool:
     return bool(field.message_type and field.message_type.GetOptions().map_entry)
 
 
-def view_message(message: Any) -> Any:
+def view_message(message: Any, exactly: bool = False) -> Any:
     """A message as a dict, or as the value that a well-known type stands for.
 
     A field that can be unset (a message, ``optional``, in a ``oneof``) is then absent, unless it declares a default.
+    ``exactly``: times keep their nanoseconds, and a message with unknown fields or extensions is marked.
     """
     name = message.DESCRIPTOR.full_name
     try:
-        if name == TIMESTAMP:
-            return message.ToDatetime(UTC)
-        if name == DURATION:
-            return message.ToTimedelta()
+        if name in (TIMESTAMP, DURATION):
+            time = message.ToDatetime(UTC) if name == TIMESTAMP else message.ToTimedelta()
+            return keep_nanos(time, message.ToNanoseconds()) if exactly else time
         if name in _JSON:
             return json_format.MessageToDict(message)
     except (ValueError, OverflowError, AttributeError, json_format.Error):
         raise MisfitError(f"a {name} is out of its range") from None
     if name in _WRAPPERS:
         return message.value
-    view = {}
+    view: dict[str, Any] = {}
+    if exactly and (len(cast(Any, UnknownFieldSet(message))) or any(f.is_extension for f, _ in message.ListFields())):
+        view[_UNDECLARED] = b""
     for field in message.DESCRIPTOR.fields:
         shows_default = field.has_default_value and not field.containing_oneof
         if field.has_presence and not shows_default and not message.HasField(field.name):
@@ -51,11 +57,11 @@ def view_message(message: Any) -> Any:
         if not field.message_type:
             view[field.name] = list(value) if field.is_repeated else value
         elif not field.is_repeated:
-            view[field.name] = view_message(value)
+            view[field.name] = view_message(value, exactly)
         elif not is_map(field):
-            view[field.name] = [view_message(item) for item in value]
+            view[field.name] = [view_message(item, exactly) for item in value]
         elif field.message_type.fields_by_name["value"].message_type:
-            view[field.name] = {key: view_message(value[key]) for key in value}
+            view[field.name] = {key: view_message(value[key], exactly) for key in value}
         else:
             view[field.name] = dict(value)
     return view
@@ -69,15 +75,21 @@ def fill_message(message: Any, view: Any) -> None:
         message.FromDatetime(view)
     elif name == DURATION and isinstance(view, timedelta):
         message.FromTimedelta(view)
-    elif name in _JSON:
+    elif isinstance(view, ExactValue) and name == {datetime: TIMESTAMP, timedelta: DURATION}.get(type(view.near)):
+        message.FromNanoseconds(view.nanos)
+    elif name in _JSON or (name in (TIMESTAMP, DURATION) and isinstance(view, str)):
         try:
             json_format.ParseDict(view, message)
-        except (json_format.Error, TypeError, OverflowError):
-            raise MisfitError(f"a {name} can hold only JSON") from None
+            if name in _JSON and json_format.MessageToDict(message) != view:
+                raise OverflowError(name)
+        except (json_format.Error, TypeError, ValueError, OverflowError):
+            raise MisfitError(f"it isn't a {name} in JSON, or has a number that a double rounds") from None
     elif name in _WRAPPERS:
         _fill_field(message, fields["value"], view)
     elif not isinstance(view, dict):
         raise MisfitError(f"a {name} can't be made of a value of the type {type(view).__name__}")
+    elif _UNDECLARED in view:
+        raise MisfitError(f"its {name} would lose fields that the source's schema lacks; name each field that you keep")
     else:
         for key, value in view.items():
             if (field := fields.get(key) if isinstance(key, str) else None) is None:
@@ -118,4 +130,7 @@ def _convert_scalar(field: Any, value: Any) -> Any:
         raise TypeError(field.name)
     if field.type == field.TYPE_FLOAT and _LARGEST_FLOAT < abs(value) < math.inf:
         raise OverflowError(field.name)
+    layout = {field.TYPE_FLOAT: "f", field.TYPE_DOUBLE: "d"}.get(field.type) if type(value) is int else None
+    if isinstance(value, ExactValue) or (layout and struct.unpack(layout, struct.pack(layout, value))[0] != value):
+        raise MisfitError(f"{field.full_name} can't hold its value exactly; {ROUNDING_ADVICE}")
     return field.enum_type.values_by_name[value].number if field.enum_type and isinstance(value, str) else value

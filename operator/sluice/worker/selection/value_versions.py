@@ -17,6 +17,7 @@ from sluice.kafka.records.columns import RecordColumns
 from sluice.kafka.records.frames import FrameGroup, group_by_frame
 from sluice.plan.schema.avro import AvroSchema
 from sluice.plan.schema.compiled import CompiledSchema, MisfitError, Violation
+from sluice.plan.schema.json_schema import parse_exactly
 from sluice.plan.schema.schema import Schema
 from sluice.plan.schema.versions import VersionFinder
 
@@ -75,17 +76,17 @@ class ValueVersions:
     def read_group(
         self, columns: RecordColumns, group: FrameGroup, fields: frozenset[str] | None, *, own_shape: bool
     ) -> Iterator[ReadValue]:
-        """As `read`, for one group. With ``own_shape``, values have the shape of the version that wrote them."""
+        """As `read`, for one group. With ``own_shape``, values have their writer's shape, and nothing is rounded."""
         finder, frame = self.finder, group.frame
         names = {**NO_VERSION, "schemaId": frame.name if frame and isinstance(frame.name, int) else None}
         try:
             version = finder.find(frame)
             names |= {"schemaVersion": version.number} | ({} if version.id is None else {"schemaId": version.id})
             if self._plain:
-                values = apply_each(parse_json, group.payloads)
+                values = apply_each(parse_exactly if own_shape else parse_json, group.payloads)
             else:
                 writer = finder.find_writer(frame)
-                values = _read_each(writer if own_shape else finder.compile(finder.current), writer, group, fields)
+                values = _read_each(None if own_shape else finder.compile(finder.current), writer, group, fields)
         except MisfitError as error:
             values = repeat(error)
         for number, (row, value) in enumerate(zip(group.rows.tolist(), values, strict=False)):
@@ -118,11 +119,12 @@ def _validate_each(writer: CompiledSchema, payloads: ByteRanges) -> dict[int, Vi
 
 
 def _read_each(
-    reader: CompiledSchema, writer: CompiledSchema, group: FrameGroup, fields: frozenset[str] | None
+    reader: CompiledSchema | None, writer: CompiledSchema, group: FrameGroup, fields: frozenset[str] | None
 ) -> Iterator[Any]:
-    if isinstance(reader, AvroSchema) and isinstance(writer, AvroSchema):
-        return read_payloads(reader.resolve(writer, fields), group.payloads)
-    return apply_each(_make_reader(reader, writer), group.payloads)
+    """Without a reader, values are read exactly as they were written."""
+    if isinstance(reader, AvroSchema | None) and isinstance(writer, AvroSchema):
+        return read_payloads((reader or writer).resolve(writer, fields), group.payloads, exactly=reader is None)
+    return apply_each(writer.read_exactly if reader is None else _make_reader(reader, writer), group.payloads)
 
 
 @lru_cache(1024)

@@ -99,13 +99,13 @@ def test_what_was_read_is_encoded_to_the_same_value() -> None:
     for seed in SEEDS:
         drawn = SchemaDrawing(seed)
         schema = avro(drawn.writer)
-        value = schema.make_reader(schema)(write(parse_plainly(drawn.writer), drawn.draw_value(drawn.writer)))
+        value = schema.read_exactly(write(parse_plainly(drawn.writer), drawn.draw_value(drawn.writer)))
         try:
             encoded = schema.encode(value)
         except MisfitError as error:
             assert "it fits both" in str(error), seed  # noqa: PT017
         else:
-            assert schema.make_reader(schema)(encoded) == value, seed
+            assert schema.read_exactly(encoded) == value, seed
 
 
 def damage(random: Random, payload: bytes) -> bytes:

@@ -49,10 +49,10 @@ def test_a_result_is_written_as_another_encoder_writes_it(schema: Any, value: An
         (["int", "string"], None, "fits no branch"),
         (decimal(9, 2), 1.005, "more digits than"),
         (decimal(3, 2), 10, "more digits than"),
-        (decimal(30, 20), 1.5, "give the decimal as a string"),
+        (decimal(30, 20), 1 / 3, "give the decimal as a string"),
         (decimal(9, 2), float("nan"), "isn't a decimal number"),
         ({"type": "int", "logicalType": "date"}, MOMENT, "more exact than date"),
-        (long("timestamp-nanos"), MOMENT, "lost their nanoseconds"),
+        ("double", 2**53 + 1, "can't hold it exactly"),
         (EVENTS, {"id": 1}, "fits both shop.Created and shop.Deleted"),
     ],
 )

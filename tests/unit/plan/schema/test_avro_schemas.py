@@ -152,7 +152,7 @@ def test_types_come_from_imports_in_any_order_and_under_any_name() -> None:
         ({"A": holding("A", "strin")}, "in the import A: at A.f0: there is no type strin"),
         ({"A": holding("A", holding("Order"))}, "there are two types Order"),
         ({f"A{n}": "int" for n in range(101)}, "more than 100 imports"),
-        ({"A": "x" * 10**6}, "more than 1,000,000 characters"),
+        ({"A": "x" * 10**6}, "longer than 1,000,000 characters"),
         ({"A" * n: holding("A" * n, "A" * (n + 1)) for n in range(1, 100)}, "nested deeper"),
     ],
 )

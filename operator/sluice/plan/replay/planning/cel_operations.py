@@ -13,6 +13,7 @@ from typing import Any, Final, NamedTuple
 from zoneinfo import ZoneInfo
 
 from sluice.plan.replay.planning.regex import compile_regex
+from sluice.plan.schema.compiled import ROUNDING_ADVICE, ExactValue
 
 MOST_STEPS: Final = 5_000_000
 STEPS_LEFT: Final = "steps left"
@@ -59,6 +60,7 @@ TYPE_NAMES: Final[dict[type, str]] = {
     timedelta: "duration",
     CelOptional: "optional_type",
     CelType: "type",
+    ExactValue: "exact value",
 }
 _NUMBERS: Final = (int, float, UInt)
 _ORDERED: Final = {(a, b) for a in _NUMBERS for b in _NUMBERS} | {
@@ -87,13 +89,16 @@ def name_type(value: Any) -> str:
 def refuse_types(name: str, *values: Any) -> NotEvaluatedError:
     """The error of an operation that doesn't exist for the types of its values."""
     types = " and ".join(name_type(value).removesuffix("_type") for value in values)
-    return NotEvaluatedError(f"{name} can't be applied to {types}")
+    advice = f"; {ROUNDING_ADVICE}" if ExactValue in map(type, values) else ""
+    return NotEvaluatedError(f"{name} can't be applied to {types}{advice}")
 
 
 def are_equal(scope: Scope, a: Any, b: Any) -> bool:
     """CEL's ``==``: numbers are compared by value, and values of other different types differ."""
     kind = type(a)
     if kind is not type(b):
+        if (kind is ExactValue and b is not None) or (type(b) is ExactValue and a is not None):
+            raise refuse_types("==", a, b)
         return kind in _NUMBERS and type(b) in _NUMBERS and bool(a == b)
     if kind is dict or kind is list or kind is CelOptional:
         if len(a) != len(b):
@@ -267,6 +272,9 @@ FUNCTIONS: Final[dict[str, _Overloads]] = {
     "hasValue": {(CelOptional,): lambda a: a.present},
     "value": {(CelOptional,): lambda a: _require(*a)},
 }
+for _name, _kind in {"double": float, "timestamp": datetime, "duration": timedelta}.items():
+    FUNCTIONS[_name][ExactValue,] = lambda a, kind=_kind: _require(type(a.near) is kind, a.near)
+FUNCTIONS["string"][ExactValue,] = lambda a: a.text
 for _name, _part in _TIME_PARTS.items():
     FUNCTIONS[_name] = {(datetime,): _part, (datetime, str): lambda a, zone, part=_part: part(_move_to_zone(a, zone))}
 for _name, _unit in {"getHours": "h", "getMinutes": "m", "getSeconds": "s", "getMilliseconds": "ms"}.items():

@@ -1,0 +1,103 @@
+"""A migration by an expression keeps each value exactly, or fails its record, within and between formats."""
+
+from __future__ import annotations
+
+import json
+from decimal import Decimal
+
+import pytest
+
+from sluice.plan.schema.compiled import MisfitError
+from sluice.plan.schema.schema import Schema, VersionMapping, compile_schema
+from sluice.plan.schema.texts import SchemaText
+from sluice.worker.errors import InvalidRecordError
+from tests.unit.worker.selection.test_conversion import convert
+from tests.unit.worker.selection.test_opened_batches import rows_of
+from tests.unit.worker.selection.values import encode, order
+
+JSON = Schema("JSONSchema", "{}")
+PROTOBUF = Schema(
+    "Protobuf",
+    'syntax = "proto3";'
+    + "".join(f'import "google/protobuf/{name}.proto";' for name in ("timestamp", "duration", "struct"))
+    + "message Order { google.protobuf.Timestamp a = 1; google.protobuf.Duration wait = 2;"
+    " optional double weight = 3; google.protobuf.Struct extra = 4; }",
+)
+NANOS, MICROS = ({"type": "long", "logicalType": f"timestamp-{unit}"} for unit in ("nanos", "micros"))
+MONEY = {"type": "bytes", "logicalType": "decimal", "precision": 38, "scale": 18}
+TIME = PROTOBUF, b"\x0a\x04\x08\x01\x10\x07"  # a second and seven nanoseconds
+WAIT = PROTOBUF, b"\x12\x0b\x10\xf9" + b"\xff" * 8 + b"\x01"  # minus seven nanoseconds
+UNKNOWN_FIELD = PROTOBUF, TIME[1] + b"\x78\x01"
+
+
+def avro(type_, value):
+    return Schema("Avro", json.dumps(order(a=type_))), encode(order(a=type_), {"a": value})
+
+
+def text(value):
+    return JSON, f'{{"a":{value}}}'.encode()
+
+
+def migrate(source, cel, target):
+    mapping = VersionMapping(1, "Expression", cel=cel)
+    return rows_of(convert([(None, source[1], [], 0)], mapping, source=source[0], target=target[0]))[0][1]
+
+
+@pytest.mark.parametrize(
+    "forms",
+    [
+        [TIME, avro(NANOS, 10**9 + 7)],
+        [avro(NANOS, -7)],
+        [avro(NANOS, 1000)],
+        [WAIT],
+        [avro(MONEY, Decimal("0.100000000000000001")), text("0.100000000000000001")],
+        [avro(MONEY, Decimal("1.5")), text(1.5)],
+        [text(2**64)],
+        [text(-(2**63) - 1)],
+    ],
+)
+def test_a_value_that_is_passed_on_keeps_all_its_digits(forms):
+    for source in forms:
+        for target in forms:
+            assert migrate(source, "value", target) == target[1]
+
+
+@pytest.mark.parametrize(
+    ("source", "cel", "target"),
+    [
+        (TIME, "value", text('"1970-01-01T00:00:01.000000007+00:00"')),
+        (text('"1970-01-01T00:00:01.000000007Z"'), "value", TIME),
+        (WAIT, "{'a': string(value.wait)}", text('"-0.000000007s"')),
+        (TIME, "{'a': timestamp(value.a)}", avro(MICROS, 10**6)),
+        (text(2**64), "{'a': value.a == null ? 0.0 : double(value.a)}", avro("double", 2.0**64)),
+        (UNKNOWN_FIELD, "{'a': value.a}", TIME),
+    ],
+)
+def test_an_expression_converts_rounds_or_drops_what_it_says(source, cel, target):
+    assert migrate(source, cel, target) == target[1]
+
+
+@pytest.mark.parametrize(
+    ("source", "cel", "target", "cause"),
+    [
+        (TIME, "value", avro(MICROS, 0), "can't hold it exactly; to round it, use"),
+        (TIME, "{'a': value.a + duration('1s')}", TIME, "exact value and duration; to round it, use"),
+        (TIME, "{'wait': value.a}", TIME, "Duration can't be made of"),
+        (text(2**64), "{'a': value.a == 1.0}", text(0), "exact value and double"),
+        (text(2**64), "value", avro("double", 0), "can't hold it exactly"),
+        (text(2**53 + 1), "{'weight': value.a}", TIME, "can't hold its value exactly"),
+        (text(2**53 + 1), "{'extra': value}", TIME, "a number that a double rounds"),
+        (text('1,"a":2'), "value", text(0), "has a key twice"),
+        (UNKNOWN_FIELD, "value", TIME, "would lose fields that the source's schema lacks"),
+        (UNKNOWN_FIELD, "value", text(0), "unknown fields"),
+    ],
+)
+def test_a_record_that_would_lose_something_is_invalid(source, cel, target, cause):
+    with pytest.raises(InvalidRecordError, match=cause):
+        migrate(source, cel, target)
+
+
+def test_a_default_is_not_added_at_the_cost_of_a_doubled_key():
+    new = compile_schema(SchemaText("JSONSchema", '{"required": ["b"], "properties": {"b": {"default": 0}}}'))
+    with pytest.raises(MisfitError, match="has a key twice"):
+        new.make_converter(compile_schema(JSON.text))(b'{"a": 1, "a": 2}')
