@@ -137,7 +137,7 @@ class RecordConverter:
         self, columns: RecordColumns, group: FrameGroup, cel: str, current: CompiledSchema, partition: int
     ) -> Iterator[bytes | MisfitError]:
         values = self._source.read_group(columns, group, find_named_fields(cel), own_shape=True)
-        for _, result in evaluate_each(self._expressions[cel], columns, values, partition):
+        for _, result in evaluate_each(self._expressions[cel], columns, values, partition, exactly=True):
             if isinstance(result, NotEvaluatedError):
                 yield MisfitError(f"its migration fails: {result}")
                 continue

@@ -79,9 +79,11 @@ def find_named_fields(cel: str) -> frozenset[str] | None:
 
 
 def evaluate_each(
-    expression: Expression, columns: RecordColumns, values: Iterable[ReadValue], partition: int
+    expression: Expression, columns: RecordColumns, values: Iterable[ReadValue], partition: int, exactly: bool = False
 ) -> Iterator[tuple[int, Any]]:
     """The index of each record, with the expression's result or its NotEvaluatedError.
+
+    ``exactly``: a key or header that isn't UTF-8 stays bytes.
 
     Raises:
         InvalidRecordError: an evaluation takes too many steps. To go on would let each further record take as many.
@@ -91,7 +93,7 @@ def evaluate_each(
     reads_value, reads_version = "value" in names, not names.isdisjoint(NO_VERSION)
     for index, value, version in values:
         try:
-            variables = {name: part(columns, index) for name, part in parts} if parts else {}
+            variables = {name: part(columns, index, exactly) for name, part in parts} if parts else {}
             if reads_value:
                 if isinstance(value, MisfitError):
                     raise NotEvaluatedError(f"the value can't be read: {value}")
@@ -110,31 +112,38 @@ def evaluate_each(
             ) from None
 
 
-def _key(columns: RecordColumns, index: int) -> str | None:
+def _decode(data: bytes, exactly: bool) -> str | bytes:
+    try:
+        return data.decode()
+    except UnicodeDecodeError:
+        return data if exactly else data.decode(errors="replace")
+
+
+def _key(columns: RecordColumns, index: int, exactly: bool) -> str | bytes | None:
     size, at = int(columns.key_sizes[index]), int(columns.keys[index])
-    return None if size < 0 else columns.data[at : at + size].decode(errors="replace")
+    return None if size < 0 else _decode(columns.data[at : at + size], exactly)
 
 
-def _headers(columns: RecordColumns, index: int) -> dict[str, str]:
+def _headers(columns: RecordColumns, index: int, exactly: bool) -> dict[str, str | bytes]:
     """A record's headers by name. The last of a name wins, and a null value is empty."""
     data = columns.data
     at, end, count = int(columns.headers_at[index]), int(columns.ends[index]), int(columns.counts[index])
     return {
-        header.name.decode(errors="replace"): data[header.begin : header.end].decode(errors="replace")
+        header.name.decode(errors="replace"): _decode(data[header.begin : header.end], exactly)
         for header in read_headers(data, at, end, count)
     }
 
 
-def _timestamp(columns: RecordColumns, index: int) -> datetime:
+def _timestamp(columns: RecordColumns, index: int, _: bool) -> datetime:
     try:
         return _EPOCH + timedelta(milliseconds=int(columns.timestamps[index]))
     except OverflowError:
         raise NotEvaluatedError("its timestamp is out of bounds") from None
 
 
-_PARTS: Final[dict[str, Callable[[RecordColumns, int], Any]]] = {
+_PARTS: Final[dict[str, Callable[[RecordColumns, int, bool], Any]]] = {
     "key": _key,
     "headers": _headers,
     "timestamp": _timestamp,
-    "offset": lambda columns, index: int(columns.offsets[index]),
+    "offset": lambda columns, index, _: int(columns.offsets[index]),
 }

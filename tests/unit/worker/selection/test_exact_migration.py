@@ -40,7 +40,9 @@ def text(value):
 
 def migrate(source, cel, target):
     mapping = VersionMapping(1, "Expression", cel=cel)
-    return rows_of(convert([(None, source[1], [], 0)], mapping, source=source[0], target=target[0]))[0][1]
+    return rows_of(convert([(b"\xff", source[1], [("h", b"\xfe")], 0)], mapping, source=source[0], target=target[0]))[
+        0
+    ][1]
 
 
 @pytest.mark.parametrize(
@@ -71,6 +73,8 @@ def test_a_value_that_is_passed_on_keeps_all_its_digits(forms):
         (TIME, "{'a': timestamp(value.a)}", avro(MICROS, 10**6)),
         (text(2**64), "{'a': value.a == null ? 0.0 : double(value.a)}", avro("double", 2.0**64)),
         (UNKNOWN_FIELD, "{'a': value.a}", TIME),
+        (avro(MONEY, Decimal(2**53 + 1)), "{'a': int(value.a)}", avro("long", 2**53 + 1)),
+        (TIME, "{'a': key + headers.h}", avro("bytes", b"\xff\xfe")),
     ],
 )
 def test_an_expression_converts_rounds_or_drops_what_it_says(source, cel, target):
@@ -88,6 +92,7 @@ def test_an_expression_converts_rounds_or_drops_what_it_says(source, cel, target
         (text(2**53 + 1), "{'weight': value.a}", TIME, "can't hold its value exactly"),
         (text(2**53 + 1), "{'extra': value}", TIME, "a number that a double rounds"),
         (text('1,"a":2'), "value", text(0), "has a key twice"),
+        (avro("bytes", b"\xff"), "{'a': string(value.a)}", text(0), "string got a value that is invalid"),
         (UNKNOWN_FIELD, "value", TIME, "would lose fields that the source's schema lacks"),
         (UNKNOWN_FIELD, "value", text(0), "unknown fields"),
     ],

@@ -275,6 +275,9 @@ FUNCTIONS: Final[dict[str, _Overloads]] = {
 for _name, _kind in {"double": float, "timestamp": datetime, "duration": timedelta}.items():
     FUNCTIONS[_name][ExactValue,] = lambda a, kind=_kind: _require(type(a.near) is kind, a.near)
 FUNCTIONS["string"][ExactValue,] = lambda a: a.text
+FUNCTIONS["int"][ExactValue,] = lambda a: fit_number(int(Decimal(a.text)) if a.nanos is None else a.nanos // 10**9)
+EXACT_FUNCTIONS: Final[dict[str, _Overloads]] = {"string": FUNCTIONS["string"] | {(bytes,): bytes.decode}}
+"""Replacements for migrations, which fail where a selection replaces bytes that aren't UTF-8."""
 for _name, _part in _TIME_PARTS.items():
     FUNCTIONS[_name] = {(datetime,): _part, (datetime, str): lambda a, zone, part=_part: part(_move_to_zone(a, zone))}
 for _name, _unit in {"getHours": "h", "getMinutes": "m", "getSeconds": "s", "getMilliseconds": "ms"}.items():

@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from sluice.plan.replay.planning.cel_operations import (
     COSTS,
+    EXACT_FUNCTIONS,
     FUNCTIONS,
     OPERATORS,
     TYPE_NAMES,
@@ -46,7 +47,8 @@ class CelParser:
     Raises ValueError with line and column if it is invalid.
     """
 
-    def __init__(self, text: str, variables: Collection[str]) -> None:
+    def __init__(self, text: str, variables: Collection[str], exactly: bool) -> None:
+        self._exactly = exactly
         self._text, self._variables, self._at = text, variables, 0
         self._tokens = [(one.lastgroup, one[0], one.start()) for one in _TOKEN.finditer(text) if not one["skip"]]
         self._tokens += [("end", "", len(text))] * 2
@@ -200,7 +202,7 @@ class CelParser:
         if len(arguments) not in map(len, FUNCTIONS.get(name, ())):
             raise self._refuse(f"there is no function {name}{' with these arguments' * (name in FUNCTIONS)}", back)
         if name != "matches":
-            return _make_call(name, arguments)
+            return _make_call(name, arguments, exactly=self._exactly)
         if not isinstance(pattern := self._constants.get(arguments[1]), str):
             return _make_call(name, arguments, 5000)  # the pattern may have to be compiled each time
         try:
@@ -261,8 +263,8 @@ def _count_copy_steps(first: Any = None, *_: Any) -> int:
     return 8 + (len(first) // 4 if type(first) in (str, bytes) else 0)
 
 
-def _make_call(name: str, arguments: list[Node], steps: int = 0) -> Node:
-    overloads = FUNCTIONS[name]
+def _make_call(name: str, arguments: list[Node], steps: int = 0, *, exactly: bool = False) -> Node:
+    overloads = (EXACT_FUNCTIONS if exactly and name in EXACT_FUNCTIONS else FUNCTIONS)[name]
     cost: Callable[..., int] = COSTS.get(name, _count_copy_steps)
 
     def call(scope: Scope) -> Any:

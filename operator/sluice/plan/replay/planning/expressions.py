@@ -52,7 +52,7 @@ def _check_result(_: Scope, result: Any) -> bool:
 
 def _compile(text: str, finish: Callable[[Scope, Any], Any]) -> Expression:
     try:
-        parser = CelParser(text, VARIABLES)
+        parser = CelParser(text, VARIABLES, exactly=finish is export_result)
     except RecursionError:
         raise ValueError("it is nested too deeply") from None
     root = parser.root
