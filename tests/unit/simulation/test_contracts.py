@@ -29,6 +29,17 @@ def test_a_pass_from_before_a_change_does_not_show_that_a_version_is_gone():
         assert simulation.get_status(ORDERS)["schema"]["version"] == 4
 
 
+def test_a_replay_that_was_planned_after_a_revert_outlasts_the_loss_of_the_ledger():
+    with story("contracts", _REGISTERS) as simulation:
+        simulation.schemas.change(shape="noted", checked=True)
+        simulation.schemas.revert(checked=True)
+        simulation.conversions.replay(kind="Migrate", shape="noted", where="here", on_invalid=None, slow=True)
+        simulation.conversions.disturb(shape="noted", ledger="lost", then=30)
+        [replay] = simulation.conversions.replays
+        assert replay.has_lost_ledger
+        assert simulation.get_status(replay.key)["phase"] == "Completed"
+
+
 def _replay_across_reordered_symbols(kind):
     def act(simulation):
         simulation.schemas.change(shape="noted", checked=True)

@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from sluice.plan.schema.protobuf import ProtobufSchema
 
 LIST_VERSIONS: Final = "set spec.schema.versions or spec.schema.registry"
+_MOST_REVERTED: Final = 10
 
 
 class VersionFinder:
@@ -84,12 +85,20 @@ class VersionFinder:
 
 
 def list_earlier_states(schema: Schema) -> Iterator[Schema]:
-    """The schema, and what it may have been before its last versions, and those of its keys, were added."""
-    for count in range(len(schema.versions), 0, -1):
-        last, shorter = schema.versions[count - 1], replace(schema, versions=schema.versions[:count])
-        text = last.text
+    """The schema, and what it may have been before its last versions, and those of its keys, were added.
+
+    Its current version may have been one before the last, as after a revert.
+    """
+    places = (
+        (count, count - back)
+        for back in range(1, _MOST_REVERTED)
+        for count in range(len(schema.versions), back - 1, -1)
+    )
+    for count, place in places:
+        current, shorter = schema.versions[place], replace(schema, versions=schema.versions[:count])
+        text = current.text
         former = replace(shorter, definition=text.definition, imports=text.imports, descriptors=text.descriptors)
-        for state in dict.fromkeys((shorter, replace(former, schema_id=last.id))):
+        for state in dict.fromkeys([shorter] * (place == count - 1) + [replace(former, schema_id=current.id)]):
             yield from (
                 replace(state, key_versions=state.key_versions[:n]) for n in range(len(state.key_versions), -1, -1)
             )

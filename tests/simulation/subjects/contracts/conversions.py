@@ -34,6 +34,7 @@ class ConvertingReplay:
     by_expression: int | None
     applied: float
     is_judged: bool = False
+    has_lost_ledger: bool = False
     seen: int = 0
 
 
@@ -130,9 +131,15 @@ class Conversions(Subject):
             if replay.kafka is not simulation.kafka:
                 later = TEXTS[shape].replace('"record",', '"record", "doc": "later",')
                 register_all(simulation.registries.elsewhere, f"{replay.key.name}-value", [later])
-            for partition in replay.kafka.topics[_LEDGER].partitions if ledger == "lost" else ():
-                partition.move_start(partition.end, "DeleteRecords")
+            if ledger == "lost":
+                self._lose_ledger(replay.kafka)
         simulation.operator.kill()
+
+    def _lose_ledger(self, kafka):
+        for partition in kafka.topics[_LEDGER].partitions:
+            partition.move_start(partition.end, "DeleteRecords")
+        for replay in self.replays:
+            replay.has_lost_ledger |= replay.kafka is kafka
 
     def check(self):
         simulation = self.simulation
@@ -221,11 +228,20 @@ class Conversions(Subject):
 
     def check_calm(self):
         simulation = self.simulation
-        may_wait = simulation.get_condition(ORDERS, "SchemaReady").get("status") == "False"
+        is_refused = simulation.get_condition(ORDERS, "SchemaReady").get("status") == "False"
         for replay in self.replays:
             phase = simulation.get_status(replay.key).get("phase")
-            if simulation.get(replay.key) and phase not in ENDED and not (may_wait and phase != "Running"):
+            may_wait = is_refused and phase != "Running"
+            if replay.has_lost_ledger:
+                may_wait = is_refused or self._has_lost_versions(replay)
+            if simulation.get(replay.key) and phase not in ENDED and not may_wait:
                 simulation.violate("a replay ends", f"{replay.key}: {simulation.get_condition(replay.key)}")
+
+    def _has_lost_versions(self, replay):
+        """Whether the Topics no longer have what the plan may have frozen, with or without newer versions."""
+        *earlier, now = (one.list_known() for one in self.simulation.schemas.list_states(replay.applied))
+        is_gone = not now or not self.simulation.get(Key("Topic", "shop", replay.key.name))
+        return is_gone or any(now[: len(versions)] != versions for versions in earlier)
 
 
 def _is_selected(written):

@@ -60,7 +60,10 @@ class SchemaState:
     @property
     def known(self):
         """The shapes that the Topic gives to ids."""
-        return dict(self.versions if "registry" in self.spec else list_declared(self.spec))
+        return dict(self.list_known())
+
+    def list_known(self):
+        return self.versions if "registry" in self.spec else list_declared(self.spec)
 
 
 def list_declared(spec):
