@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import json
 import os
+import re
 import ssl
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import asynccontextmanager
@@ -31,6 +32,8 @@ _MOST_BYTES: Final = 1024 * 1024
 _MOST_CHARACTERS: Final = 10_000_000
 """Of all versions of a subject, with their references."""
 _MOST_QUOTED: Final = 600
+_SUBJECT: Final = re.compile(r"(?!/|(.*/)?\.+(/|$)).{1,300}")
+"""Without the parts of a path that a proxy may resolve to another subject's."""
 _MEDIA_TYPE: Final = "application/vnd.schemaregistry.v1+json"
 _TYPES: Final = {"Avro": "AVRO", "JSONSchema": "JSON", "Protobuf": "PROTOBUF"}
 _FORMATS: Final = {theirs: ours for ours, theirs in _TYPES.items()}
@@ -306,8 +309,8 @@ class RegistryClient:
     ) -> Any:
         """The JSON of an answer; None if the registry has no such subject, version or schema."""
         self._admit(subject)
-        if not subject.strip("."):
-            raise RegistryRefusedError(f"can't have a subject named {subject!r}")
+        if not _SUBJECT.fullmatch(subject):
+            raise RegistryRefusedError(f"can't have a subject named {subject[:_MOST_QUOTED]!r}")
         status, answer = await self._send(method, f"/{kind}/{quote(subject, safe='')}{rest}", body)
         if status == 200 and answer is not None:
             return answer

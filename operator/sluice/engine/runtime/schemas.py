@@ -64,7 +64,7 @@ class RegistryConnection:
 
         def admit(subject: str) -> None:
             if (why := explain_foreign_subject(limits, subject)) is not None:
-                raise UserError(Reason.OUTSIDE_TENANT, why)
+                raise UserError(Reason.SCHEMA_INVALID, why)  # not OutsideTenant: the topic is still managed
 
         return RegistryClient(self._send, self._subjects, admit, lambda name: name_import_subject(limits, name))
 
@@ -120,7 +120,8 @@ class TopicSchemas:
             try:
                 status, answer = await transport(method, path, body)
             except RegistryDownError as error:
-                known.outage = context.clock() + _PAUSE, str(error)
+                if method == "GET":  # others can be slow because of one Topic's schema
+                    known.outage = context.clock() + _PAUSE, str(error)
                 context.metrics.registry_requests.labels(method, "0").inc()
                 raise
             context.metrics.registry_requests.labels(method, str(status)).inc()

@@ -48,6 +48,7 @@ class StepReport:
         fields: values by the Python names of fields of the kind's status.
         conditions: made with `conditions.make_condition`; the writer of the status fills in their times.
         again: for Topics, seconds until the step has to run again; None: the usual interval, if it has conditions.
+            Infinity: only a change of the spec changes the report.
     """
 
     fields: Mapping[str, object] = field(default_factory=dict)

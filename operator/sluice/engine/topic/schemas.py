@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import math
 from collections.abc import Sequence
 from contextlib import AsyncExitStack
+from dataclasses import replace
 from typing import Final
 
 from sluice.api.base import ConditionType
@@ -23,7 +25,7 @@ from sluice.plan.problem import Problem
 from sluice.plan.read_only import describe_pending_changes, is_read_only
 from sluice.plan.schema import compatibility
 from sluice.plan.schema.compatibility import SchemaVerdict, hash_text, name_version
-from sluice.plan.schema.subjects import choose_level, find_registering_topics, is_tighter
+from sluice.plan.schema.subjects import choose_level, explain_lost_subject, find_registering_topics, is_tighter
 from sluice.plan.schema.texts import SchemaText, SchemaVersion, make_text
 from sluice.plan.text import join_some
 from sluice.plan.topic.changes import kafka_name
@@ -57,9 +59,10 @@ class SchemaCheck(ReportingStep[Topic, TopicScan]):
         async with AsyncExitStack() as stack:
             registry: RegistryConnection | WaitingError | None = None
             owners: dict[str, Key] = {}
-            if any(topic.spec.schema_ and topic.spec.schema_.registry for topic in scan.resources):
-                bodies = scan.context.index.of_cluster(scan.cluster.key, "Topic")
-                owners = find_registering_topics(bodies, scan.cluster)
+            uses = {topic.spec.schema_.registry for topic in scan.resources if topic.spec.schema_}
+            if RegistryUse.REGISTER in uses:
+                owners = find_registering_topics(scan.context.index.of_cluster(scan.cluster.key, "Topic"), scan.cluster)
+            if any(uses):
                 try:
                     registry = await stack.enter_async_context(scan.context.schemas.open_registry(scan.cluster))
                 except WaitingError as error:
@@ -88,7 +91,7 @@ class SchemaCheck(ReportingStep[Topic, TopicScan]):
             _require_acceptance(scan, topic, verdict)
             if spec.registry is None or registry is None:
                 status = compatibility.describe_declared(spec) if compatibility.is_enforced(spec) else None
-                return _report(scan, topic, status, verdict.warnings)
+                return replace(_report(scan, topic, status, verdict.warnings), again=math.inf)
             if isinstance(registry, WaitingError):
                 raise registry
             async with asyncio.timeout_at(end):
@@ -130,7 +133,8 @@ async def _sync_subject(
     def permit(written: str) -> None:
         if (owner := owners.get(written, topic.key)) != topic.key:
             remedy = "change the schema there, or set another schema.subject"
-            raise UserError(Reason.CONFLICT, f"{owner} registers in subject {written}, which lacks this text: {remedy}")
+            why = f"{owner} registers in subject {written}, which lacks this text: {remedy}"
+            raise UserError(Reason.SCHEMA_NOT_REGISTERED, why)
 
     current, versions = await find_current_version(client, subject, spec)
     if current is None and spec.registry is RegistryUse.FOLLOW:
@@ -140,6 +144,8 @@ async def _sync_subject(
     text, notes = current.text if current else make_text(spec), []
     if current is None:
         permit(subject)
+        if stored and (lost := explain_lost_subject(spec, subject, stored, [one.version for one in versions])):
+            raise UserError(Reason.SCHEMA_NOT_REGISTERED, lost)
     if current is None or (stored is not None and stored.id != current.id):
         verdict = await asyncio.to_thread(_compare_with_subject, spec, text, current, stored, versions)
         _require_acceptance(scan, topic, verdict)
@@ -170,8 +176,8 @@ async def _sync_subject(
         versions=listed,
     )
     ids = {version.id for version in listed}
-    if lost := [name_version(v) for v in (stored.versions if stored else ()) if v.id not in ids and v.id is not None]:
-        message = f"subject {subject} doesn't have {join_some(lost)}, so replays can't read such records any more"
+    if gone := [name_version(v) for v in (stored.versions if stored else ()) if v.id not in ids and v.id is not None]:
+        message = f"subject {subject} doesn't have {join_some(gone)}, so replays can't read such records any more"
         scan.context.events.publish(topic, "Warning", "SchemaVersionsLost", message)
     return _report(scan, topic, status, notes)
 
@@ -214,7 +220,8 @@ def _report(scan: TopicScan, topic: Topic, status: SchemaStatus | None, notes: S
 def _report_problem(scan: TopicScan, topic: Topic, spec: TopicSchema, error: UserError | WaitingError) -> StepReport:
     """Keep the accepted status. The Topic stays ready if its spec was applied, and only the registry has a problem."""
     in_registry = error.reason is Reason.REGISTRY_UNREACHABLE or spec.definition is None
-    if in_registry and _is_accepted(topic, spec):
+    # The producer that registers the first version may be deployed only when its Topic is ready.
+    if (in_registry and _is_accepted(topic, spec)) or (spec.definition is None and isinstance(error, WaitingError)):
         return _report_failing(scan, topic, topic.status.schema_, error.reason, error.message)
     message = f"{error.message}. The topic itself is still managed"
     scan.schema_problems[topic.key] = Problem(error.reason, message, waiting=isinstance(error, WaitingError))

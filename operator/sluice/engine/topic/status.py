@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 from typing import Final
 
-from sluice.api.base import ConditionType
 from sluice.api.objects import Topic
 from sluice.api.reading import read_what_is_known
 from sluice.api.reasons import Reason
@@ -104,9 +104,7 @@ async def write_topic_status(scan: TopicScan, topic: Topic) -> Outcome:
     _publish_verdicts(context, topic, scan.verdicts.get(topic.key, ()), written)
     if error is not None:
         raise error
-    # Without a registry, a schema changes only with the spec.
-    fixed = () if topic.spec.schema_ and topic.spec.schema_.registry else (ConditionType.SCHEMA_READY,)
-    watching = [one for one in reports if one.again or any(condition.type not in fixed for condition in one.conditions)]
+    watching = [one for one in reports if (one.again or one.conditions) and one.again != math.inf]
     again = min((one.again or WATCH_SECONDS for one in watching), default=None)
     if problem is not None:
         raise problem_to_error(problem, again)

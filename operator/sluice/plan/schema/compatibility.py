@@ -26,7 +26,7 @@ from sluice.plan.text import join_some
 _SHOWN: Final = 3
 """Differences that a message names."""
 _LONGEST_EXAMPLE: Final = 200
-_REFUSALS: Final = (Reason.SCHEMA_INVALID, Reason.SCHEMA_INCOMPATIBLE, Reason.SCHEMA_UNPROVEN)
+_ACCEPTING: Final = (Reason.SCHEMA_ACCEPTED, Reason.SCHEMA_UNVERSIONED)
 
 
 @dataclass
@@ -98,27 +98,34 @@ def check_schema_change(
     """Check a Topic's schema, and its change from ``old``, without asking a registry.
 
     ``status``, if known, says what the reconciler has accepted. That may be older than ``old``, and counts instead.
+    A first schema is no change: its versions exist already, as after a restore, so their differences are warnings.
     """
     if new is None or new == old:
         return SchemaVerdict()
     if (error := _find_invalid_text(new)) is not None:
         return SchemaVerdict([Problem(Reason.SCHEMA_INVALID, error)])
-    verdict = SchemaVerdict()
+    verdict, (accepted, former) = SchemaVerdict(), _find_accepted(new, old, status)
+    is_first = accepted.hash is None
     if new.definition is not None:
         current, earlier = make_text(new), list_declared_versions(new)[:-1]
-        accepted, former = _find_accepted(new, old, status)
         if former is not None and former.text.message != current.message:
             accepted = accepted.model_copy(update={"hash": None})
         if accepted.hash != hash_text(current):
             verdict = compare_versions(new, current, [*earlier[-1:], *filter(None, [former])], earlier[:-1])
             if former is not None and former.id is None and new.format is SchemaFormat.AVRO and not new.versioned:
-                verdict.warnings.append(
-                    "records of the former definition will be decoded with the new one, and may be misread"
-                )
+                risk = "records of the former definition will be decoded with the new one, and may be misread"
+                if not is_enforced(new) or new.framing is Framing.CONFLUENT:
+                    verdict.warnings.append(risk)
+                elif not verdict.refusals and new.allow_unproven != hash_text(current):
+                    remedy = (
+                        f"If there are none, or you have checked it, set schema.allowUnproven: {hash_text(current)!r}"
+                    )
+                    verdict.refusals.append(Problem(Reason.SCHEMA_UNPROVEN, f"without a schema id, {risk}. {remedy}"))
         if (loss := find_lost_versions(new, accepted)) is not None:
             verdict.refusals.insert(0, loss)
-    if not is_enforced(new):
-        verdict = SchemaVerdict(warnings=[*(problem.message for problem in verdict.refusals), *verdict.warnings])
+    if is_first or not is_enforced(new):
+        problems = [*verdict.refusals, *(problem for _, problem in verdict.unless_gone[:1])]
+        verdict = SchemaVerdict(warnings=[*(problem.message for problem in problems), *verdict.warnings])
     if old is not None and old.versioned and not new.versioned:
         verdict.warnings.append(
             "without schema.versions and schema.registry, replays can't read the records of earlier versions"
@@ -132,11 +139,11 @@ def _find_accepted(
 ) -> tuple[SchemaStatus, SchemaVersion | None]:
     """The versions that were accepted before the change, and the current one of that time if its text is known."""
     stored, conditions = (status.schema_, status.conditions) if status else (None, [])
-    refused = any(c.type == ConditionType.SCHEMA_READY and c.reason in _REFUSALS for c in conditions)
-    if old is None or old.definition is None or refused:
-        accepted, candidates = stored or SchemaStatus(), list(list_declared_versions(new)[:-1])
-    else:
-        accepted, candidates = stored or describe_declared(old), [list_declared_versions(old)[-1]]
+    accepted, candidates = stored or SchemaStatus(), list(list_declared_versions(new)[:-1])
+    if old is not None and old.definition is not None:
+        candidates.insert(0, list_declared_versions(old)[-1])
+        if stored is None and all(c.reason in _ACCEPTING for c in conditions if c.type == ConditionType.SCHEMA_READY):
+            accepted = describe_declared(old)
     if stored is not None and stored.accepted is not None:
         text = replace(make_text(new, stored.accepted), message=stored.accepted.message)
         candidates.append(SchemaVersion(text, stored.id))
@@ -203,8 +210,8 @@ def find_lost_versions(spec: TopicSchema, accepted: SchemaStatus) -> Problem | N
     return Problem(
         Reason.SCHEMA_INCOMPATIBLE,
         f"in spec.schema, {join_some(list(dict.fromkeys(effects)), _SHOWN)}. Keep each earlier definition with its id"
-        " in schema.versions, and give a new definition a new id. If this corrects a mistake, or `kubectl sluice topic"
-        f" verify` finds no such records, set schema.allowUnproven: {consent!r}",
+        " in schema.versions, also in a revert, and give a new definition a new id. If this corrects a mistake,"
+        f" or `kubectl sluice topic verify` finds no such records, set schema.allowUnproven: {consent!r}",
     )
 
 
@@ -244,7 +251,8 @@ def _compare_pair(spec: TopicSchema, new: SchemaText, old: SchemaVersion, notes:
             yield Problem(
                 Reason.SCHEMA_INCOMPATIBLE,
                 f"the new schema isn't {claim}: {_describe(breaking)}. Make a compatible change, or migrate the"
-                " records to another topic with a ReplayJob. To allow any change, set schema.compatibility: None",
+                " records to another topic with a ReplayJob. To allow it anyway, set schema.compatibility: None, and"
+                f" afterwards {mode}",
             )
         elif (unknown := found[ChangeVerdict.UNKNOWN]) and spec.allow_unproven != hash_text(new):
             yield Problem(

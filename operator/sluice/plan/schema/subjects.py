@@ -10,9 +10,10 @@ from typing import Any, Final
 
 from sluice.api.choices import SchemaFormat
 from sluice.api.objects import Body, Cluster, Key, key_of
-from sluice.api.schema import Against, Compatibility, RegistryUse, TopicSchema
+from sluice.api.schema import Against, Compatibility, RegistryUse, SchemaStatus, TopicSchema
 from sluice.plan.ownership import allows_namespace, name_in_kafka
-from sluice.plan.schema.texts import SchemaText, SchemaVersion
+from sluice.plan.schema.compatibility import hash_text, name_version
+from sluice.plan.schema.texts import SchemaText, SchemaVersion, make_text
 from sluice.plan.tenant.prefixes import Tenancy, TenantLimits
 from sluice.plan.tenant.used_names import NameKind, UsedName
 
@@ -83,6 +84,20 @@ def is_tighter(level: str, present: str | None) -> bool:
     return list_demands(level) >= list_demands(present or "FULL_TRANSITIVE")
 
 
+def explain_lost_subject(
+    spec: TopicSchema, subject: str, accepted: SchemaStatus, versions: Iterable[SchemaVersion]
+) -> str | None:
+    """The reason not to register in a subject that has lost the Topic's accepted version, or None."""
+    consent = hash_text(make_text(spec))
+    if accepted.subject != subject or spec.allow_unproven == consent or any(v.id == accepted.id for v in versions):
+        return None
+    return (
+        f"subject {subject} no longer has {name_version(accepted)}. A registry that has lost its data gives out its ids"
+        " again, and records with them would be misread: restore the registry with its ids. To register anyway, set"
+        f" schema.allowUnproven: {consent!r}"
+    )
+
+
 def explain_foreign_subject(limits: TenantLimits | None, subject: str) -> str | None:
     """The reason that a namespace may not use a subject, or None."""
     name = UsedName(NameKind.SUBJECT, subject, "of spec.schema or one of its references")
@@ -93,6 +108,7 @@ def explain_foreign_subject(limits: TenantLimits | None, subject: str) -> str | 
 
 def name_import_subject(limits: TenantLimits | None, name: str) -> str:
     """The subject of a new import: its name, as with Confluent's serializers, behind a tenant's prefix if needed."""
+    name = re.sub(r"^(\.{0,2}/)+", "", name)
     return name if limits is None or name.startswith(limits.own) else limits.own[0] + name
 
 

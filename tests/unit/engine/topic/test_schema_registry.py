@@ -154,7 +154,7 @@ async def test_references_are_adopted_with_their_subjects_and_their_order(world,
 
 async def test_a_follower_has_the_latest_version_and_the_soft_deleted_ones(world, client, name):
     key = await apply(world, name, None, registry="Follow")
-    assert world.condition(key) == ("False", "SchemaNotRegistered")
+    assert world.condition(key, "SchemaReady") == ("False", "SchemaNotRegistered")
     assert name in world.topic_names
     ids = [register(client, f"{name}-value", text) for text in (V1, V2, V3)]
     client.delete_version(f"{name}-value", 1)

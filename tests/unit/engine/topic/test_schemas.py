@@ -15,6 +15,7 @@ from sluice.engine.runtime.reconciler import Outcome
 from sluice.engine.topic import schemas
 from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.handlers.schemas import admit_schema
+from sluice.kafka.schema_registry import RegistryDownError
 from sluice.plan.doctor.object_advice import diagnose_object
 from sluice.plan.schema import compatibility
 from tests.support.schema_registry import StandInRegistry
@@ -170,7 +171,7 @@ async def test_the_first_topic_keeps_its_subject_and_another_may_share_its_versi
     await apply(world, "older", definition=V1, registry="Register", subject="shared", compatibility="None")
     assert world.condition(older, "SchemaReady") == ACCEPTED
     await apply(world, "older", definition=V2, registry="Register", subject="shared")
-    assert world.condition(older) == ("False", "Conflict")
+    assert world.condition(older) == ("False", "SchemaNotRegistered")
     assert (list(registry.subjects["shared"]), registry.levels) == ([1], {})
     world.delete(first)
     await world.settle(older)
@@ -184,9 +185,13 @@ async def test_tenants_stay_within_their_prefixes_also_by_references(world, regi
     register(registry, "b.money", MONEY)
     register(registry, "a.refers-value", make_order(PRICE), ("shop.Money", "b.money"))
     registry.requests.clear()
-    for name, more in (("a.refers", {}), ("a.names", {"subject": "b.money"})):
-        key = put(world, name, registry="Follow", **more)
-        assert (await world.try_reconcile(key)).reason == "OutsideTenant"
+    # OutsideTenant would say that the topic isn't managed.
+    for name, subject, reason in (
+        ("a.refers", "a.refers-value", "SchemaInvalid"),
+        ("a.names", "b.money", "OutsideTenant"),
+    ):
+        key = put(world, name, registry="Follow", subject=subject)
+        assert (await world.try_reconcile(key)).reason == reason
         with pytest.raises(UserError, match=r"subject b\.money"):
             await resolve(world, key)
     assert not [path for _, path in registry.requests if "b.money" in path]
@@ -258,3 +263,68 @@ async def test_imports_that_refer_to_each_other_are_refused(world, registry):
     key = await apply(world, format="JSONSchema", definition='{"$ref": "a.json"}', imports=imports, registry="Register")
     assert "refer to each other" in world.message(key)
     assert registry.subjects == {}
+
+
+async def test_a_topic_from_a_backup_is_admitted_with_a_history_that_breaks_todays_rules(world):
+    schema = {"definition": make_money(4), "schemaId": 2, "versions": [{"id": 1, "definition": make_money(2)}]}
+    key = put(world, **schema)
+    refusals, (warning,) = await admit_schema(world.get(key), None)
+    assert (refusals, "isn't backward compatible" in warning) == ([], True)
+    await world.try_reconcile(key)
+    assert world.condition(key, "SchemaReady") == ACCEPTED
+
+
+async def test_a_definition_that_the_subject_never_had_can_be_corrected(world, registry):
+    register(registry, "orders-value", make_money(2))
+    old = world.get(await apply(world, definition=make_money(4), registry="Follow"))
+    assert await admit_schema(world.get(put(world, definition=make_money(2), registry="Follow")), old) == ([], [])
+
+
+@pytest.mark.parametrize("is_down", [False, True])
+async def test_a_follower_is_ready_before_its_producer_has_registered_anything(world, registry, is_down):
+    registry.is_down = is_down
+    key = await apply(world, registry="Follow")
+    assert world.condition(key) == ("True", "Ready")
+    assert world.condition(key, "SchemaReady") != ACCEPTED
+
+
+async def test_a_registry_that_has_lost_its_data_gives_no_old_id_to_another_version(world, registry):
+    for definition in (V1, V2):
+        key = await apply(world, definition=definition, registry="Register")
+    world.context.schemas.connect = (empty := StandInRegistry()).connect
+    await world.try_reconcile(key)
+    assert (empty.subjects, world.condition(key)) == ({}, ("False", "SchemaNotRegistered"))
+    await apply(world, definition=V2, registry="Register", allowUnproven=world.message(key).split("'")[-2])
+    assert world.condition(key, "SchemaReady") == ACCEPTED
+
+
+async def test_a_check_that_the_machine_has_failed_is_repeated(world, monkeypatch):
+    def fail(*_):
+        raise OSError("no temporary folder")
+
+    monkeypatch.setattr(compatibility, "check_schema_change", fail)
+    assert (await world.try_reconcile(put(world, definition=V1, schemaId=1, versions=[]))).requeue_after
+
+
+@pytest.mark.parametrize("subject", ["a./../b.money", "/b.money", "a." + "x" * 300])
+async def test_no_request_has_a_path_that_a_proxy_would_take_for_another_subjects(world, registry, subject):
+    register(registry, "money", MONEY)
+    register(registry, "orders-value", make_order(PRICE), ("shop.Money", "money"))
+    answer = registry.answer
+    registry.answer = lambda *request: json.loads(json.dumps(answer(*request)).replace('"money"', f'"{subject}"'))
+    assert "can't have a subject named" in world.message(await apply(world, registry="Follow"))
+
+
+async def test_one_topics_slow_registration_is_no_outage_for_the_others(world, registry):
+    known = await apply(world, "known", definition=V1, registry="Register")
+    answer = registry.answer
+
+    def time_out(method, *more):
+        if method == "POST":
+            raise RegistryDownError("doesn't answer")
+        return answer(method, *more)
+
+    registry.answer = time_out
+    assert world.condition(await apply(world, definition=V1, registry="Register"))[1] == "RegistryUnreachable"
+    await world.try_reconcile(known)
+    assert world.condition(known, "SchemaReady") == ACCEPTED

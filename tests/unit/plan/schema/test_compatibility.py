@@ -45,7 +45,9 @@ def find_refusal(new, old=None, status=None):
 )
 def test_each_mode_allows_its_direction(new, allowed_by):
     modes = (None, "Backward", "Forward", "Full", "None")
-    assert {mode for mode in modes if not find_refusal(make_history(V1, new, compatibility=mode))} == allowed_by
+    assert {
+        mode for mode in modes if not find_refusal(make_history(V1, new, compatibility=mode), make_history(V1))
+    } == allowed_by
 
 
 def test_a_refusal_names_the_version_the_field_and_a_value():
@@ -57,13 +59,25 @@ def test_a_refusal_names_the_version_the_field_and_a_value():
 
 def test_against_says_which_earlier_versions_count():
     history = V1, make_order(ID, SHOP | {"default": ""}), make_order(ID, SHOP)
-    assert not find_refusal(make_history(*history))
-    assert "version 1 (id 1)" in find_refusal(make_history(*history, against="All"))
-    verdict = check_schema_change(make_history(*history, against="Retained"))
+    old = make_history(*history[:-1])
+    assert not find_refusal(make_history(*history), old)
+    assert "version 1 (id 1)" in find_refusal(make_history(*history, against="All"), old)
+    verdict = check_schema_change(make_history(*history, against="Retained"), old)
     assert verdict.list_refusals(None) == verdict.list_refusals(frozenset({2})) == []
     assert "no records of version 1 (id 1)" in verdict.describe_wait()
     assert "version 1 (id 1) still has records" in verdict.list_refusals(frozenset({1, 2}))[0].message
     assert "unknown GUID" in verdict.list_refusals(frozenset({2, GUID}))[0].message
+
+
+def test_avro_without_ids_changes_only_with_a_consent_since_even_a_compatible_version_misreads():
+    def make_status(*symbols, **more):
+        text = json.dumps({"type": "enum", "name": "Status", "symbols": symbols})
+        return make_spec(text, framing="None", compatibility="Backward", **more)
+
+    old = make_status("NEW", "SHIPPED")
+    refusal = find_refusal(make_status("NEW", "CANCELLED", "SHIPPED"), old)
+    assert "may be misread" in refusal
+    assert not find_refusal(make_status("NEW", "CANCELLED", "SHIPPED", allowUnproven=refusal.split("'")[-2]), old)
 
 
 def test_a_version_that_was_accepted_is_not_checked_again():
