@@ -99,7 +99,11 @@ class ErasurePlan(Model):
     partitions: list[KeyInPartition] = Field(default_factory=list, description="Partitions that have the key.")
     schema_ids: list[int] | None = Field(
         default=None,
-        description="Present if the Topic has `schema.keyFraming: Confluent` and the key begins with a schema id: the other ids under which the key was found. It is erased under all of them.",
+        description="Present if the Topic has `schema.keyFraming: Confluent`: the schema ids that were found in front of the key, and 0 if it was found without one. It is erased in all these forms.",
+    )
+    key_header: str | None = Field(
+        default=None,
+        description="The header `__key_schema_id` of the key's records, in hexadecimal. Its tombstones have it too.",
     )
 
 

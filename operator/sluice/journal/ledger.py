@@ -84,7 +84,7 @@ class LedgerEntry:
     counts: Counts = NOTHING
     invalid_records: tuple[InvalidRecord, ...] = ()
     schemas: tuple[Schemas, ...] = (NO_SCHEMAS,)
-    """Schemas of the values, for each source topic."""
+    """Schemas of the values, for each source topic. An ended replay stores none: earlier releases can't read some."""
     successor: str | None = None
     """Key of the replay that took over the remaining range of this cancelled replay."""
     likeness: ReplayHashes | None = None
@@ -126,6 +126,7 @@ class LedgerEntry:
     def to_json(self) -> str:
         """Serialize the entry as the value of its record in the ledger topic."""
         plan, more = serialize_plan(self.plan)
+        has_ended = self.state not in (LedgerState.PLANNED, LedgerState.STARTED)
         invalid = [*map(_serialize_invalid_record, self.invalid_records)]
         return compact_json(
             {
@@ -137,7 +138,7 @@ class LedgerEntry:
                 "at": self.at,
                 **{name: count for name in NUMBERS if (count := getattr(self.counts, name)) or name in _ALWAYS},
                 **({"invalidRecords": invalid} if invalid else {}),
-                **_serialize_schemas(self.schemas),
+                **({} if has_ended else _serialize_schemas(self.schemas)),
                 **({"successor": self.successor} if self.successor else {}),
                 **({"likeness": self.likeness.as_json()} if self.likeness else {}),
                 **({"positions": list(self.positions)} if self.positions else {}),

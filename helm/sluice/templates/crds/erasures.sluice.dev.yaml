@@ -214,8 +214,12 @@ spec:
                       type: integer
                       format: int64
                     type: array
-                    description: 'Present if the Topic has `schema.keyFraming: Confluent` and the key begins with a schema
-                      id: the other ids under which the key was found. It is erased under all of them.'
+                    description: 'Present if the Topic has `schema.keyFraming: Confluent`: the schema ids that were found
+                      in front of the key, and 0 if it was found without one. It is erased in all these forms.'
+                  keyHeader:
+                    type: string
+                    description: The header `__key_schema_id` of the key's records, in hexadecimal. Its tombstones have it
+                      too.
                 required:
                 - hash
                 - topicId

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import aclosing, asynccontextmanager
 from typing import Final
 
@@ -23,12 +23,22 @@ from sluice.kafka.feature_support import require_support
 from sluice.kafka.record_errors import CorruptBatchError, DoubtError, ReplayError
 from sluice.kafka.records.batch import HEADER_BYTES, RecordBatch, split_batches
 from sluice.kafka.records.compression import inspect_decompressed
-from sluice.kafka.records.records import ERASURE_HEADER, Record, content_of, each_record, key_and_value, write_batch
+from sluice.kafka.records.records import (
+    ERASURE_HEADER,
+    Record,
+    content_of,
+    each_record,
+    headers_of,
+    key_and_value,
+    varint,
+    write_batch,
+)
 from sluice.kafka.wire.brokers import BrokerConnections
 from sluice.kafka.wire.reading import OffsetRange, read_range
 from sluice.kafka.wire.single_requests import connect_to_topic, produce_batch, to_kafka_error
 from sluice.plan.erasure.key_search import KeySearch, ReplicaSpan, split_schema_id
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
+from sluice.plan.schema.framing import KEY_HEADER
 
 _FETCH_BYTES: Final = 1024 * 1024
 _MAX_WAIT_MS: Final = 500
@@ -117,15 +127,17 @@ class ErasureReader:
         self._progress.clear()
 
     async def write_tombstones(
-        self, topic: TopicDescription, partitions: Sequence[int], keys: Sequence[bytes]
+        self, topic: TopicDescription, partitions: Sequence[int], keys: Mapping[bytes, bytes | None]
     ) -> list[RecordPlace]:
         """Write tombstones for the keys to each partition, acknowledged by all in-sync replicas. Returns the first.
+
+        ``keys``: each with the header that names its schema, if it has one.
 
         Raises:
             KafkaError: some tombstones may be written, and others not.
         """
         now_ms = int(self._context.clock().timestamp() * 1000)
-        batch = write_batch([Record(at, now_ms, content_of(key, None, ERASURE_HEADER)) for at, key in enumerate(keys)])
+        batch = write_batch([Record(at, now_ms, _build_tombstone(*pair)) for at, pair in enumerate(keys.items())])
         written = []
         async with self._connect(topic, "writing to") as cluster:
             for number in partitions:
@@ -174,15 +186,15 @@ async def search_batches(data: memoryview, reading: KeySearch, key: bytes | None
     Raises:
         CorruptBatchError: bytes are damaged.
     """
-    turns = TaskYielder()
+    turns, payload = TaskYielder(), split_schema_id(key or b"")[1]
     for batch in split_batches(data, where):
         if batch.records and not batch.control and batch.base_offset < reading.end:
             reading.latest_ms = max(reading.latest_ms, batch.max_timestamp)
-            for record in each_record(batch) if key is None or _may_have_key(batch, key) else ():
+            for record in each_record(batch) if key is None or _may_have_key(batch, payload) else ():
                 record_key, value = key_and_value(record.content)
-                matches = key in (None, record_key)
-                if not matches and key and record_key:
-                    matches = reading.match_other_key(key, record_key, tombstone=value is None)
+                matches = key is None
+                if key is not None and record_key is not None and record_key.endswith(payload):
+                    matches = reading.match_key(key, record_key, _find_key_header(record), tombstone=value is None)
                 if matches and reading.position <= record.offset < reading.end:
                     reading.note(record.offset, tombstone=value is None)
                     reading.position = record.offset + 1
@@ -191,7 +203,18 @@ async def search_batches(data: memoryview, reading: KeySearch, key: bytes | None
         await turns.pause_if_due()
 
 
-def _may_have_key(batch: RecordBatch, key: bytes) -> bool:
+def _find_key_header(record: Record) -> bytes | None:
+    try:
+        return dict(headers_of(record.content)).get(KEY_HEADER.encode())
+    except IndexError:
+        raise CorruptBatchError(f"offset {record.offset}: the record's headers reach beyond it") from None
+
+
+def _build_tombstone(key: bytes, header: bytes | None) -> memoryview:
+    named = [b"".join(varint(len(part)) + part for part in (KEY_HEADER.encode(), header))] if header else []
+    return content_of(key, None, ERASURE_HEADER, *named)
+
+
+def _may_have_key(batch: RecordBatch, sought: bytes) -> bool:
     """Whether the batch contains the key's bytes (without a schema id). Most batches needn't be parsed."""
-    sought = framed[1] if (framed := split_schema_id(key)) else key
     return inspect_decompressed(batch.codec, batch.view[HEADER_BYTES:], lambda records: sought in bytes(records))

@@ -381,7 +381,7 @@ class ErasureRun:
         """Whether the key counts under any schema id. The plan freezes that."""
         if (plan := self.erasure.status.plan) is not None:
             return plan.schema_ids is not None
-        return self.target.framed_keys and key_search.split_schema_id(self.key.value) is not None
+        return self.target.framed_keys
 
     @property
     def _archives(self) -> ErasureArchives:

@@ -15,6 +15,7 @@ from sluice.plan.text import name_items
 MOST_OFFSETS: Final = 400
 """Most offsets with the key that are stored for a partition: about as many fit into a replay's CEL filter."""
 MOST_SCHEMAS: Final = 100
+_LONGEST_HEADER: Final = 100
 
 
 class ReplicaSpan(NamedTuple):
@@ -34,8 +35,9 @@ class KeySearch:
         at: the time at which ``end`` was fixed: later records aren't read.
         value: offset of the last record with the key that isn't a tombstone.
         latest_ms: the latest timestamp of all records.
-        schema_ids: other schema ids under which the same key has a value (`split_schema_id`).
+        schema_ids: with ``any_id``, all of the key's (`split_schema_id`); else the others under which it has a value.
         any_id: whether records under other schema ids count as the key's, their tombstones included.
+        header: the header with the key's schema id, if a record has one.
     """
 
     span: ReplicaSpan
@@ -49,6 +51,7 @@ class KeySearch:
     latest_ms: int = 0
     schema_ids: set[int] = field(default_factory=set)
     any_id: bool = False
+    header: bytes | None = None
 
     @property
     def done(self) -> bool:
@@ -64,31 +67,43 @@ class KeySearch:
         if not tombstone:
             self.value = offset
 
-    def match_other_key(self, key: bytes, other: bytes, *, tombstone: bool) -> bool:
-        """Whether ``other`` counts as ``key``. If they differ only in their schema id, remember that id."""
-        ours, theirs = split_schema_id(key), split_schema_id(other)
-        if not ours or not theirs or ours[1] != theirs[1]:
+    def match_key(self, key: bytes, other: bytes, header: bytes | None, *, tombstone: bool) -> bool:
+        """Whether ``other`` counts as ``key``. If they differ at most in their schema id, remember that id.
+
+        ``header``: the record's header with the id. Its key then has none in front, whatever its first bytes are.
+        """
+        ours = split_schema_id(key)
+        theirs = (0, other) if header and other != key else split_schema_id(other)
+        if ours[1] != theirs[1]:
             return False
-        if (self.any_id or not tombstone) and len(self.schema_ids) < MOST_SCHEMAS:
+        counts = self.any_id or other == key
+        is_named = self.any_id or (ours[0] and theirs[0] and not counts and not tombstone)
+        if is_named and len(self.schema_ids) < MOST_SCHEMAS:
             self.schema_ids.add(theirs[0])
-        return self.any_id
+        if counts and header and len(header) <= _LONGEST_HEADER:
+            self.header = header
+        return counts
 
 
-def split_schema_id(key: bytes) -> tuple[int, bytes] | None:
-    """Split a key in a schema registry's wire format (a zero, four bytes of id) into id and payload; else None."""
+def split_schema_id(key: bytes) -> tuple[int, bytes]:
+    """Split a key in a schema registry's wire format (a zero, four bytes of id) into id and payload; else 0 and all."""
     schema_id = int.from_bytes(key[1:5], "big")
-    return (schema_id, key[5:]) if key[5:] and key[0] == 0 and schema_id else None
+    return (schema_id, key[5:]) if key[5:] and key[0] == 0 and schema_id else (0, key)
 
 
-def add_schema_ids(plan: ErasurePlan, known: Iterable[int] | None, readings: Iterable[KeySearch]) -> ErasurePlan:
-    """The plan with the ``known`` schema ids and those of these searches; without any if ``known`` is None."""
+def add_schema_ids(plan: ErasurePlan, known: Iterable[int] | None, readings: Sequence[KeySearch]) -> ErasurePlan:
+    """The plan with these searches' header, and their schema ids beside the ``known``; no ids if that is None."""
     ids = None if known is None else sorted({*known, *(number for one in readings for number in one.schema_ids)})
-    return plan.model_copy(update={"schema_ids": ids})
+    header = next((one.header.hex() for one in readings if one.header), plan.key_header)
+    return plan.model_copy(update={"schema_ids": ids, "key_header": header})
 
 
-def list_erased_keys(key: bytes, plan: ErasurePlan) -> list[bytes]:
-    """The key as it was given, and under each of the plan's other schema ids."""
-    return [key, *(key[:1] + number.to_bytes(4) + key[5:] for number in plan.schema_ids or ())]
+def list_erased_keys(key: bytes, plan: ErasurePlan) -> dict[bytes, bytes | None]:
+    """The forms in which the key was found, each with its header. Consumers can't read an id that no record had."""
+    payload = split_schema_id(key)[1]
+    forms = [b"\0" + number.to_bytes(4) + payload if number else payload for number in plan.schema_ids or ()] or [key]
+    bare = payload if payload in forms else key
+    return {form: bytes.fromhex(plan.key_header) if plan.key_header and form == bare else None for form in forms}
 
 
 def find_key_variants(topic: str, readings: Iterable[KeySearch]) -> list[Copy]:

@@ -42,6 +42,7 @@ class Schema:
 
     ``versions``: all versions that records may name, oldest first, and the current one among them if it has an id. Any
     other id is then invalid. Without ``versions``, ``definition`` reads every value, or only those with ``schema_id``.
+    Without framing, records name no version, so there is at most the current one.
     ``key_versions``: the same for keys with ``key_framing``. ``registry``: the URL of the ids' registry.
     """
 
@@ -61,7 +62,7 @@ class Schema:
     @classmethod
     def of(cls, spec: TopicSchema) -> Schema:
         """Copy a Topic's ``spec.schema``, without what a registry has: ``context.schemas.resolve`` adds that."""
-        text, named = make_text(spec), spec.versions is not None and spec.framing is Framing.CONFLUENT
+        text, versions = make_text(spec), () if spec.versions is None else list_declared_versions(spec)
         return cls(
             text.format,
             text.definition,
@@ -70,7 +71,7 @@ class Schema:
             text.imports,
             text.message,
             checks_formats=text.checks_formats,
-            versions=list_declared_versions(spec) if named else (),
+            versions=versions if spec.framing is Framing.CONFLUENT else versions[-1:],
             key_framing=spec.key_framing.value,
         )
 

@@ -14,13 +14,14 @@ from sluice.kafka.records.codec import ByteRanges, Mask
 from sluice.kafka.records.columns import RecordColumns, TooMuchError
 from sluice.kafka.records.edits import RecordEdits
 from sluice.kafka.records.frames import FrameGroup, group_by_frame
+from sluice.kafka.records.headers import last_values
 from sluice.plan.replay.planning.cel_operations import NotEvaluatedError
 from sluice.plan.replay.planning.expressions import compile_cel_value
 from sluice.plan.schema.avro import AvroSchema
 from sluice.plan.schema.compiled import CompiledSchema, MisfitError
-from sluice.plan.schema.framing import Frame
+from sluice.plan.schema.framing import VALUE_HEADER, Frame
 from sluice.plan.schema.schema import Schema, VersionMapping
-from sluice.plan.schema.versions import VersionFinder
+from sluice.plan.schema.versions import LIST_VERSIONS, VersionFinder
 from sluice.worker.selection.expression_match import evaluate_each, find_named_fields
 from sluice.worker.selection.record_rules import RecordRules, ValueRule
 from sluice.worker.selection.schema_validation import compile_validators
@@ -30,6 +31,7 @@ TOO_LARGE: Final = (
     "the migrated values of this batch are more than a worker has memory for: shorten the defaults in the target's"
     " schema or the results of spec.target.migrations, or leave the batch out of the range"
 )
+_IN_HEADER: Final = f"a header names its schema: {LIST_VERSIONS} of the source's Topic, with framing: Confluent"
 _FAIL: Final = ValueRule(None, OnInvalid.FAIL.value)
 _MOST_GROWTH: Final = 32 * 1024 * 1024
 """Bytes by which the values of one group may grow, beyond twice their size."""
@@ -71,6 +73,7 @@ class RecordConverter:
 
     def __init__(self, source: Schema, target: Schema, mappings: tuple[VersionMapping, ...]) -> None:
         self._source, self._target = compile_versions(source), VersionFinder(target)
+        self._ignores_headers = source.format == SchemaFormat.AVRO and not self._source.finder.reads_headers
         self._of_values = {(one.from_id, one.from_guid): one for one in mappings if not one.key}
         self._of_keys = {name: one for one in mappings if one.key for name in (one.from_id, one.from_guid)}
         self._indexed_keys = any(one.text.format == SchemaFormat.PROTOBUF for one in source.key_versions[-1:])
@@ -80,6 +83,10 @@ class RecordConverter:
     def convert(self, columns: RecordColumns, among: Mask, partition: int) -> tuple[RecordColumns, Findings]:
         """The records with those ``among`` changed, and a finding for each that can't be."""
         edits, wrong = RecordEdits(columns), Findings()
+        if self._ignores_headers:
+            named = last_values(columns, among & (columns.value_sizes >= 0), VALUE_HEADER)[0]
+            wrong += ((row, (_IN_HEADER, _IN_HEADER)) for row in named.tolist())
+            among = _leave_out(among, wrong)
         for group in self._source.group(columns, among):
             try:
                 misfits = self._convert_values(columns, group, edits, partition)

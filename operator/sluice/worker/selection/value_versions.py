@@ -81,7 +81,8 @@ class ValueVersions:
         names = {**NO_VERSION, "schemaId": frame.name if frame and isinstance(frame.name, int) else None}
         try:
             version = finder.find(frame)
-            names |= {"schemaVersion": version.number} | ({} if version.id is None else {"schemaId": version.id})
+            if finder.listed:
+                names |= {"schemaVersion": version.number} | ({} if version.id is None else {"schemaId": version.id})
             if self._plain:
                 values = apply_each(parse_exactly if own_shape else parse_json, group.payloads)
             else:

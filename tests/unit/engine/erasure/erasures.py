@@ -72,9 +72,10 @@ async def fill_topic(world):
         write_record(world, number, KEY)
 
 
-def write_record(world, partition, key, value=b"value", time_ms=None, **options):
+def write_record(world, partition, key, value=b"value", time_ms=None, headers=(), **options):
     """Append a record, and return its offset."""
-    return world.kafka.produce(TOPIC, partition, NewRecord(key, value, timestamp=time_ms), **options)[0].offset
+    record = NewRecord(key, value, headers=headers, timestamp=time_ms)
+    return world.kafka.produce(TOPIC, partition, record, **options)[0].offset
 
 
 def stop_compaction(world, broker):

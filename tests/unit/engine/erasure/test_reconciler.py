@@ -521,3 +521,26 @@ async def test_with_key_framing_the_key_is_erased_under_every_schema_id() -> Non
     assert (read_phase(world, key), world.status(key)["plan"]["schemaIds"]) == ("ValuesErased", [1, 7, 9])
     assert [count_values(world, one) for one in framed] == [0, 0, 0, 2]
     assert not world.status(key).get("copies")
+    written = {one.key for number in range(3) for one in list_records(world, number) if one.value is None}
+    assert written == set(framed[:3]), "id 8 may be of another registry, and consumers couldn't read its tombstone"
+
+
+@pytest.mark.parametrize(("given", "left_in_front"), [(b"\0\0\0\0\7", 0), (b"", 2)])
+async def test_a_key_whose_id_is_in_a_header_isnt_taken_for_another_that_ends_alike(given, left_in_front) -> None:
+    alice, bruce, header = b"\0\nalice", b"\0\nbruce", (("__key_schema_id", b"\1" + bytes(range(16))),)
+    world = await make_filled_world(schema={"format": "Avro", "definition": '"long"', "keyFraming": "Confluent"})
+    write_record(world, 0, in_front := b"\0\0\0\0\7" + alice)
+    for one in (alice, bruce):
+        write_record(world, 1, one, headers=header)
+    await run_to_end(world, key := put_erasure(world, key=given + alice))
+    assert read_phase(world, key) == "ValuesErased"
+    assert [count_values(world, one) for one in (alice, bruce, in_front)] == [0, 2, left_in_front]
+    tombstones = [one for one in list_records(world, 1) if one.value is None]
+    assert {one.key for one in tombstones if header[0] in one.headers} == {alice}, "consumers can read the key"
+
+
+async def test_a_key_that_is_given_without_an_id_is_erased_under_every_id() -> None:
+    world = await make_filled_world(schema={"format": "Avro", "definition": '"long"', "keyFraming": "Confluent"})
+    write_record(world, 0, framed := b"\0\0\0\0\7\6ann")
+    await run_to_end(world, key := put_erasure(world, key=b"\6ann"))
+    assert (read_phase(world, key), count_values(world, framed)) == ("ValuesErased", 0)

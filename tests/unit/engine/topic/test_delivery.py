@@ -84,7 +84,7 @@ async def test_aborted_and_open_transactions_and_erasures_tombstones_accuse_nobo
         end(transaction)
     admin = await world.admin()
     described = (await admin.each_topic(["orders"])).found["orders"]
-    await ErasureReader(world.context, admin, {}, 0).write_tombstones(described, range(6), [b"customer-1"])
+    await ErasureReader(world.context, admin, {}, 0).write_tombstones(described, range(6), {b"customer-1": None})
     write_keys(world, "CRC32", transaction=world.kafka.begin("open"))
     await sample_again(world)
     assert world.condition(KEY, "WritersFit") == world.condition(KEY, "KeysFit") == ("True", "Kept")

@@ -10,10 +10,13 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from sluice.kafka.record_errors import RefusedError
+from sluice.kafka.records.batch import split_batches
 from sluice.kafka.records.compression import NONE, ZSTD
 from sluice.plan.schema.schema import Schema, VersionMapping
 from sluice.worker.errors import InvalidRecordError
 from sluice.worker.selection import conversion
+from sluice.worker.selection.deduplication import Deduplicator
+from sluice.worker.selection.fetched_batches import PartitionSelection
 from sluice.worker.selection.record_rules import DeadLetterTopic, RecordRules, ValueRule
 from sluice.worker.selection.selected_batches import OutputBatch
 from tests.unit.worker.selection.test_opened_batches import Laid, log_bytes, pieces_of, rows_of
@@ -150,3 +153,35 @@ def test_values_that_outgrow_the_memory_are_converted_in_parts_or_refused(monkey
     assert len(rows_of(pieces_of(log_bytes([Laid([row] * 2, NONE)] * 8), rules))) == 16
     with pytest.raises(RefusedError, match="more than a worker has memory for"):
         pieces_of(log_bytes([Laid([row] * 16, NONE)]), rules)
+
+
+def test_avro_whose_header_names_a_schema_isnt_migrated_by_a_topic_that_reads_no_headers():
+    payload = encode(OLD, {"id": 7, "text": "a"})
+    rows = [(None, payload, headers, 0) for headers in ([(HEADER, by_guid(9))], [])]
+    source, values = Schema("Avro", json.dumps(OLD)), ValueRule(TARGET, "Skip")
+    pieces = convert(rows, VersionMapping(1, "Rules", to_id=12), source=source, values=values)
+    assert rows_of(pieces) == [(None, in_front(12) + encode(NEW, {"id": 7, "text": "a"}), [], 0)]
+    assert "a header names its schema" in pieces[0].samples[0].reason
+
+
+def test_a_record_that_grows_past_the_targets_limit_ends_the_replay_and_is_never_skipped():
+    row = (None, in_front(1) + encode(OLD, {"id": 7, "text": ""}), [], 0)
+    data, rules = log_bytes([Laid([row], NONE)]), RecordRules(values=ValueRule(TARGET, "Skip"))
+    rules = replace(rules, read_by=SOURCE, read_there=TARGET, mappings=(map_id(1, 12, "Rules"),))
+    with pytest.raises(RefusedError, match=r"offset 0: .* raise max.message.bytes"):
+        pieces_of(data, rules, limit=len(data))
+
+
+def test_the_latest_record_of_each_of_the_sources_keys_is_converted():
+    rows = [
+        (in_front(5) + key, in_front(1) + encode(OLD, {"id": n, "text": ""}), [], 0)
+        for n, key in enumerate([b"a", b"b", b"a"])
+    ]
+    mappings = (map_id(1, 12, "Rules"), map_id(5, 15, "Id", key=True))
+    rules = RecordRules(latest_per_key=True, read_by=SOURCE, read_there=TARGET, mappings=mappings)
+    keys, data = Deduplicator(rules, "t/3", lambda _: None), log_bytes([Laid(rows, NONE)])
+    selection = PartitionSelection(3, None, None, 10**6, "t-3", rules, "t/3", keys)
+    keys.learn_range(*selection.opened(list(split_batches(memoryview(bytearray(data)), "t-3")), 0))
+    assert [row[:2] for row in rows_of(list(selection.output_batches(memoryview(bytearray(data)), 0, ())))] == [
+        (in_front(15) + key, in_front(12) + encode(NEW, {"id": n, "text": ""})) for n, key in ((1, b"b"), (2, b"a"))
+    ]

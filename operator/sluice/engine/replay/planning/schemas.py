@@ -16,9 +16,10 @@ from sluice.api.objects import Body, Cluster, ReplayJob, key_of
 from sluice.api.reasons import Reason
 from sluice.api.replay import Mode, ReplayJobSpec
 from sluice.api.replay_plan import ReplayPlan, TopicPlan
+from sluice.api.replay_target import TargetSchema
 from sluice.api.schema import TopicSchema
 from sluice.engine.runtime.bulk import cluster_key_of
-from sluice.engine.runtime.errors import UserError
+from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.runtime.topic_policies import find_topics_with_field, read_cluster
 from sluice.plan.replay.planning.conversion import map_versions, restore_mappings
@@ -27,7 +28,9 @@ from sluice.plan.replay.planning.redrive import origin_topics
 from sluice.plan.replay.planning.selection import reads_source_values, reads_target_values
 from sluice.plan.replay.planning.target import destination_cluster, is_cross_cluster
 from sluice.plan.replay.planning.topics import split_by_source
+from sluice.plan.schema.compatibility import hash_text
 from sluice.plan.schema.schema import Schema, Schemas
+from sluice.plan.schema.texts import SchemaText
 from sluice.plan.schema.versions import list_earlier_states
 from sluice.plan.text import join_some
 
@@ -68,18 +71,27 @@ async def schemas_of(context: Context, job: ReplayJob, *, everywhere: bool) -> S
         return Schemas(validate_with, read_by, target if decodes else None)
     if read_by is None or target is None:
         return Schemas(validate_with, read_by, target)
-    shared = shares_registry(context, job)
+    shared, topic = shares_registry(context, job), there[spec.target.topic]
+    if spec.target.schema_ is TargetSchema.MIGRATE:
+        _require_accepted(topic)
     mappings = map_versions(spec, read_by, target, {}, shared_registry=shared)
-    found: dict[tuple[bool, int | None], int | None] = {}
+    found: dict[tuple[bool, SchemaText], int | None] = {}
     for key, versions in ((False, read_by.versions or (read_by.current,)), (True, read_by.key_versions)):
         # Registries rewrite texts, so one that looks different may be the same.
         missing = {one.from_id for one in mappings if one.key == key and one.by == VersionConversion.INVALID}
-        if asked := [version for version in versions if version.id in missing and target.registry is not None]:
-            topic, texts = there[spec.target.topic], [version.text for version in asked]
+        if texts := [version.text for version in versions if version.id in missing and target.registry is not None]:
             same = await context.schemas.find_versions(topic.body, topic.cluster, texts, of_keys=key)
-            found |= {(key, old.id): new.id for old, new in zip(asked, same, strict=True) if new is not None}
+            found |= {(key, text): new.id for text, new in zip(texts, same, strict=True) if new is not None}
     mappings = map_versions(spec, read_by, target, found, shared_registry=shared)
     return Schemas(validate_with, read_by, target, mappings=mappings)
+
+
+def _require_accepted(topic: _TopicWithSchema) -> None:
+    """Wait while a Topic has another definition than the accepted one. It may be refused, so none is written in it."""
+    accepted = ((topic.body.get("status") or {}).get("schema") or {}).get("hash")
+    if topic.body["spec"]["schema"].get("definition") and accepted not in (None, hash_text(topic.schema.text)):
+        why = f"{key_of(topic.body)} hasn't accepted its spec.schema.definition: see its condition SchemaReady"
+        raise WaitingError(Reason.PROGRESSING, why)
 
 
 def shares_registry(context: Context, job: ReplayJob) -> bool:

@@ -7,7 +7,7 @@ from dataclasses import asdict
 from functools import lru_cache
 from typing import Final
 
-from sluice.api.choices import Framing, OnInvalid, VersionConversion
+from sluice.api.choices import Framing, OnInvalid, SchemaFormat, VersionConversion
 from sluice.api.replay import ReplayJobSpec
 from sluice.api.replay_plan import SchemaMapping
 from sluice.api.replay_target import Migration, TargetPartitioning, TargetSchema
@@ -16,15 +16,16 @@ from sluice.plan.replay.planning.plan_input import PlanInput
 from sluice.plan.replay.planning.target import is_cross_cluster
 from sluice.plan.schema.compatibility import hash_text
 from sluice.plan.schema.compiled import ChangeVerdict, SchemaDifference
+from sluice.plan.schema.framing import KEY_HEADER, VALUE_HEADER
 from sluice.plan.schema.schema import Schema, Schemas, VersionMapping, compile_schema
 from sluice.plan.schema.texts import SchemaText, SchemaVersion
-from sluice.plan.schema.versions import LIST_VERSIONS, VersionFinder
+from sluice.plan.schema.versions import VersionFinder
 from sluice.plan.text import format_count
 
 _MOST_WARNINGS: Final = 5
 _LENIENT: Final = "set spec.validation.onInvalid to Skip or DeadLetter"
-FoundIds = Mapping[tuple[bool, int | None], int | None]
-"""The ids under which the target's registry has schemas of the source, by whether they are of keys and by their id."""
+FoundIds = Mapping[tuple[bool, SchemaText], int | None]
+"""The ids under which the target's registry has schemas of the source, by whether they are of keys and by text."""
 
 
 def map_versions(
@@ -60,8 +61,8 @@ def _translate(
     for place, version in enumerate(versions):
         text = hash_text(version.text)
         same = own.get((version.id, text)) or by_text.get(text)
-        if (key, version.id) in found:
-            same = by_id.get(found[key, version.id])
+        if (key, version.text) in found:
+            same = by_id.get(found[key, version.text])
         mappings.append(
             _build_mapping(place, version, same, VersionConversion.ID if same else VersionConversion.INVALID, key=key)
         )
@@ -123,6 +124,7 @@ def explain_refused_conversion(spec: ReplayJobSpec, observed: PlanInput) -> str 
         )
     if refusal := (
         _explain_missing_ids(spec, source, target)
+        or _explain_lost_header(spec, target)
         or _explain_bad_migrations(spec, source)
         or _explain_refused_keys(spec, observed, source, target)
     ):
@@ -136,19 +138,25 @@ def explain_refused_conversion(spec: ReplayJobSpec, observed: PlanInput) -> str 
 
 
 def _explain_missing_ids(spec: ReplayJobSpec, source: Schema, target: Schema) -> str | None:
-    translates = spec.target.schema_ is TargetSchema.TRANSLATE
-    if translates:
-        for topic, schema in ((spec.source.topic, source), (spec.target.topic, target)):
-            if schema.framing != Framing.CONFLUENT or (schema.schema_id is None and not schema.versions):
-                return (
-                    f"spec.target.schema: Translate needs the schema ids of topic {topic}: {LIST_VERSIONS} of its"
-                    " Topic, with framing: Confluent"
-                )
-    elif target.framing == Framing.CONFLUENT and target.current.id is None and target.current.guid is None:
-        return (
-            f"spec.target.schema: Migrate needs the id of the current schema of topic {spec.target.topic}: set"
-            " spec.schema.schemaId of its Topic, or register the definition"
-        )
+    """A translation needs both topics' ids. A migration needs those that it writes, and those that Avro is read by."""
+    for topic, schema, needs_ids in (
+        (spec.source.topic, source, source.framing == Framing.CONFLUENT and source.format == SchemaFormat.AVRO),
+        (spec.target.topic, target, target.framing == Framing.CONFLUENT),
+    ):
+        is_named = schema.current.id is not None or schema.current.guid is not None
+        if not is_named and (needs_ids or spec.target.schema_ is TargetSchema.TRANSLATE):
+            return (
+                f"spec.target.schema: {spec.target.schema_} needs the schema ids of topic {topic}: set schemaId and"
+                " versions, or registry, in spec.schema of its Topic, with framing: Confluent"
+            )
+    return None
+
+
+def _explain_lost_header(spec: ReplayJobSpec, target: Schema) -> str | None:
+    removed = {*spec.headers.drop, *spec.headers.rename} if spec.headers else set()
+    for name, framing in ((VALUE_HEADER, target.framing), (KEY_HEADER, target.key_framing)):
+        if name in removed and framing == Framing.CONFLUENT:
+            return f"spec.headers removes {name}, where records with that header get the target's id: leave it as it is"
     return None
 
 
@@ -158,9 +166,10 @@ def _explain_bad_migrations(spec: ReplayJobSpec, source: Schema) -> str | None:
         field = f"spec.target.migrations[{number}]"
         names = {(version.id, version.guid) for version in _find_migrated(migration, versions)}
         if not names:
-            return (
-                f"{field} names no version of the schema of topic {spec.source.topic}: see status.schema of its Topic"
-            )
+            why = "see status.schema of its Topic"
+            if not VersionFinder(source).listed:
+                why = f"without a list of ids, all values count as version {source.current.number or 1}"
+            return f"{field} names no version of the schema of topic {spec.source.topic}: {why}"
         if names & taken:
             return f"{field} names the same version as an earlier entry: remove one of them"
         taken |= names
@@ -237,7 +246,8 @@ def warn_of_conversion(spec: ReplayJobSpec, observed: PlanInput) -> Iterator[str
             )
         elif spec.converts and schemas.read_by is not None and schemas.read_by.key_framing != Framing.CONFLUENT:
             yield "keys are copied unchanged: if they have schema ids, set spec.schema.keyFraming in both Topics"
-    losses = [text for _, text in _list_losses(spec, schemas)]
+    gravest_first = sorted(_list_losses(spec, schemas), key=lambda loss: list(ChangeVerdict).index(loss[0]))
+    losses = [text for _, text in gravest_first]
     if spec.select is not None and spec.select.value is not None and (source := schemas.read_by) is not None:
         losses += (
             f"version {version.number} of topic {spec.source.topic} may not be readable in the current shape"

@@ -36,7 +36,7 @@ from sluice.plan.replay.planning.plan_input import (
     milliseconds_or_none,
 )
 from sluice.plan.replay.planning.range import AskedBounds
-from sluice.plan.replay.planning.range_and_target_warnings import Ranges
+from sluice.plan.replay.planning.range_and_target_warnings import Ranges, is_range_warning
 
 _SCHEMAS: Final = ("schema_hash", "source_schema_hash", "target_schema_hash", "schema_map")
 _OBJECT_BYTES: Final = 1_572_864
@@ -216,7 +216,7 @@ def topic_plans(spec: ReplayJobSpec, plan: ReplayPlan) -> list[TopicPlan]:
 def with_schemas_of(spec: ReplayJobSpec, plan: ReplayPlan, later: ReplayPlan) -> ReplayPlan:
     """The plan with the schemas of a ``later`` plan; the very same object if no schema has changed.
 
-    The range stays. Other schemas give another hash, so the plan needs new approvals.
+    The range stays. Other schemas give another hash, so the plan needs new approvals, and they may give warnings.
     """
     before, now = topic_plans(spec, plan), topic_plans(spec, later)
     topic_schemas = [{name: getattr(topic, name) for name in _SCHEMAS} for topic in now]
@@ -225,7 +225,8 @@ def with_schemas_of(spec: ReplayJobSpec, plan: ReplayPlan, later: ReplayPlan) ->
         return plan
     warning = f"the schemas of topics have changed since plan {plan.hash} was made: this plan uses the new ones"
     changed = topic_schemas[0] if plan.topics is None else {"topics": topics}
-    updated = plan.model_copy(update={**changed, "warnings": [*plan.warnings, warning]})
+    new = (text for text in later.warnings if text not in plan.warnings and not is_range_warning(text))
+    updated = plan.model_copy(update={**changed, "warnings": [*plan.warnings, warning, *new]})
     return with_plan_hash(spec, updated)
 
 

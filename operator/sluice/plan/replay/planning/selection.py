@@ -119,7 +119,7 @@ def warn_of_versions(spec: ReplayJobSpec, target: str, schemas: Schemas) -> Iter
             continue
         remedy = "set spec.schema.schemaId of its Topic, or its versions or registry"
         if schema.framing != Framing.CONFLUENT:
-            remedy = f"with framing: None, Sluice checks no schema id in headers. If there are any, {LIST_VERSIONS}"
+            remedy = f"Sluice checks no schema id in headers. If there are any, {LIST_VERSIONS}, and framing: Confluent"
         yield (
             f"Avro values that were written with another version of the schema of topic {topic} may be misread without"
             f" an error: {remedy}"

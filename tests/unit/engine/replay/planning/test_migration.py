@@ -5,6 +5,8 @@ from __future__ import annotations
 import hashlib
 import json
 from contextlib import asynccontextmanager
+from dataclasses import replace
+from datetime import timedelta
 
 import pytest
 
@@ -25,7 +27,7 @@ from tests.unit.engine.replay.replays import (
     start_replay,
 )
 from tests.unit.engine.replay.test_across import TARGET, cluster
-from tests.unit.worker.selection.values import encode, in_front, order
+from tests.unit.worker.selection.values import encode, guid_of, in_front, order
 
 NOTE = {"name": "note", "type": "string", "default": ""}
 CENTS, FIRST, SECOND = order(cents="long"), order(id="long"), order(NOTE, id="long")
@@ -79,7 +81,7 @@ async def plan(world, **spec):
     await world.job.reconcile()
     if world.job.phase == "Refused":
         return world.job.message()
-    return [(one["fromId"], one.get("toId"), one["by"]) for one in world.job.status["plan"].get("schemaMap", ())]
+    return [(one.get("fromId"), one.get("toId"), one["by"]) for one in world.job.status["plan"].get("schemaMap", ())]
 
 
 def list_warnings(world):
@@ -131,7 +133,7 @@ async def test_a_version_that_nothing_converts_is_refused(listed, migrations, re
     ("schema", "how", "refusal"),
     [
         (None, "Migrate", "needs the schema of topic target"),
-        ({"framing": "Confluent"}, "Migrate", "needs the id of the current schema of topic target"),
+        ({"framing": "Confluent"}, "Migrate", "Migrate needs the schema ids of topic target"),
         ({}, "Translate", "needs the schema ids of topic target"),
     ],
 )
@@ -174,8 +176,13 @@ async def test_a_translation_registers_nothing_and_is_refused_for_a_missing_vers
     assert len(there.subjects["target-value"]) == 2
 
 
-async def test_the_targets_registry_says_which_of_its_texts_is_the_same_schema(world, monkeypatch):
+@pytest.mark.parametrize("ids", [(1, 2), (None, None)])
+async def test_the_targets_registry_says_which_of_its_texts_is_the_same_schema(world, monkeypatch, ids):
     _, there = add_registries(world)
+    if ids[0] is None:
+        by_guid = {"schemaGuid": guid_of(2), "versions": [{"guid": guid_of(1), "definition": json.dumps(FIRST)}]}
+        schema = {"format": "Avro", "framing": "Confluent", "definition": json.dumps(SECOND), **by_guid}
+        put_topic(world, topicName="source", schema=schema)
     register(there, "target-value", FIRST, SECOND)
     answer = there.answer
 
@@ -184,7 +191,7 @@ async def test_the_targets_registry_says_which_of_its_texts_is_the_same_schema(w
         return status, found | {"schema": '{"doc":"",' + found["schema"][1:]} if "schema" in found else found
 
     monkeypatch.setattr(there, "answer", rewrite)
-    assert await plan(world, target=TRANSLATE) == [(1, 501, "Id"), (2, 502, "Id")]
+    assert await plan(world, target=TRANSLATE) == [(ids[0], 501, "Id"), (ids[1], 502, "Id")]
 
 
 async def test_framed_keys_get_other_ids_and_partitions_in_another_registry(world):
@@ -268,3 +275,52 @@ async def test_dead_letters_are_read_with_the_versions_of_their_origin_if_there_
     assert "create a Redrive for each topic" in str(await world.job.expect_error())
     await start_replay(world, uid="2", **spec, redrive={"format": "Connect", "topics": [{"origin": "target"}]})
     assert [one.id for one in world.job.plan_of_workers().rules.read_by.versions] == [1, 2]
+
+
+async def test_a_migration_doesnt_guess_the_version_of_framed_avro(listed):
+    put_topic(listed, topicName="source", schema={"format": "Avro", "framing": "Confluent", "definition": '"long"'})
+    assert "Migrate needs the schema ids of topic source" in await plan(listed, target=MIGRATE)
+
+
+async def test_the_expression_of_an_earlier_version_isnt_applied_to_all_values_without_ids(listed):
+    schema = {"format": "JSONSchema", "definition": "{}", "versions": [{"definition": '{"type": "object"}'}]}
+    put_topic(listed, topicName="source", schema=schema)
+    first, second = (MIGRATE | {"migrations": [{"fromVersion": number, "cel": "value"}]} for number in (1, 2))
+    assert "all values count as version 2" in await plan(listed, target=first)
+    assert await plan(listed, target=second) == [(None, 3, "Expression")]
+
+
+async def test_a_migration_waits_while_the_targets_topic_hasnt_accepted_its_definition(listed):
+    listed.merge(Key("Topic", "kafka", "target"), {"status": {"schema": {"hash": "of the former one"}}})
+    listed.job.apply(target=MIGRATE, validation={"onInvalid": "Skip"})
+    assert "see its condition SchemaReady" in str(await listed.job.expect_error())
+
+
+@pytest.mark.parametrize("change", [{"drop": ["__value_schema_id"]}, {"rename": {"__value_schema_id": "old"}}])
+async def test_a_conversion_doesnt_lose_the_header_with_the_new_id(listed, change):
+    refusal = await plan(listed, target=MIGRATE, validation={"onInvalid": "Skip"}, headers=change)
+    assert "spec.headers removes __value_schema_id" in refusal
+
+
+async def test_a_plan_that_gets_another_schema_before_its_start_warns_of_the_records_that_are_lost_now(listed):
+    put_topic(listed, topicName="source", schema=list_versions({2: FIRST}))
+    await plan(listed, target=MIGRATE, validation={"onInvalid": "Skip"})
+    put_topic(listed, schema=list_versions({3: SECOND, 4: CENTS}))
+    listed.now += timedelta(hours=1)
+    await listed.job.reconcile_until("Running")
+    assert "version 1 (id 2) of topic source may not be convertible" in list_warnings(listed)
+    assert [one.to_id for one in listed.job.plan_of_workers().rules.mappings] == [4]
+
+
+async def test_notes_dont_crowd_out_the_warning_of_a_version_that_is_lost(listed):
+    put_topic(listed, topicName="source", schema=list_versions({**dict.fromkeys(range(1, 7), FIRST), 7: CENTS}))
+    put_topic(listed, schema=list_versions({9: order(id="double")}))
+    await plan(listed, target=MIGRATE, validation={"onInvalid": "Skip"})
+    assert "version 7 (id 7) of topic source may not be convertible" in list_warnings(listed)
+
+
+async def test_the_entry_of_an_ended_replay_has_no_versions_which_earlier_releases_cant_read(listed):
+    await start_replay(listed, target=MIGRATE, validation={"onInvalid": "Skip"})
+    ended = replace(listed.traces.ledger[LedgerState.STARTED], state=LedgerState.COMPLETED)
+    assert "packed" not in ended.to_json()
+    assert LedgerEntry.from_json(ended.key, ended.to_json()).plan == ended.plan
