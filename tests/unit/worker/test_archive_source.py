@@ -25,6 +25,7 @@ from sluice.plan.archive.commits import Chunk, Gap, GapCause, PartitionId
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.bookmarks import translate_bookmark
 from sluice.plan.replay.position.offset_metadata import Counts, bookmarks_of
+from sluice.plan.schema.schema import VersionMapping
 from sluice.worker import archive_chunks, archive_source
 from sluice.worker.archive_chunks import PackReader
 from sluice.worker.archive_source import ArchiveSource
@@ -38,7 +39,8 @@ from tests.simulation.bucket import MemoryBucket
 from tests.simulation.kafka import NewRecord
 from tests.support.filled_archive import FilledArchive, NewChunk, read_as_chunks
 from tests.unit.engine.world import until
-from tests.unit.worker.copying import END, SMALL, SOURCE, VALUES, Brokers, assignment
+from tests.unit.worker.copying import END, SMALL, SOURCE, TARGET, VALUES, Brokers, assignment
+from tests.unit.worker.selection.values import encode, guid_of, in_front, order, with_versions
 
 QUICK = replace(SMALL, transaction_ms=20, stall_seconds=60)
 
@@ -392,3 +394,18 @@ async def test_memory_stays_bounded_while_many_partitions_take_little(
 def test_a_worker_loads_nothing_of_archives_unless_its_plan_has_one() -> None:
     code = "import sys, sluice.worker.process; print([name for name in sys.modules if 'archive' in name])"
     assert subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout == "[]\n"
+
+
+async def test_the_latest_record_of_each_key_is_migrated_from_archive_and_log(source: ArchivedSource) -> None:
+    old, new = order(id="int", kind="int"), order(kind="long", id="long")
+    source.brokers.write_source(end=0)
+    for number in range(END):
+        value = in_front(1) + encode(old, {"id": number, "kind": 7})
+        source.brokers.kafka.produce(SOURCE, 0, NewRecord(b"early" if number < 10 else b"late", value))
+    await source.store(0, 20)
+    await source.grant()
+    source.expire(20)
+    schemas = {"read_by": with_versions({1: old}), "read_there": with_versions({2: new})}
+    rules = RecordRules(latest_per_key=True, mappings=(VersionMapping(1, "Rules", 1, guid_of(1), 2),), **schemas)
+    await source.run(rules=rules, compacted=(TARGET,))
+    assert source.brokers.values == [in_front(2) + encode(new, {"id": n, "kind": 7}) for n in (9, END - 1)]

@@ -30,7 +30,7 @@ from sluice.kafka.schema_registry import (
     connect_by_http,
 )
 from sluice.plan.ownership import name_in_kafka
-from sluice.plan.schema.compatibility import find_lost_versions, hash_text, is_enforced
+from sluice.plan.schema.compatibility import find_lost_versions, is_enforced
 from sluice.plan.schema.schema import Schema, compile_schema
 from sluice.plan.schema.subjects import apply_options, explain_foreign_subject, name_import_subject
 from sluice.plan.schema.texts import SchemaText, SchemaVersion, make_text
@@ -168,11 +168,8 @@ class TopicSchemas:
     async def find_versions(
         self, topic: Body, cluster: Cluster, texts: Sequence[SchemaText], *, of_keys: bool = False
     ) -> list[SchemaVersion | None]:
-        """For each text of another registry, the version of this Topic's values or keys that has it, or None."""
+        """For each text of another registry, the version in this Topic's subject of values or keys, or None."""
         spec, name = _read_spec(topic), name_in_kafka(topic)
-        if spec.registry is None:
-            declared = {} if of_keys else {hash_text(v.text): v for v in Schema.of(spec).versions}
-            return [declared.get(hash_text(text)) for text in texts]
         subject = f"{name}-key" if of_keys else spec.subject_for(name)
         async with self.open_registry(cluster) as registry:
             client = registry.make_client(topic["metadata"]["namespace"])

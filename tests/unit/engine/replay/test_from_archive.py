@@ -15,6 +15,7 @@ from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.archive.commits import Gap, GapCause, PartitionId
 from sluice.worker.assignment import ArchiveReading
 from tests.support.archives import ArchiveBuilder, ArchivedRecord
+from tests.unit.engine.replay.planning.test_migration import FIRST, SECOND, list_versions
 from tests.unit.engine.replay.replays import (
     JOB,
     YESTERDAY,
@@ -513,3 +514,13 @@ async def test_a_resumed_replay_with_more_workers_gets_its_grant_again(world, ar
 def test_what_cannot_be_read_from_an_archive_is_invalid(spec, words):
     with pytest.raises(ValueError, match=words):
         ReplayJobSpec.model_validate({"clusterRef": OWN, **spec})
+
+
+async def test_a_deleted_topic_is_migrated_into_its_successor_by_that_ones_versions(world, archive):
+    earlier = await archive_deleted(archive)
+    add_targets(world, "gone")
+    schema = list_versions({1: FIRST, 2: SECOND})
+    put_object(world, Key("Topic", JOB.namespace, "gone"), {"clusterRef": OWN, "schema": schema})
+    source = read_from("gone", archive=ARCHIVE | {"topicId": earlier})
+    frozen = await plan(world, clusterRef=OWN, **source, target={"topic": "gone", "schema": "Migrate"})
+    assert [(one["fromId"], one["toId"]) for one in frozen["schemaMap"]] == [(1, 2), (2, 2)]

@@ -10,13 +10,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from sluice.kafka.record_errors import RefusedError
-from sluice.kafka.records.batch import split_batches
 from sluice.kafka.records.compression import NONE, ZSTD
 from sluice.plan.schema.schema import Schema, VersionMapping
 from sluice.worker.errors import InvalidRecordError
 from sluice.worker.selection import conversion
-from sluice.worker.selection.deduplication import Deduplicator
-from sluice.worker.selection.fetched_batches import PartitionSelection
 from sluice.worker.selection.record_rules import DeadLetterTopic, RecordRules, ValueRule
 from sluice.worker.selection.selected_batches import OutputBatch
 from tests.unit.worker.selection.test_opened_batches import Laid, log_bytes, pieces_of, rows_of
@@ -170,18 +167,3 @@ def test_a_record_that_grows_past_the_targets_limit_ends_the_replay_and_is_never
     rules = replace(rules, read_by=SOURCE, read_there=TARGET, mappings=(map_id(1, 12, "Rules"),))
     with pytest.raises(RefusedError, match=r"offset 0: .* raise max.message.bytes"):
         pieces_of(data, rules, limit=len(data))
-
-
-def test_the_latest_record_of_each_of_the_sources_keys_is_converted():
-    rows = [
-        (in_front(5) + key, in_front(1) + encode(OLD, {"id": n, "text": ""}), [], 0)
-        for n, key in enumerate([b"a", b"b", b"a"])
-    ]
-    mappings = (map_id(1, 12, "Rules"), map_id(5, 15, "Id", key=True))
-    rules = RecordRules(latest_per_key=True, read_by=SOURCE, read_there=TARGET, mappings=mappings)
-    keys, data = Deduplicator(rules, "t/3", lambda _: None), log_bytes([Laid(rows, NONE)])
-    selection = PartitionSelection(3, None, None, 10**6, "t-3", rules, "t/3", keys)
-    keys.learn_range(*selection.opened(list(split_batches(memoryview(bytearray(data)), "t-3")), 0))
-    assert [row[:2] for row in rows_of(list(selection.output_batches(memoryview(bytearray(data)), 0, ())))] == [
-        (in_front(15) + key, in_front(12) + encode(NEW, {"id": n, "text": ""})) for n, key in ((1, b"b"), (2, b"a"))
-    ]

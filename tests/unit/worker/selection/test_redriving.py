@@ -43,6 +43,7 @@ from tests.unit.kafka.records.test_batches import CODECS, Row
 from tests.unit.worker.copying import register_destinations
 from tests.unit.worker.selection.test_opened_batches import LIMIT, Laid, keys, log_bytes, logs, rows_of
 from tests.unit.worker.selection.test_routing import KAFKA_ID, assignment
+from tests.unit.worker.selection.values import HEADER, by_guid, encode, in_front, order, with_versions
 
 Headers = list[tuple[str, bytes | None]]
 CONNECT, SPRING, SLUICE, SHARE, SMALL_RYE = DeadLetterFormat
@@ -420,6 +421,15 @@ def test_a_selection_sees_the_original_with_kafkas_error_headers(rules, values, 
     sent, counts = share(originals, [letter_for(0), letter_for(1, group=b"audit"), letter_for(7)], rules)
     assert [one[1] for one in sent] == values
     assert (counts.unresolvable, counts.filtered) == (unresolvable, 2 - unresolvable)
+
+
+def test_each_original_is_read_with_its_own_version_which_its_header_may_name():
+    old, new = order(id="long", amount="long"), order(amount="long", id="long")
+    payload, schema = encode(old, {"id": 7, "amount": 500}), with_versions({1: old, 2: new})
+    originals = [(None, payload, [(HEADER, by_guid(1))], 0), (None, in_front(2) + payload, [], 0)]
+    rules = RecordRules(expression=ExpressionRule("value.id == 7", False, "Fail"), read_by=schema)
+    (sent,), counts = share(originals, [letter_for(0), letter_for(1), letter_for(7)], rules)
+    assert (sent[1], sent[2][0], counts.filtered, counts.unresolvable) == (payload, (HEADER, by_guid(1)), 1, 1)
 
 
 def test_a_record_at_which_two_groups_failed_is_sent_once():

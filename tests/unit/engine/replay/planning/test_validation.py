@@ -188,7 +188,7 @@ async def test_invalid_records_are_counted_and_shown_some_of_each_partition(worl
     assert "24 were invalid" in world.job.status["conditions"][0]["message"]
     entry = world.traces.ledger[LedgerState.COMPLETED]
     assert LedgerEntry.from_json(entry.key, entry.to_json()) == entry
-    assert entry.schemas == (Schemas(SCHEMA),)
+    assert world.traces.ledger[LedgerState.STARTED].schemas == (Schemas(SCHEMA),)
     assert entry.invalid_records[0] == InvalidRecord(partition=0, offset=0, reason="no")
 
 
