@@ -47,7 +47,7 @@ class CelParser:
     Raises ValueError with line and column if it is invalid.
     """
 
-    def __init__(self, text: str, variables: Collection[str], exactly: bool) -> None:
+    def __init__(self, text: str, variables: Collection[str], exactly: bool = False) -> None:
         self._exactly = exactly
         self._text, self._variables, self._at = text, variables, 0
         self._tokens = [(one.lastgroup, one[0], one.start()) for one in _TOKEN.finditer(text) if not one["skip"]]
