@@ -22,8 +22,13 @@ def test_medians_are_compared_and_only_sluices_memory_counts():
     }
     figures = compute_figures(runs, warm_java_seconds=3)
     assert figures == {
-        "migrate_vs_python": 20, "migrate_vs_java": 2.5, "migrate_vs_warm_java": 1.5, "translate_vs_opened": 0.5,
-        "select_vs_python": 4, "worker_rss_mb": 120, "misread": 2,
+        "migrate_vs_python": 20,
+        "migrate_vs_java": 2.5,
+        "migrate_vs_warm_java": 1.5,
+        "translate_vs_opened": 0.5,
+        "select_vs_python": 4,
+        "worker_rss_mb": 120,
+        "misread": 2,
     }
     assert list_missed(figures) == ["translate_vs_opened", "misread"]
 

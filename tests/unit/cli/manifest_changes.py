@@ -50,7 +50,7 @@ CHANGES = [
     ("Topic", with_versions(V1), with_versions(V1, V2), None),
     ("Topic", with_versions(V1), with_versions(V1, NEEDS_NOTE), "isn't backward compatible"),
     ("Topic", with_versions(V1), with_versions(V2), "has another definition now"),
-    ("Topic", None, with_versions(make_money(2), make_money(3)), "at Order.amount"),
+    ("Topic", with_versions(make_money(2)), with_versions(make_money(2), make_money(3)), "at Order.amount"),
     ("Topic", None, with_versions("{"), "spec.schema"),
     ("Topic", with_pattern("^(ab)+$"), with_pattern("^(ab)*$"), "can't tell"),
     ("MessagingCluster", None, {"nodePools": [POOL | {"replicas": 2}]}, "an odd number of controllers"),

@@ -29,7 +29,7 @@ from sluice.engine.topic.retention_checks import RetentionWatcher, check_ceiling
 from sluice.engine.topic.retention_classes import TopicClasses
 from sluice.engine.topic.scan import TopicScan
 from sluice.engine.topic.schemas import SchemaCheck
-from sluice.engine.topic.status import write_topic_status
+from sluice.engine.topic.status import refuse_invalid_specs, write_topic_status
 from sluice.engine.topic.verification import TopicVerifier
 from sluice.engine.topic.windows_and_floors import add_floors_and_windows, add_restored_status
 from sluice.kafka.errors import KafkaRefusedError
@@ -55,6 +55,7 @@ def topic_steps(context: Context, watcher: RetentionWatcher) -> list[AnyStep[Top
         watcher.check_records,  # after the changes: only a retention that Kafka has taken lets Sluice delete records
         check_ceilings,
         report_left_out,
+        refuse_invalid_specs,
         SchemaCheck(),
         ReplicationCheck(),
         LogSampler(context),

@@ -14,6 +14,7 @@ from sluice.engine.runtime import conditions
 from sluice.engine.runtime.errors import UserError, WaitingError
 from sluice.engine.runtime.finalizers import add_finalizer, remove_finalizer
 from sluice.engine.runtime.reconciler import Context, Outcome
+from sluice.engine.runtime.steps import Reports
 from sluice.engine.topic.config_changes import ConfigRefusedError
 from sluice.engine.topic.scan import TopicScan
 from sluice.kafka.errors import KafkaUnreachableError
@@ -39,6 +40,12 @@ WATCH_SECONDS: Final = 60.0
 """Interval between checks of a topic for which a step reports a condition: records change without any event."""
 
 
+async def refuse_invalid_specs(scan: TopicScan) -> Reports:
+    """Step: end the pass of Topics that don't own their topic. No later step may read it, or describe it."""
+    problems = {key: plan.problem for key, plan in scan.applied.items() if plan.problem is not None}
+    return {key: problem_to_error(one) for key, one in problems.items() if one.reason is Reason.INVALID_SPEC}
+
+
 async def write_topic_status(scan: TopicScan, topic: Topic) -> Outcome:
     """Step: write the status with the reports of all steps, if it says anything new, and publish the Events.
 
@@ -55,8 +62,6 @@ async def write_topic_status(scan: TopicScan, topic: Topic) -> Outcome:
     if error is not None and (planned := scan.plans[topic.key].problem) is not None:
         error = error.add_problem(planned.message)
         problem = Problem(error.reason, error.message)
-    if problem is not None and problem.reason is Reason.INVALID_SPEC:
-        raise problem_to_error(problem)  # the object doesn't own the topic, so its status must not describe it
     if plan.create is not None and found is None:
         raise KafkaUnreachableError(f"topic {kafka_name(topic)} was created, but no broker shows it yet")
     # What the finalizer is for may no longer be wanted, or be wanted from now on.

@@ -193,9 +193,7 @@ class TopicPass:
 
 def _subject_of(topic: Topic, found: TopicDescription) -> object:
     """The facts whose change makes a pass begin again."""
-    spec = topic.spec
-    framing = spec.schema_.framing if spec.schema_ else None
-    return topic.uid, found.id, len(found.partitions), spec.delivery, spec.partitioner, framing, reads_archives(spec)
+    return topic.uid, topic.generation, found.id, len(found.partitions)
 
 
 class TopicVerifier:
@@ -218,7 +216,7 @@ class TopicVerifier:
                 continue
             if topic.key in self._passes:  # only now: the write of its result may have failed
                 self._passes.pop(topic.key)[1].cancel()
-            if topic.status.verification is not None:
+            if topic.status.verification is not None and topic.status.verification.result is not None:
                 reports[topic.key] = StepReport({"verification": topic.status.verification})
         return reports
 

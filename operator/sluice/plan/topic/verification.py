@@ -56,7 +56,9 @@ def is_pass_due(topic: Topic, now: datetime, *, for_schema: bool) -> bool:
     run, request = topic.status.verification, topic.annotations.get(VERIFY_ANNOTATION)
     if run is None:
         return bool(request) or for_schema
-    if run.completion_time is None or (request and request != run.request):
+    if run.completion_time is None:  # a revert of the change ends it, or the removal of the annotation
+        return bool(request) or for_schema or (run.request is None and run.observed_generation == topic.generation)
+    if request and request != run.request:
         return True
     has_just_failed = run.result is not None and bool(run.result.unread) and now - run.completion_time < _RETRY_AFTER
     return for_schema and not has_just_failed and find_ids_since_change(topic, now) is None

@@ -328,3 +328,19 @@ async def test_one_topics_slow_registration_is_no_outage_for_the_others(world, r
     assert world.condition(await apply(world, definition=V1, registry="Register"))[1] == "RegistryUnreachable"
     await world.try_reconcile(known)
     assert world.condition(known, "SchemaReady") == ACCEPTED
+
+
+async def test_a_revert_ends_the_pass_that_its_change_has_begun(world):
+    shop, options = {"name": "shop", "type": "string"}, {"registry": "Register", "against": "Retained"}
+    for definition in (V1, accepted := make_order(ID, shop | {"default": ""}), make_order(ID, shop)):
+        key = await apply(world, definition=definition, **options)
+    assert "result" not in world.status(key)["verification"]
+    world.restart()
+    await apply(world, definition=accepted, **options)
+    assert "verification" not in world.status(key)
+    await wait_for_passes()
+
+
+async def test_a_topic_with_a_reserved_name_registers_nothing(world, registry):
+    error = await world.try_reconcile(put(world, "sluice-audit", definition=V1, registry="Register"))
+    assert (error.reason, registry.requests) == ("InvalidSpec", [])
