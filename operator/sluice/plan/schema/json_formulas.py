@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections import Counter
 from collections.abc import Hashable, Iterable, Iterator
 from dataclasses import dataclass
@@ -105,6 +106,13 @@ class Formulas:
             arg = {freeze_value(value): value for value in arg}
         shape = (op, frozenset(arg) if op == "enum" else arg, kinds, *(part.key for part in parts))
         return Formula(op, arg, parts, kinds, self._keys.setdefault(shape, len(self._keys)), field, of_writer)
+
+    def anchor_pattern(self, formula: Formula) -> Formula:
+        """For a pattern that is found in every string, as ``[a-z]*`` is, that of whole strings; else ``formula``."""
+        pattern = json.loads(formula.arg[0]).get("pattern") if formula.op == "text" else None
+        if pattern is None or re.search(r"(?<!\[)\^|\$|\\[bBAz]", pattern) or not self.holds(formula, ""):
+            return formula
+        return self.make("text", (json.dumps({"pattern": f"^(?:{pattern})$"}), formula.arg[1]), kinds=formula.kinds)
 
     def _split_one(self, one: Formula, holds: bool) -> Formula:
         """``one`` in terms of the others, in the form that has few cases when it is to hold, or to fail."""
@@ -214,8 +222,11 @@ class FormulaBuilder:
             keywords = {word: schema[word] for word in words if word in schema}
             if keywords and not _compile_keywords(json.dumps(keywords), draft).is_valid(_NO_FORMAT):
                 yield self._make("text", arg=(json.dumps(keywords), common_draft), kinds=("string",))
-            elif keywords and "format" not in keywords:  # not checked here, but readers decode by it
-                yield self._make("opaque", arg=json.dumps(keywords), kinds=("string",))
+        content = {}
+        for word in checked[0][0]:  # whether they are checked or not, readers decode by them
+            if word in schema:
+                content[word] = schema[word]
+                yield self._make("opaque", arg=json.dumps(content), kinds=("string",))
 
     def _build_pattern(self, pattern: str) -> Formula:
         return self._make("text", arg=(json.dumps({"pattern": pattern}), library.Draft202012), kinds=("string",))

@@ -8,11 +8,12 @@ from collections.abc import Callable, Iterable
 from contextlib import suppress
 from datetime import timedelta
 from decimal import Decimal
-from functools import cached_property, reduce
+from functools import cached_property, lru_cache, reduce
 from operator import getitem
 from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import quote, unquote, urldefrag, urljoin
 
+from sluice.plan.schema.child_process import LIMITS, run_child
 from sluice.plan.schema.compiled import ExactValue, MisfitError, SchemaDifference, Violation
 from sluice.plan.schema.texts import SchemaText, check_text_limits
 
@@ -23,6 +24,18 @@ _HOST: Final = "https://imports.invalid/"
 _BASE: Final = _HOST + "_/" * 8
 """The address of a definition without ``$id``. Its folders keep ``../a.json`` and ``a.json`` apart."""
 _DEEPEST_SCHEMA: Final = 256
+_LIGHT_REFERENCES: Final = 10
+_LIGHT_PATTERNS: Final = 200
+"""A schema with more references, or characters in patterns, is compiled in a child process first."""
+_TRIAL: Final = """
+import json, jsonschema_rs, orjson
+from sluice.plan.schema.json_schema import JsonSchema, SchemaText
+set_limits()
+try:
+    JsonSchema(SchemaText("JSONSchema", *json.load(sys.stdin.buffer)), is_trial=True).validate(b"null")
+except (ValueError, MemoryError) as error:
+    sys.exit(isinstance(error, MemoryError))
+"""
 _PATTERN_FAULTS: Final = (
     (r"\(\?<?[=!]|\\[1-9]|\\k<", "look-around and back-references aren't supported, since patterns run in linear time"),
     (
@@ -36,8 +49,8 @@ _PATTERN_FAULTS: Final = (
 class JsonSchema:
     """A compiled JSON Schema. References lead to the schema itself or to its imports, and are never fetched."""
 
-    def __init__(self, text: SchemaText) -> None:
-        """Compile a schema. Raises a ValueError with the location of a mistake."""
+    def __init__(self, text: SchemaText, *, is_trial: bool = False) -> None:
+        """Compile a schema, which may wait for a child process. Raises a ValueError with the location of a mistake."""
         # Both are compiled: one core validates 375,000 records of 80 bytes a second, 8,000 with jsonschema and json.
         import jsonschema_rs
         import orjson
@@ -47,7 +60,10 @@ class JsonSchema:
         self._loads = orjson.loads
         self._document = _parse_document(text.definition, "it")
         self._imports = {name: _parse_document(file, f"the import {name}") for name, file in text.imports}
-        self._bases = dict.fromkeys([urljoin(_BASE, _find_id(self._document))])
+        if not is_trial and _is_heavy([self._document, *self._imports.values()]) and not _passes_trial(text):
+            raise ValueError(f"compiling it takes more than {LIMITS}; use fewer or simpler patterns and references")
+        self._addresses: dict[str, str] = {}
+        self._add_base(urljoin(_BASE, _find_id(self._document)))
         self._draft: int | None = None
         try:
             try:
@@ -74,19 +90,21 @@ class JsonSchema:
             pattern_options=library.RegexOptions(),  # linear time
         )
 
+    def _add_base(self, base: str) -> None:
+        for name in self._imports:
+            self._addresses.setdefault(_normalize(urljoin(base, name)), name)
+
     def _find_import(self, address: str, /) -> Any:
         """The import whose name, as a reference in any file so far, or whose ``$id`` is this address."""
-        names = [(urljoin(base, name), name) for base in self._bases for name in self._imports]
-        names += [(_find_id(document), name) for name, document in self._imports.items()]
-        for candidate, name in names:
-            if unquote(urldefrag(candidate).url) == unquote(address):
-                self._bases[address] = None
-                document = self._imports[name]
-                if urljoin(address, _find_id(document)).rstrip("#") == address or isinstance(document, bool):
-                    return document
-                # The library can't follow the references of a file that has two addresses.
-                return {word: part for word, part in document.items() if word not in ("$id", "id")}
-        raise LookupError(address)
+        by_id = (name for name, file in self._imports.items() if _normalize(_find_id(file)) == unquote(address))
+        if (name := self._addresses.get(unquote(address)) or next(by_id, None)) is None:
+            raise LookupError(address)
+        self._add_base(address)
+        document = self._imports[name]
+        if urljoin(address, _find_id(document)).rstrip("#") == address or isinstance(document, bool):
+            return document
+        # The library can't follow the references of a file that has two addresses.
+        return {word: part for word, part in document.items() if word not in ("$id", "id")}
 
     @cached_property
     def root(self) -> Resolved:
@@ -249,6 +267,27 @@ def _parse_document(text: str, subject: str) -> Any:
         if not (level := [child for children in lists for child in children]):
             return document
     raise ValueError(f"{subject} is nested deeper than {_DEEPEST_SCHEMA} levels")
+
+
+def _is_heavy(nodes: list[Any]) -> bool:
+    """Whether the library might take long to compile these documents: a few bytes can cost it minutes or gigabytes."""
+    references = patterns = 0
+    for node in nodes:  # which grows meanwhile
+        if isinstance(node, dict):
+            references += len(node.keys() & {"$ref", "$dynamicRef", "$recursiveRef"})
+            patterns += len(node["pattern"]) if isinstance(node.get("pattern"), str) else 0
+            patterns += sum(map(len, names)) if isinstance(names := node.get("patternProperties"), dict) else 0
+        nodes += node.values() if isinstance(node, dict) else node if isinstance(node, list) else ()
+    return references > _LIGHT_REFERENCES or patterns > _LIGHT_PATTERNS
+
+
+@lru_cache(256)
+def _passes_trial(text: SchemaText) -> bool:
+    return run_child(_TRIAL, data=json.dumps([text.definition, text.imports]).encode())[0] == 0
+
+
+def _normalize(address: str) -> str:
+    return unquote(urldefrag(address).url)
 
 
 def _find_id(document: Any) -> str:

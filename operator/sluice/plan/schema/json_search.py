@@ -8,6 +8,7 @@ from collections.abc import Collection, Container, Hashable, Iterable, Iterator,
 from contextlib import suppress
 from dataclasses import dataclass
 from fractions import Fraction
+from functools import lru_cache
 from itertools import chain, count, islice
 from typing import Any, Final
 
@@ -75,7 +76,8 @@ def _find_range(facts: Sequence[Claim], step: Fraction | int) -> tuple[Any, Any]
 class ValueSearch:
     """A search by cases. It takes for granted that writers don't send ``new_names`` where they don't declare them.
 
-    ``assumed``: the fields at which that mattered.
+    ``assumed``: the fields at which that mattered. ``unchecked``: for a field of doubt, why readers break there
+    although validators don't.
     """
 
     def __init__(self, formulas: Formulas, new_names: Container[str]) -> None:
@@ -83,6 +85,7 @@ class ValueSearch:
         self._results: dict[Hashable, FoundValue | None] = {}
         self._reused: set[Hashable] = set()
         self.assumed: dict[str, None] = {}
+        self.unchecked: dict[str, str] = {}
 
     def find(self, claims: Sequence[Claim]) -> FoundValue | None:
         """A value that fulfils all claims; None if there is none."""
@@ -227,10 +230,26 @@ class ValueSearch:
         return None if result.doubt is not None and all_tried else result
 
     def _find_string(self, facts: Sequence[Claim]) -> FoundValue | None:
+        if (result := self._try_strings(facts)) is None:
+            return None
+        for content in _select(facts, "opaque", False):
+            if isinstance(content.arg, str) and not content.of_writer:
+                self.unchecked[content.field] = f"the reader decodes it by {content.arg}, and the writer doesn't say so"
+                return FoundValue(doubt=content.field)
+        if result.doubt is not None:
+            meant = self._try_strings([(self._formulas.anchor_pattern(formula), holds) for formula, holds in facts])
+            if meant and meant.doubt is None:
+                self.unchecked[result.doubt] = (
+                    f"code that matches whole strings with the reader's pattern rejects {json.dumps(meant.value[:50])}."
+                    " Validators find that pattern in any string, since it lacks ^ and $"
+                )
+        return result
+
+    def _try_strings(self, facts: Sequence[Claim]) -> FoundValue | None:
         low, high = _find_range(facts, 1)
         if (low := max(low, 0)) > high or (high == 0 and not self._fits("", facts)):
             return None
-        seeds = [*chain.from_iterable(_sample_pattern(formula) for formula in _select(facts, "text"))]
+        seeds = [*chain.from_iterable(_sample_pattern(formula.arg[0]) for formula in _select(facts, "text"))]
         seeds += [*filter(None, ["".join(seeds[::2])]), *_STRINGS]
         if low > _LONGEST_EXAMPLE:
             return self._try_values((), facts)
@@ -355,13 +374,14 @@ def _list_values(kind: str, facts: Sequence[Claim]) -> list[Any] | None:
     return [None] if kind == "null" else [False, True] if kind == "boolean" else None
 
 
-def _sample_pattern(formula: Formula) -> list[str]:
+@lru_cache(256)
+def _sample_pattern(keywords: str) -> list[str]:
     """The first and the last string, in sorted order, that a pattern may match."""
     import re2
 
     options = re2.Options()
     options.log_errors = False
     with suppress(re2.error, KeyError):  # another dialect, or no pattern: other strings are tried
-        ends = re2.compile(json.loads(formula.arg[0])["pattern"], options).possiblematchrange(64)
+        ends = re2.compile(json.loads(keywords)["pattern"], options).possiblematchrange(64)
         return [end.decode(errors="ignore") for end in ends]
     return []

@@ -144,6 +144,8 @@ class MessageComparison:
             return refuse(
                 f"the writer's number is {written.number} and the reader's {namesake.number}, so the value is lost"
             )
+        if read is None and written.is_required:
+            return refuse("the reader lacks this required field, which registries refuse", lambda _: False)
         if read is None:
             siblings = written.containing_oneof.fields if written.containing_oneof else ()
             if any(getattr(reader.fields_by_number.get(f.number), "containing_oneof", None) for f in siblings):

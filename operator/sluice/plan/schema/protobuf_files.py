@@ -1,10 +1,8 @@
-"""Compile Protobuf's files into descriptors, with protoc in a child process: it can crash, and can't be interrupted."""
+"""Compile Protobuf's files into descriptors, with protoc in a child process."""
 
 from __future__ import annotations
 
 import re
-import subprocess
-import sys
 from base64 import b64decode
 from functools import lru_cache
 from importlib.util import find_spec
@@ -15,23 +13,13 @@ from typing import Final
 from google.protobuf.descriptor_pb2 import FileDescriptorProto, FileDescriptorSet
 from google.protobuf.message import DecodeError
 
+from sluice.plan.schema.child_process import LIMITS, run_child
+
 DEFINITION: Final = "spec.schema.definition"
 """The name of the definition among the files."""
 _FILE_NAME: Final = re.compile(r"(?!.*(^|/)\.\.?(/|$))[\w.+@~-]+(/[\w.+@~-]+)*")
-_MOST_CPU_SECONDS: Final = 5
-_MOST_MEMORY: Final = 256 << 20
-_TIMEOUT_SECONDS: Final = 60
 _MOST_ERRORS: Final = 3
-_PROTOC: Final = f"""
-import sys
-sys.path.append(sys.argv[1])
-from grpc_tools import protoc
-if sys.platform == "linux":
-    import resource
-    for limit, most in ("CPU", {_MOST_CPU_SECONDS}), ("DATA", {_MOST_MEMORY}), ("CORE", 0):
-        resource.setrlimit(getattr(resource, "RLIMIT_" + limit), (most, most))
-sys.exit(protoc.main(sys.argv[1:]))
-"""
+_PROTOC: Final = "from grpc_tools import protoc; set_limits(); sys.exit(protoc.main(sys.argv))"
 _CONFLUENT_TYPE: Final = 'syntax = "proto3"; package confluent.type; '
 _CONFLUENT_FILES: Final = {
     "confluent/type/decimal.proto": _CONFLUENT_TYPE
@@ -74,17 +62,12 @@ def compile_files(definition: str, imports: tuple[tuple[str, str], ...]) -> byte
                 arguments.insert(0, f"-I{name}={stored}")
         Path(folder, "in").write_bytes(compiled.SerializeToString())
         arguments += ["--descriptor_set_in=in", "--descriptor_set_out=out", "--include_imports", DEFINITION]
-        command = [sys.executable, "-I", "-S", "-c", _PROTOC, str(tools.parent), *arguments]
-        try:
-            run = subprocess.run(command, cwd=folder, capture_output=True, timeout=_TIMEOUT_SECONDS, check=False)
-        except subprocess.TimeoutExpired:
-            raise TimeoutError(f"protoc didn't end within {_TIMEOUT_SECONDS} seconds") from None
-        if run.returncode == 0:
+        code, errors = run_child(_PROTOC, *arguments, folder=folder)
+        if code == 0:
             return Path(folder, "out").read_bytes()
-    if run.returncode < 0:
-        return f"protoc gave up: it may use {_MOST_CPU_SECONDS} seconds and {_MOST_MEMORY >> 20} MiB for a schema"
-    errors = run.stderr.decode(errors="replace")
-    if errors.startswith("Traceback") or re.search("^out: ", errors, re.MULTILINE):
+    if code < 0:
+        return f"protoc gave up: it may use {LIMITS} for a schema"
+    if re.search("^out: ", errors, re.MULTILINE):
         raise OSError(f"protoc can't run: {errors.splitlines()[-1]}")
     return _explain_errors(re.sub(r"(?m)^\d+\.text", lambda stored: names.get(stored[0], ""), errors))
 

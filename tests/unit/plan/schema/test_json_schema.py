@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import json
+import sys
 from datetime import UTC, datetime
 from typing import Any
 
 import pytest
 
-from sluice.plan.schema import json_formulas
+from sluice.plan.schema import child_process, json_formulas
 from sluice.plan.schema.compiled import MisfitError
 from sluice.plan.schema.json_schema import JsonSchema
 from sluice.plan.schema.texts import SchemaText
@@ -141,6 +142,7 @@ def tree(leaf: Any) -> dict[str, Any]:
     return record(leaf=leaf, children={"type": "array", "items": {"$ref": "#"}})
 
 
+BASE64 = {"contentEncoding": "base64"}
 CLOSED = {"additionalProperties": False}
 EVENTS = [event(f"e{number}", id=INTEGER, note=TEXT) for number in range(12)]
 
@@ -168,7 +170,17 @@ EVENTS = [event(f"e{number}", id=INTEGER, note=TEXT) for number in range(12)]
         ({"multipleOf": 0.1}, {"multipleOf": 0.01}, {}),
         ({"pattern": r"^[A-Z]{2}\d{4}$"}, {"pattern": r"^[A-Z]{2}\d{3}$"}, {"value": "Breaking"}),
         (record(a={"pattern": "^a+$"}), record(a={"pattern": "^a*$"}), {"value.a": "Unknown"}),
-        ({"contentMediaType": "image/png"}, {"contentMediaType": "image/gif"}, {"value": "Unknown"}),
+        ({"contentMediaType": "image/png"}, {"contentMediaType": "image/gif"}, {"value": "Breaking"}),
+        (record(a=TEXT), record(a=BASE64), {"value.a": "Breaking"}),
+        (DRAFT_7 | BASE64 | {"contentMediaType": "image/png"}, BASE64, {}),
+        (record(a=TEXT), record(a={"pattern": "[0-9]*"}), {"value.a": "Breaking"}),
+        ({"pattern": "[a-f]*"}, {"pattern": ".*"}, {"value": "Unknown"}),
+        ({"pattern": "[a-f]*", "maxLength": 3}, {"pattern": "[a-f]*"}, {}),
+        ({"enum": [5], "minimum": 0}, {"enum": [5], "minimum": 1}, {"#/minimum": "Unknown"}),
+        (DRAFT_7 | {"additionalItems": TEXT}, DRAFT_7 | {"additionalItems": False}, {"#/additionalItems": "Unknown"}),
+        ({"anyOf": [{}, TEXT]}, {"anyOf": [INTEGER, {}]}, {"#/anyOf/0/type": "Unknown"}),
+        ({"anyOf": [TEXT, INTEGER]}, {"anyOf": [{"type": "number"}, TEXT]}, {}),
+        ({"not": {"maximum": 5}}, {"not": {"maximum": 3}}, {}),
         (TEXT, {"$dynamicRef": "#/$defs/a", "$defs": {"a": TEXT}}, {"value": "Unknown"}),
     ],
 )
@@ -184,8 +196,34 @@ def test_a_change_within_an_import_is_found_with_an_example() -> None:
     assert "51 is greater than the maximum of 50" in found.reason
 
 
+def doubling(word: str) -> dict[str, Any]:
+    levels = {str(n): {word: [{"$ref": f"#/$defs/{n + 1}"}] * 2} for n in range(60)} | {"60": INTEGER}
+    return {"items": {"$ref": "#/$defs/0"}, "$defs": levels}
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux has the limits")
+@pytest.mark.parametrize(
+    "definition",
+    [
+        {"allOf": [{"pattern": rf"\p{{L}}{{1,100}}{number}"} for number in range(3000)]},
+        {"patternProperties": {rf"\p{{L}}{{1,100}}{number}": TEXT for number in range(3000)}},
+        doubling("allOf") | {"$ref": "#/$defs/0", "unevaluatedProperties": False},
+    ],
+)
+def test_a_schema_that_is_too_costly_to_compile_is_refused(monkeypatch: pytest.MonkeyPatch, definition: Any) -> None:
+    less = child_process._PREAMBLE.replace('"CPU", 5', '"CPU", 1').replace(str(256 << 20), str(64 << 20))
+    monkeypatch.setattr(child_process, "_PREAMBLE", less)
+    with pytest.raises(ValueError, match="compiling it takes more than 5 seconds and 256 MiB"):
+        compiled(definition)
+
+
+def test_a_hundred_imports_are_found_by_their_ids() -> None:
+    files = {str(number): {"$id": f"https://shop.test/{number}/a", "minimum": number} for number in range(100)}
+    schema = compiled({"allOf": [{"$ref": file["$id"]} for file in files.values()]}, files)
+    assert (schema.validate(b"99"), schema.validate(b"98") is None) == (None, False)
+
+
 def test_a_schema_that_doubles_its_work_at_each_reference_is_not_validated(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(json_formulas, "_MOST_STEPS", 20_000)
-    levels = {str(n): {"anyOf": [{"$ref": f"#/$defs/{n + 1}"}] * 2} for n in range(60)} | {"60": INTEGER}
-    (found,) = compiled({"$ref": "#/$defs/0", "$defs": levels}).compare(compiled(TEXT))
+    (found,) = compiled(doubling("anyOf") | {"type": "array"}).compare(compiled({"type": "array"}))
     assert (found.verdict, found.reason) == ("Unknown", "the schemas are too complex to compare")

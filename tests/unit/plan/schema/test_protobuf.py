@@ -20,6 +20,7 @@ from sluice.plan.replay.planning.expressions import compile_cel, compile_cel_val
 from sluice.plan.schema import protobuf_files
 from sluice.plan.schema.compiled import MisfitError
 from sluice.plan.schema.protobuf import ProtobufSchema
+from sluice.plan.schema.protobuf_comparison import MessageComparison
 from sluice.plan.schema.texts import SchemaText
 
 PROTO3 = 'syntax = "proto3"; package shop; '
@@ -215,3 +216,11 @@ def test_without_a_named_message_all_of_the_definition_are_compared() -> None:
     new = SchemaText("Protobuf", MONEY + "message B { bool n = 1; }")
     assert [found.field for found in ProtobufSchema(new).compare(old)] == ["B.n", "C"]
     assert ProtobufSchema(replace(new, message="shop.Money")).compare(old) == []
+
+
+def test_a_removed_required_field_is_refused_as_registries_do_and_its_records_stay_readable() -> None:
+    old, empty = changed(1, 9), changed(0, 15).message.nested_types[0]
+    comparison = MessageComparison()
+    comparison.compare_other(empty, old.message)
+    assert [(found.field, found.verdict) for found in comparison.differences] == [("M9.a", "Breaking")]
+    comparison.check_message(GetMessageClass(old.message)(a=1))
