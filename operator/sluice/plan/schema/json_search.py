@@ -234,7 +234,7 @@ class ValueSearch:
             return None
         for content in _select(facts, "opaque", False):
             if isinstance(content.arg, str) and not content.of_writer:
-                self.unchecked[content.field] = f"the reader decodes it by {content.arg}, and the writer doesn't say so"
+                self.unchecked[content.field] = f"the reader decodes it by {content.arg}, unlike the writer"
                 return FoundValue(doubt=content.field)
         if result.doubt is not None:
             meant = self._try_strings([(self._formulas.anchor_pattern(formula), holds) for formula, holds in facts])
