@@ -68,9 +68,9 @@ class DeclaredDelivery(Subject):
     def declare(self, delivery, partitioner):
         self.simulation.edit(PAYMENTS, {"delivery": delivery, "partitioner": partitioner})
 
-    @action(1, partitions=(4, 6))
+    @action(1.5, partitions=(4, 6))
     def grow(self, partitions):
-        self.simulation.edit(PAYMENTS, {"partitions": partitions})
+        self.simulation.edit(PAYMENTS, {"partitions": partitions, "allowPartitions": partitions})
 
     @action(1, replicas=("1", "2"), checked=(True, False))
     def set_in_sync(self, replicas, checked):

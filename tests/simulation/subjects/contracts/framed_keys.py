@@ -18,9 +18,9 @@ class FramedKeys(Subject):
     def prepare(self):
         self._requests, self._latest, self._count = {}, {}, 0
 
-    @action(1, key_id=_KEY_IDS, when=lambda customers, key_id: customers._latest)
-    def produce(self, key_id):
-        self._write(key_id)
+    @action(1, key_id=_KEY_IDS, in_header=(False, True), when=lambda customers, **_: customers._latest)
+    def produce(self, key_id, in_header):
+        self._write(key_id, in_header)
 
     @action(
         0.8,
@@ -39,7 +39,9 @@ class FramedKeys(Subject):
             if not simulation.is_ready(CUSTOMERS):
                 return
             for one in _KEY_IDS[:2]:
-                self._write(one)
+                self._write(one, False)
+            if simulation.seed % 2:
+                self._write(_KEY_IDS[0], True)
         name = f"request-{len(self._requests)}"
         self._requests[name] = (
             customer,
@@ -48,12 +50,13 @@ class FramedKeys(Subject):
         flags = ["--name", name, "-n", "shop", "--timeout", "0", "--key-file", "-", "--encoding", "hex"]
         simulation.command("topic", "erase", CUSTOMERS.name, *flags, answers=make_key(key_id, customer).hex().encode())
 
-    def _write(self, key_id):
-        for key in (make_key(key_id, name) for name in _NAMES):
+    def _write(self, key_id, in_header):
+        for framed in (make_key(key_id, name) for name in _NAMES):
+            key, headers = (framed[5:], (("__key_schema_id", framed[:5]),)) if in_header else (framed, ())
             self._count += 1
             self._latest[key] = b"value %d" % self._count
             partition = HASHES["Murmur2"](key) % _PARTITIONS
-            self.simulation.kafka.produce(CUSTOMERS.name, partition, NewRecord(key, self._latest[key]))
+            self.simulation.kafka.produce(CUSTOMERS.name, partition, NewRecord(key, self._latest[key], headers))
 
     def check(self):
         simulation = self.simulation
