@@ -3,10 +3,10 @@
 import pytest
 
 from sluice.api.reasons import Reason
+from sluice.engine.erasure import observation
 from sluice.engine.topic import delivery as sampling
 from sluice.engine.topic import log_tally
 from sluice.kafka.schema_registry import RegistryClient
-from sluice.plan.erasure import key_search
 from sluice.plan.replay.planning import delivery
 from sluice.plan.schema import compatibility
 from sluice.plan.schema.versions import VersionFinder
@@ -99,7 +99,7 @@ _DEFECTS = {
     "a writer that doesn't fit is told": (sampling, "assess_writers", lambda *_: _KEPT, _sample("Plain", "declared")),
     "a misplaced key is told": (sampling, "assess_keys", lambda *_: _KEPT, _sample("Idempotent", "CRC32")),
     "a repair puts each key": (delivery, "choose_partitioners", lambda *_: {}, _repair("CRC32", "ExactlyOnce")),
-    "a key is erased under each": (key_search, "split_schema_id", lambda _: None, _erase),
+    "a key is erased under each": (observation, "_has_framed_keys", lambda _: False, _erase),
 }
 
 
