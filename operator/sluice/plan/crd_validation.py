@@ -46,7 +46,7 @@ def compile_rule(rule: str) -> Node:
     """Compile a CRD's rule about ``self`` and ``oldSelf``. Raises ValueError if Sluice's CEL lacks a part of it."""
     for theirs, ours in _REWRITES.items():
         rule = rule.replace(theirs, ours)
-    return CelParser(rule, ("self", "oldSelf")).root
+    return CelParser(rule, ("self", "oldSelf"), exactly=False).root
 
 
 def _keeps_rule(rule: str, value: Any, old: Any) -> bool:
