@@ -40,6 +40,8 @@ async def verify_topic(kube: Kube, name: str, output: str | None, seconds: float
         await annotate_resource(kube, topic, {VERIFY_ANNOTATION: new_request_token()})
     else:
         print_note(f"{name}: following the verification that was asked for earlier")
+    if fault := _find_fault(topic):
+        print_note(f"{name}: the verification may have to wait. {fault}")
     end, run = time.monotonic() + seconds, before
     with show_progress(f"verifying {name}") as show:
         while run is None or run.result is None or run == before or not _is_idle(topic):
@@ -75,12 +77,12 @@ def _is_idle(topic: Topic) -> bool:
 def _describe_wait(topic: Topic) -> str:
     if (run := topic.status.verification) is not None and run.result is None:
         return "It waits for those of other topics"
+    return _find_fault(topic) or "Check that the operator runs"
+
+
+def _find_fault(topic: Topic) -> str | None:
     ready = ready_condition({"status": topic.status.manifest()})
-    return (
-        f"The Topic isn't ready: {ready['message']}"
-        if ready.get("status") == "False"
-        else "Check that the operator runs"
-    )
+    return f"The Topic isn't ready: {ready['message']}" if ready.get("status") == "False" else None
 
 
 def _list_facts(result: VerificationResult) -> Iterator[tuple[str, str]]:

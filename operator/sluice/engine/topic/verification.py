@@ -89,7 +89,7 @@ class TopicPass:
             await asyncio.to_thread(self._tally.finish)
             counts = self._tally.counts
             return await asyncio.to_thread(
-                sum_up_pass, spec, len(self._found.partitions), counts, self._unread, archives
+                sum_up_pass, self._topic, len(self._found.partitions), counts, self._unread, archives
             )
 
     async def _read_log(self, share: int) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from typing import Final
@@ -24,7 +24,7 @@ from sluice.api.topic_verification import (
     VerificationResult,
     WriterKind,
 )
-from sluice.plan.text import format_count
+from sluice.plan.text import format_count, join_some
 from sluice.plan.topic.delivery import assess_writers, is_unfit
 from sluice.plan.topic.partitioners import HASHES, WriterTally, assess_keys, choose_baseline, explain_writers, name_fit
 
@@ -87,9 +87,10 @@ class LogCounts:
 
 
 def sum_up_pass(
-    spec: TopicSpec, partitions: int, counts: LogCounts, unread: Sequence[str], archives: list[str] | None
+    topic: Topic, partitions: int, counts: LogCounts, unread: Sequence[str], archives: list[str] | None
 ) -> VerificationResult:
     """The result of a pass that couldn't read what ``unread`` says."""
+    spec = topic.spec
     baseline = choose_baseline(spec.partitioner)
     writers = sorted(counts.writers.values(), key=lambda w: (not is_unfit(w, spec.delivery), -w.misplaced, -w.records))
     explain_writers(writers, baseline, partitions)
@@ -114,6 +115,7 @@ def sum_up_pass(
             *unread,
         ]
     in_log, archived = counts.versions or (Counter(), Counter())
+    doubts += _list_unknown_versions(topic, in_log)
     versions = [
         SeenVersion.model_validate(
             {"id" if isinstance(name, int) else "guid": name, "records": in_log[name], "archived": archived[name]}
@@ -135,6 +137,22 @@ def sum_up_pass(
         split_keys=counts.split_keys,
         split_examples=[SplitKey(first=_place(one), second=_place(other)) for one, other in counts.split_examples],
     )
+
+
+def _list_unknown_versions(topic: Topic, in_log: Counter[int | str | None]) -> Iterator[str]:
+    """Doubts about values that replays can't read. They aren't problems, since the subject may have grown meanwhile."""
+    if in_log[None]:
+        yield f"{format_count(in_log[None], 'value')} without a schema id can't be read with spec.schema"
+    schema, status = topic.spec.schema_, topic.status.schema_
+    if schema is None or not schema.versioned:
+        return
+    known = {name for version in (status.versions if status else ()) for name in (version.id, version.guid)}
+    if unknown := [name for name in in_log if name is not None and name not in known]:
+        values = format_count(sum(in_log[name] for name in unknown), "value")
+        yield (
+            f"{values} can't be read, since status.schema lacks the schema id ({join_some(sorted(map(str, unknown)))}):"
+            " add the version to spec.schema.versions or to the subject, or correct the writer"
+        )
 
 
 def _describe_writer(writer: WriterTally, baseline: Partitioner, partitions: int) -> SeenWriter:

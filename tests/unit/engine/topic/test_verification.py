@@ -169,6 +169,28 @@ async def run_command(world, monkeypatch, output=None, seconds=60):
     return command.result()
 
 
+async def test_the_command_says_at_once_why_a_topic_that_is_not_ready_may_wait(monkeypatch, capsys):
+    world = await make_topic_world()
+    world.put("Topic", KEY.name, {"partitions": 5})
+    await world.try_reconcile(KEY)
+    monkeypatch.setattr(world, "settle", world.try_reconcile)
+    assert await run_command(world, monkeypatch, seconds=0) == 3
+    first = capsys.readouterr().err.splitlines()[0]
+    assert first.startswith("orders: the verification may have to wait. The Topic isn't ready: ")
+    assert world.message(KEY) in first
+
+
+async def test_a_topic_with_values_that_its_schema_does_not_know_is_not_called_sound(monkeypatch, capsys):
+    world = await make_topic_world(schema=SCHEMA)
+    write_keys(world, value=frame(3))
+    assert await run_command(world, monkeypatch) == 0
+    world.kafka.produce("orders", 0, NewRecord(None, frame(999)), NewRecord(None, frame(999)), NewRecord(None, b"bare"))
+    assert await run_command(world, monkeypatch) == 3
+    printed = capsys.readouterr().out
+    assert "2 values can't be read, since status.schema lacks the schema id (999)" in printed
+    assert "1 value without a schema id can't be read" in printed
+
+
 async def test_the_command_tells_sound_from_broken_and_from_unproven(monkeypatch, capsys):
     world = await make_topic_world(delivery="AtLeastOnce", partitioner="Murmur2")
     assert await run_command(world, monkeypatch) == 3
