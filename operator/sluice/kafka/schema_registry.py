@@ -32,6 +32,10 @@ _MOST_BYTES: Final = 1024 * 1024
 _MOST_CHARACTERS: Final = 10_000_000
 """Of all versions of a subject, with their references."""
 _MOST_QUOTED: Final = 600
+_OWN_RULES: Final = (
+    ". The registry has rules of its own: make a change that they allow, or set schema.compatibility: None until this"
+    " version is registered"
+)
 _SUBJECT: Final = re.compile(r"(?!/|(.*/)?\.+(/|$)).{1,300}")
 """Without the parts of a path that a proxy may resolve to another subject's."""
 _MEDIA_TYPE: Final = "application/vnd.schemaregistry.v1+json"
@@ -317,13 +321,14 @@ class RegistryClient:
         error = answer if isinstance(answer, dict) else {}
         if status == 404 and may_lack and error.get("error_code") in range(40401, 40410):
             return None
-        words = " ".join(str(error.get("message") or "no reason given").split())[:_MOST_QUOTED]
+        words = " ".join(str(error.get("message") or "no reason given").split())[:_MOST_QUOTED].rstrip(".")
         if status == 401:
             raise RegistryDownError(
                 f"refuses the credentials ({words}): correct the Secret of schemaRegistry.secretName"
             )
         if status in (400, 403, 409, 413, 422):
-            raise RegistryRefusedError(f"refuses the request for subject {subject} (status {status}): {words}")
+            remedy = _OWN_RULES if status == 409 else ""
+            raise RegistryRefusedError(f"refuses the request for subject {subject} (status {status}): {words}{remedy}")
         if status < 400 or status == 404:
             raise RegistryDownError(
                 f"doesn't answer as Confluent's API does (status {status}; redirects aren't followed): correct"

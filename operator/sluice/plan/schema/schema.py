@@ -220,7 +220,7 @@ def find_schema_error(spec: TopicSchema) -> str | None:
     try:
         check_schema(Schema.of(spec))
     except ValueError as error:
-        return f"spec.schema.definition isn't a valid {_FORMAT_NAMES.get(spec.format, spec.format)}: {error}"
+        return f"spec.schema.definition isn't a valid {_FORMAT_NAMES[spec.format]}: {error}"
     return None
 
 
@@ -236,4 +236,8 @@ def check_schema(schema: Schema) -> None:
     compile_schema(schema.text)
 
 
-_FORMAT_NAMES: Final = {SchemaFormat.JSON_SCHEMA: "JSONSchema", SchemaFormat.AVRO: "Avro schema"}
+_FORMAT_NAMES: Final = {
+    SchemaFormat.JSON_SCHEMA: "JSONSchema",
+    SchemaFormat.AVRO: "Avro schema",
+    SchemaFormat.PROTOBUF: "Protobuf schema",
+}

@@ -83,7 +83,8 @@ def _explain_invalid(where: str, bad: InvalidSample) -> str:
         f"{where}, offset {bad.offset}: the value is invalid: {bad.reason}{shown}. It isn't copied, nor is anything"
         " after it in its partition; records committed before it stay in the target. To continue there, delete this"
         " ReplayJob and apply it again with spec.validation.onInvalid: Skip or DeadLetter. Or correct the schema of"
-        " the target's Topic, and create another ReplayJob whose range begins at status.progress.positions"
+        " the target's Topic, or spec.target.migrations if there are any, and create another ReplayJob whose range"
+        " begins at status.progress.positions"
     )
 
 

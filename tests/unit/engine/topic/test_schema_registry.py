@@ -128,6 +128,11 @@ async def test_the_registrys_refusal_is_shown_and_a_tighter_level_comes_after_th
     assert world.condition(key) == ("False", "RegistryRefused")
     assert "(status 409)" in world.message(key)
     assert "ncompatible" in world.message(key)
+    assert "set schema.compatibility: None until this version is registered" in world.message(key)
+    for level in ("None", "Backward"):
+        await apply(world, name, make_json("a", "b", "c"), format="JSONSchema", compatibility=level)
+    assert (world.status(key)["schema"]["version"], world.condition(key, "SchemaReady")) == (3, ACCEPTED)
+    assert client.get_compatibility(f"{name}-value") == "BACKWARD"
 
 
 async def test_a_change_of_an_import_alone_is_a_new_version(world, client, name):

@@ -130,7 +130,7 @@ def test_the_way_back_from_a_spec_that_the_reconciler_has_refused_is_open():
         (make_history("{", V1), "spec.schema.versions[0] isn't a valid schema"),
         (make_history(V1, V2, schemaId=1), "has the id 1 twice"),
         (make_history(make_order(ID | {"default": "x"})), "has a default that doesn't fit"),
-        (make_spec("message {", format="Protobuf"), "spec.schema.definition isn't a valid Protobuf"),
+        (make_spec("message {", format="Protobuf"), "spec.schema.definition isn't a valid Protobuf schema"),
         (make_spec('{"subject": "a", "schema": "{}"}', format="JSONSchema"), "answer of a schema registry"),
     ],
 )

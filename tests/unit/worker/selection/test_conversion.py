@@ -83,7 +83,7 @@ def test_without_validation_the_first_record_that_cant_be_converted_ends_the_rep
     rows = [(None, value, [], 0) for value in (in_front(1) + good, in_front(2) + good, in_front(1))]
     with pytest.raises(InvalidRecordError, match=r"offset 1: .* ends before all fields .*schema id 2"):
         convert(rows, map_id(1, 12, "Rules"), map_id(2, 12, "Rules"))
-    with pytest.raises(InvalidRecordError, match=r"offset 1: .* has no version that is the same"):
+    with pytest.raises(InvalidRecordError, match=r"offset 1: .* has no version that is the same.*target\.migrations"):
         convert(rows, map_id(1, 11, "Id"), map_id(2, None, "Invalid"))
 
 

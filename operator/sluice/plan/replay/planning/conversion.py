@@ -118,7 +118,7 @@ def explain_refused_conversion(spec: ReplayJobSpec, observed: PlanInput) -> str 
     source, target = observed.schemas.read_by, observed.schemas.read_there
     if source is None or target is None:
         return (
-            f"spec.target.schema needs the schema of topic {spec.target.topic if source else spec.source.topic}, but"
+            f"spec.target.schema needs the schema of {_name_topic(spec, target=source is not None)}, but"
             " its cluster has no Topic object for it with a schema: set spec.schema of that Topic, and create another"
             " ReplayJob"
         )
@@ -137,16 +137,27 @@ def explain_refused_conversion(spec: ReplayJobSpec, observed: PlanInput) -> str 
     )
 
 
+def _name_topic(spec: ReplayJobSpec, *, target: bool) -> str:
+    """The source or the target in words. Between clusters both often have the same name."""
+    if spec.source.topic == spec.target.topic:
+        return f"the {'target' if target else 'source'} cluster's topic {spec.source.topic}"
+    return f"topic {spec.target.topic if target else spec.source.topic}"
+
+
 def _explain_missing_ids(spec: ReplayJobSpec, source: Schema, target: Schema) -> str | None:
     """A translation needs both topics' ids. A migration needs those that it writes, and those that Avro is read by."""
     for topic, schema, needs_ids in (
-        (spec.source.topic, source, source.framing == Framing.CONFLUENT and source.format == SchemaFormat.AVRO),
-        (spec.target.topic, target, target.framing == Framing.CONFLUENT),
+        (
+            _name_topic(spec, target=False),
+            source,
+            source.framing == Framing.CONFLUENT and source.format == SchemaFormat.AVRO,
+        ),
+        (_name_topic(spec, target=True), target, target.framing == Framing.CONFLUENT),
     ):
         is_named = schema.current.id is not None or schema.current.guid is not None
         if not is_named and (needs_ids or spec.target.schema_ is TargetSchema.TRANSLATE):
             return (
-                f"spec.target.schema: {spec.target.schema_} needs the schema ids of topic {topic}: set schemaId and"
+                f"spec.target.schema: {spec.target.schema_} needs the schema ids of {topic}: set schemaId and"
                 " versions, or registry, in spec.schema of its Topic, with framing: Confluent"
             )
     return None
@@ -185,8 +196,9 @@ def _explain_refused_keys(spec: ReplayJobSpec, observed: PlanInput, source: Sche
         return None
     if not source.key_versions or not target.key_versions:
         topic = spec.target.topic if source.key_versions else spec.source.topic
+        named = _name_topic(spec, target=bool(source.key_versions))
         return (
-            f"keys have schema ids, and those of topic {topic} aren't known, so they can't be translated: set"
+            f"keys have schema ids, and those of {named} aren't known, so they can't be translated: set"
             " spec.schema.keyFraming: Confluent and spec.schema.registry in its Topic, and register the keys' schemas"
             f" in subject {topic}-key"
         )
@@ -209,12 +221,15 @@ def _list_losses(spec: ReplayJobSpec, schemas: Schemas) -> Iterator[tuple[Change
         name = f"{describe_version(mapping)} of topic {spec.source.topic}"
         if mapping.by == VersionConversion.INVALID:
             remedy = "register it there or add it to spec.schema.versions, since a replay registers nothing"
-            yield ChangeVerdict.BREAKING, f"topic {spec.target.topic} doesn't have the schema of {name}: {remedy}"
+            yield (
+                ChangeVerdict.BREAKING,
+                f"{_name_topic(spec, target=True)} doesn't have the schema of {name}: {remedy}",
+            )
         elif mapping.by == VersionConversion.RULES and (
             found := _compare(target.text, texts[mapping.from_id, mapping.from_guid])
         ):
             effect = "has a difference from" if found.verdict is ChangeVerdict.NOTE else "may not be convertible to"
-            text = f"{name} {effect} the schema of topic {spec.target.topic}: {_describe_difference(found)}"
+            text = f"{name} {effect} the schema of {_name_topic(spec, target=True)}: {_describe_difference(found)}"
             yield found.verdict, f"{text}. An entry in spec.target.migrations converts it by an expression"
 
 

@@ -70,8 +70,8 @@ def add_registries(world, url_there="http://there", **more):
     return here, there
 
 
-def put_topic_there(world, schema):
-    spec = {"clusterRef": {"name": "other"}, "topicName": "target", "schema": schema}
+def put_topic_there(world, schema, name="target"):
+    spec = {"clusterRef": {"name": "other"}, "topicName": name, "schema": schema}
     put_object(world, Key("Topic", "kafka", "there"), spec)
 
 
@@ -174,6 +174,15 @@ async def test_a_translation_registers_nothing_and_is_refused_for_a_missing_vers
     register(there, "target-value", FIRST)
     assert await plan(world, target=TRANSLATE, runId="2") == [(1, 502, "Id"), (2, 501, "Id")]
     assert len(there.subjects["target-value"]) == 2
+
+
+async def test_a_refusal_says_which_cluster_is_meant_where_both_topics_have_one_name(world):
+    _, there = add_registries(world)
+    world.traces_by_address["other:9092"].kafka.create_topic("source", 3, {})
+    put_topic_there(world, FOLLOW, "source")
+    register(there, "source-value", SECOND)
+    refusal = await plan(world, target=TRANSLATE | {"topic": "source"})
+    assert "the target cluster's topic source doesn't have the schema of version 1" in refusal
 
 
 @pytest.mark.parametrize("ids", [(1, 2), (None, None)])
