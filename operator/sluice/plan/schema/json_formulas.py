@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import re
 from collections import Counter
 from collections.abc import Hashable, Iterable, Iterator
 from dataclasses import dataclass
@@ -106,13 +105,6 @@ class Formulas:
             arg = {freeze_value(value): value for value in arg}
         shape = (op, frozenset(arg) if op == "enum" else arg, kinds, *(part.key for part in parts))
         return Formula(op, arg, parts, kinds, self._keys.setdefault(shape, len(self._keys)), field, of_writer)
-
-    def anchor_pattern(self, formula: Formula) -> Formula:
-        """For a pattern that is found in every string, as ``[a-z]*`` is, that of whole strings; else ``formula``."""
-        pattern = json.loads(formula.arg[0]).get("pattern") if formula.op == "text" else None
-        if pattern is None or re.search(r"(?<!\[)\^|\$|\\[bBAz]", pattern) or not self.holds(formula, ""):
-            return formula
-        return self.make("text", (json.dumps({"pattern": f"^(?:{pattern})$"}), formula.arg[1]), kinds=formula.kinds)
 
     def _split_one(self, one: Formula, holds: bool) -> Formula:
         """``one`` in terms of the others, in the form that has few cases when it is to hold, or to fail."""

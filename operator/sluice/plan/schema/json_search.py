@@ -236,13 +236,6 @@ class ValueSearch:
             if isinstance(content.arg, str) and not content.of_writer:
                 self.unchecked[content.field] = f"the reader decodes it by {content.arg}, unlike the writer"
                 return FoundValue(doubt=content.field)
-        if result.doubt is not None:
-            meant = self._try_strings([(self._formulas.anchor_pattern(formula), holds) for formula, holds in facts])
-            if meant and meant.doubt is None:
-                self.unchecked[result.doubt] = (
-                    f"code that matches whole strings with the reader's pattern rejects {json.dumps(meant.value[:50])}."
-                    " Validators find that pattern in any string, since it lacks ^ and $"
-                )
         return result
 
     def _try_strings(self, facts: Sequence[Claim]) -> FoundValue | None:

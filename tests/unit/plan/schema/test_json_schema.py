@@ -173,7 +173,7 @@ EVENTS = [event(f"e{number}", id=INTEGER, note=TEXT) for number in range(12)]
         ({"contentMediaType": "image/png"}, {"contentMediaType": "image/gif"}, {"value": "Breaking"}),
         (record(a=TEXT), record(a=BASE64), {"value.a": "Breaking"}),
         (DRAFT_7 | BASE64 | {"contentMediaType": "image/png"}, BASE64, {}),
-        (record(a=TEXT), record(a={"pattern": "[0-9]*"}), {"value.a": "Breaking"}),
+        (record(a=TEXT), record(a={"pattern": "[0-9]*"}), {"value.a": "Unknown"}),
         ({"pattern": "[a-f]*"}, {"pattern": ".*"}, {"value": "Unknown"}),
         ({"pattern": "[a-f]*", "maxLength": 3}, {"pattern": "[a-f]*"}, {}),
         ({"enum": [5], "minimum": 0}, {"enum": [5], "minimum": 1}, {"#/minimum": "Unknown"}),
