@@ -232,8 +232,8 @@ SUITES: Final = (
     ),
     Suite(
         "contracts",
-        minutes=2,
-        tests=_integration("contracts/"),
+        minutes=3,
+        tests=(*_integration("contracts/"), *_scenarios("test_contracts.py")),
         sources=(
             *_package("*schema*", "*delivery*", "*partitioner*", "*/topic/verif*"),
             "*/support/schema_registry.py",
