@@ -115,7 +115,9 @@ def list_refusals(body: Body, old_body: Body | None, view: ClusterView) -> list[
     elif isinstance(spec, ReplayJobSpec) and not unknown:  # which may give the rest another meaning
         ranges = [part.source.range for part in spec.parts if part.source_ is not None]
         internal = redrive.explain_internal_source(spec) if old_body is None and ranges else None
-        checks = (internal, selection.explain_bad_selection(spec), *map(range.describe_inverted_range, ranges))
+        is_new = old_body is None or old_body.get("spec", {}).get("select") != body["spec"].get("select")
+        invalid = selection.explain_bad_selection(spec, is_new=is_new)
+        checks = (internal, invalid, *map(range.describe_inverted_range, ranges))
         refusals += [problem for problem in checks if problem is not None]
     elif isinstance(spec, ArchiveSpec):
         refusals += list_archive_mistakes(spec, body["metadata"]["namespace"])

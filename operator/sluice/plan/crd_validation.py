@@ -20,8 +20,10 @@ from sluice.plan.replay.planning.cel_parser import CelParser, Node
 FieldPath = tuple[str | int, ...]
 
 _TEXT: Final = {"type": "string"}
+_LABEL: Final = "^([A-Za-z0-9]([A-Za-z0-9_.-]{0,61}[A-Za-z0-9])?)?$"
 _METADATA: Final = {
-    **{name: {"type": "object", "additionalProperties": _TEXT} for name in ("labels", "annotations")},
+    "labels": {"type": "object", "additionalProperties": _TEXT | {"pattern": _LABEL}},
+    "annotations": {"type": "object", "additionalProperties": _TEXT},
     **{name: {} for name in ("uid", "resourceVersion", "generation", "creationTimestamp", "deletionTimestamp")},
     **{name: {} for name in ("finalizers", "ownerReferences", "managedFields", "deletionGracePeriodSeconds")},
     **dict.fromkeys(("name", "generateName", "namespace", "selfLink"), _TEXT),
@@ -46,7 +48,10 @@ def compile_rule(rule: str) -> Node:
     """Compile a CRD's rule about ``self`` and ``oldSelf``. Raises ValueError if Sluice's CEL lacks a part of it."""
     for theirs, ours in _REWRITES.items():
         rule = rule.replace(theirs, ours)
-    return CelParser(rule, ("self", "oldSelf"), exactly=False).root
+    parser = CelParser(rule, ("self", "oldSelf"))
+    if parser.mistakes:
+        raise parser.mistakes[0]
+    return parser.root
 
 
 def _keeps_rule(rule: str, value: Any, old: Any) -> bool:

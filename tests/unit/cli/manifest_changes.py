@@ -59,6 +59,7 @@ CHANGES = [
     ("MessagingCluster", CLUSTER, CLUSTER | {"nodePools": [POOL | {"roles": ["broker", "controller"]}]}, None),
     ("ReplayJob", None, start_replay("2013-01-01T12:00:00"), "time zone"),
     ("ReplayJob", None, start_replay(NOON, select={"value": {"cel": "value.a =="}}), "line 1"),
+    ("ReplayJob", None, start_replay(NOON, select={"value": {"cel": "lower(key) == 'a'"}}), "no function lower"),
     ("ReplayJob", start_replay(NOON), start_replay("2013-01-01T13:00:00+01:00"), None),
     ("ReplayJob", start_replay(NOON), start_replay(NOON, runId="second"), "can't be changed"),
     ("RetentionHold", None, GOOD["RetentionHold"] | {"until": "2020-01-01"}, "in the past"),

@@ -252,3 +252,9 @@ def test_a_rule_that_an_unchanged_value_breaks_is_a_warning():
     old = with_pattern("a", schemaId=1)
     code, said = check_spec("Topic", old, old | {"partitions": 7})
     assert (code, "warning: Topic default/it: spec" in said, "allowPartitions: 7" in said) == (0, True, True)
+
+
+def test_a_released_replay_with_an_unknown_function_can_still_get_more_workers():
+    old = GOOD["ReplayJob"] | {"select": {"value": {"cel": "key == 'a' || lower(key) == 'a'"}}}
+    code, said = check_spec("ReplayJob", old, old | {"parallelism": 3})
+    assert code == 0, said

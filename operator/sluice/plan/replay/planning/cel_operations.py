@@ -16,6 +16,8 @@ from sluice.plan.replay.planning.regex import compile_regex
 from sluice.plan.schema.compiled import ROUNDING_ADVICE, ExactValue
 
 MOST_STEPS: Final = 5_000_000
+COLLECTION_STEPS: Final = 24
+"""The steps for making a list or map, which takes up to 240 bytes even if it is small."""
 STEPS_LEFT: Final = "steps left"
 Scope = dict[str, Any]
 """The variables of one evaluation, and its state under names that no variable can have."""
@@ -23,6 +25,10 @@ Scope = dict[str, Any]
 
 class NotEvaluatedError(Exception):
     """A CEL expression can't be evaluated for a record. The message reveals nothing of the record's content."""
+
+
+class NullUsedError(NotEvaluatedError):
+    """An operation got a null that it can't take."""
 
 
 class TooCostlyError(Exception):
@@ -90,7 +96,7 @@ def refuse_types(name: str, *values: Any) -> NotEvaluatedError:
     """The error of an operation that doesn't exist for the types of its values."""
     types = " and ".join(name_type(value).removesuffix("_type") for value in values)
     advice = f"; {ROUNDING_ADVICE}" if ExactValue in map(type, values) else ""
-    return NotEvaluatedError(f"{name} can't be applied to {types}{advice}")
+    return (NullUsedError if None in values else NotEvaluatedError)(f"{name} can't be applied to {types}{advice}")
 
 
 def are_equal(scope: Scope, a: Any, b: Any) -> bool:
@@ -99,26 +105,31 @@ def are_equal(scope: Scope, a: Any, b: Any) -> bool:
     if kind is not type(b):
         if (kind is ExactValue and b is not None) or (type(b) is ExactValue and a is not None):
             raise refuse_types("==", a, b)
-        return kind in _NUMBERS and type(b) in _NUMBERS and bool(a == b)
+        return (
+            kind in _NUMBERS
+            and type(b) in _NUMBERS
+            and bool(float(a) == float(b) if float in (kind, type(b)) else a == b)
+        )
     if kind is dict or kind is list or kind is CelOptional:
         if len(a) != len(b):
             return False
         spend(scope, 4 * len(a))
         if kind is dict:
-            return all(key in b and are_equal(scope, one, b[key]) for key, one in a.items())
+            return all(is_in(scope, key, b) and are_equal(scope, one, b[key]) for key, one in a.items())
         return all(are_equal(scope, *pair) for pair in zip(a, b, strict=True))
     if (kind is str or kind is bytes) and len(a) == len(b) > 1024:
         spend(scope, len(a) // 1024)
     return bool(a == b)
 
 
-def _is_in(scope: Scope, item: Any, among: Any) -> bool:
-    if type(among) is dict:
-        return item in among
-    if type(among) is not list:
+def is_in(scope: Scope, item: Any, among: Any) -> bool:
+    """CEL's ``in``: whether a list has an item, or a map has a key."""
+    if type(among) is not list and type(among) is not dict:
         raise refuse_types("in", item, among)
     # Python takes true for 1; for these, its quicker search is right.
-    if (type(item) is str and len(item) < 256) or (type(item) is int and item > 1):
+    if type(among) is dict and item not in (0, 1):
+        return item in among
+    if (type(item) is str and len(item) < 256) or (type(item) is int and 1 < item < 2**53):
         spend(scope, len(among) // 4)
         return item in among
     spend(scope, 2 * len(among))
@@ -131,7 +142,7 @@ def _make_comparison(sign: str, compare: Callable[[Any, Any], bool]) -> Callable
             raise refuse_types(sign, a, b)
         if type(a) is str or type(a) is bytes:
             spend(scope, min(len(a), len(b)) // 64)
-        return compare(a, b)
+        return compare(float(a), float(b)) if type(a) is float or type(b) is float else compare(a, b)
 
     return apply
 
@@ -168,7 +179,7 @@ def _divide_whole(a: int, b: int) -> int:
 OPERATORS: Final[dict[str, Callable[[Scope, Any, Any], Any]]] = {
     "==": are_equal,
     "!=": lambda scope, a, b: not are_equal(scope, a, b),
-    "in": _is_in,
+    "in": is_in,
     "<": _make_comparison("<", operator.lt),
     "<=": _make_comparison("<=", operator.le),
     ">": _make_comparison(">", operator.gt),
@@ -191,11 +202,18 @@ def _parse_number(text: str, kind: type) -> Any:
     return kind(_require(text.isascii() and "_" not in text and text == text.strip(), text))
 
 
-def _parse_duration(text: str) -> timedelta:
+def _parse_duration(text: str, exactly: bool = False) -> timedelta:
     parts = text[1:] if text.startswith(("+", "-")) else text
     _require(parts == "0" or (0 < len(parts) < 100 and not _DURATION_PART.sub("", parts)), None)
     nanos = sum(Decimal(number) * _UNITS[unit] for number, unit in _DURATION_PART.findall(parts))
+    _require(not exactly or nanos % 1000 == 0, None)
     return timedelta(microseconds=int(nanos) // 1000) * (-1 if text[0] == "-" else 1)
+
+
+def _parse_time(text: str, exactly: bool = False) -> datetime:
+    time = datetime.fromisoformat(text.upper())
+    _require(time.tzinfo and not (exactly and re.search(r"[.,][0-9]{6}0*[1-9]", text)), None)
+    return time.astimezone(UTC)
 
 
 def _format_double(number: float) -> str:
@@ -247,8 +265,7 @@ FUNCTIONS: Final[dict[str, _Overloads]] = {
     "string": _overload(str, str, int, UInt)
     | {(bool,): lambda a: str(a).lower(), (bytes,): lambda a: a.decode(errors="replace"), (float,): _format_double}
     | {(datetime,): _format_time, (timedelta,): lambda a: _format_double(a.total_seconds()) + "s"},
-    "timestamp": {(datetime,): lambda a: a, (int,): lambda a: _EPOCH + timedelta(0, a)}
-    | {(str,): lambda a: _require((time := datetime.fromisoformat(a.upper())).tzinfo, time).astimezone(UTC)},
+    "timestamp": {(datetime,): lambda a: a, (int,): lambda a: _EPOCH + timedelta(0, a), (str,): _parse_time},
     "duration": {(timedelta,): lambda a: a, (str,): _parse_duration},
     "contains": {(str, str): operator.contains},
     "startsWith": {(str, str): str.startswith},
@@ -276,8 +293,12 @@ for _name, _kind in {"double": float, "timestamp": datetime, "duration": timedel
     FUNCTIONS[_name][ExactValue,] = lambda a, kind=_kind: _require(type(a.near) is kind, a.near)
 FUNCTIONS["string"][ExactValue,] = lambda a: a.text
 FUNCTIONS["int"][ExactValue,] = lambda a: fit_number(int(Decimal(a.text)) if a.nanos is None else a.nanos // 10**9)
-EXACT_FUNCTIONS: Final[dict[str, _Overloads]] = {"string": FUNCTIONS["string"] | {(bytes,): bytes.decode}}
-"""Replacements for migrations, which fail where a selection replaces bytes that aren't UTF-8."""
+EXACT_FUNCTIONS: Final[dict[str, _Overloads]] = {
+    "string": FUNCTIONS["string"] | {(bytes,): bytes.decode},
+    "timestamp": FUNCTIONS["timestamp"] | {(str,): lambda a: _parse_time(a, exactly=True)},
+    "duration": FUNCTIONS["duration"] | {(str,): lambda a: _parse_duration(a, exactly=True)},
+}
+"""Replacements for migrations, which fail where a selection replaces bytes that aren't UTF-8, or drops nanoseconds."""
 for _name, _part in _TIME_PARTS.items():
     FUNCTIONS[_name] = {(datetime,): _part, (datetime, str): lambda a, zone, part=_part: part(_move_to_zone(a, zone))}
 for _name, _unit in {"getHours": "h", "getMinutes": "m", "getSeconds": "s", "getMilliseconds": "ms"}.items():
@@ -299,7 +320,7 @@ COSTS: Final[dict[str, Callable[..., int]]] = {
 def export_result(scope: Scope, value: Any) -> Any:
     """A result in the plain types that encoders take. A part that it holds many times is paid for each time."""
     kind = type(value)
-    spend(scope, 4 + (len(value) // 4 if kind is str or kind is bytes else 0))
+    spend(scope, COLLECTION_STEPS if kind in (dict, list) else 4 + (len(value) // 4 if kind in (str, bytes) else 0))
     if kind is dict:
         return {export_result(scope, key): export_result(scope, one) for key, one in value.items()}
     if kind is list:

@@ -7,6 +7,7 @@ from collections.abc import Callable, Collection
 from typing import Any, Final
 
 from sluice.plan.replay.planning.cel_operations import (
+    COLLECTION_STEPS,
     COSTS,
     EXACT_FUNCTIONS,
     FUNCTIONS,
@@ -15,9 +16,11 @@ from sluice.plan.replay.planning.cel_operations import (
     CelOptional,
     CelType,
     NotEvaluatedError,
+    NullUsedError,
     Scope,
     UInt,
     fit_number,
+    is_in,
     refuse_types,
     spend,
 )
@@ -38,13 +41,17 @@ _LEVEL_OF: Final = {sign: level for level, signs in enumerate(_LEVELS) for sign 
 _CONSTANTS: Final = {"true": True, "false": False, "null": None} | {name: CelType(name) for name in TYPE_NAMES.values()}
 _MACROS: Final = ("all", "exists", "exists_one", "existsOne", "map", "filter")
 _NULL_IS_ABSENT: Final = "null is absent"
+_NULLS_READ: Final = "nulls read"
 _ABSENT: Final = object()
+_FORMER_SYNTAX: Final = re.compile(r"\\[uUpP<>]|\(\?[a-zA-Z-]*[xuR]|\{[0-9,]{4}")
+"""What RE2 may refuse, and earlier releases could match. To fail for each record instead would change the selection."""
 
 
 class CelParser:
     """Parses one expression: ``root`` evaluates it, and ``names`` are the variables that it uses.
 
-    Raises ValueError with line and column if it is invalid.
+    Raises ValueError with line and column if it is invalid. Calls that can only fail, such as of an unknown function,
+    are listed in ``mistakes`` instead, and fail when they are reached: earlier releases accepted them.
     """
 
     def __init__(self, text: str, variables: Collection[str], exactly: bool = False) -> None:
@@ -57,12 +64,21 @@ class CelParser:
         self._fields: dict[Node, tuple[Node, str]] = {}
         self._last_has = -1
         self.names: set[str] = set()
+        self.mistakes: list[ValueError] = []
         self.root = self._parse()
         self._expect("")
 
     def _refuse(self, why: str, back: int = 0) -> ValueError:
         lines = self._text[: self._tokens[self._at - back][2]].split("\n")
         return ValueError(f"line {len(lines)}, column {len(lines[-1]) + 1}: {why}")
+
+    def _make_failure(self, why: str, back: int) -> Node:
+        self.mistakes.append(self._refuse(why, back))
+
+        def fail(_: Scope) -> Any:
+            raise NotEvaluatedError(why)
+
+        return fail
 
     def _take(self, token: str) -> bool:
         found = self._tokens[self._at][1] == token
@@ -200,7 +216,8 @@ class CelParser:
         if name in ("or", "orValue") and len(arguments) == 2:
             return _make_alternative(name, *arguments)
         if len(arguments) not in map(len, FUNCTIONS.get(name, ())):
-            raise self._refuse(f"there is no function {name}{' with these arguments' * (name in FUNCTIONS)}", back)
+            why = f"there is no function {name}{' with these arguments' * (name in FUNCTIONS)}"
+            return self._make_failure(why, back)
         if name != "matches":
             return _make_call(name, arguments, exactly=self._exactly)
         if not isinstance(pattern := self._constants.get(arguments[1]), str):
@@ -208,7 +225,10 @@ class CelParser:
         try:
             compile_regex(pattern)
         except ValueError as error:
-            raise self._refuse(f"invalid regular expression (RE2): {error}", back) from None
+            why = f"invalid regular expression (RE2): {error}"
+            if _FORMER_SYNTAX.search(pattern):
+                raise self._refuse(why, back) from None
+            return self._make_failure(why, back)
         return _make_call(name, arguments)
 
     def _parse_macro(self, name: str, source: Node) -> Node:
@@ -288,9 +308,10 @@ def _decide(name: str, decisive: bool, parts: Any, scope: Scope) -> bool:
             if _check_bool(name, part(scope)) is decisive:
                 return decisive
         except NotEvaluatedError as error:
-            failure = failure or str(error)
+            if failure is None or type(error) is NullUsedError:  # which `has` may guard against
+                failure = type(error), str(error)
     if failure:
-        raise NotEvaluatedError(failure)
+        raise failure[0](failure[1])
     return not decisive
 
 
@@ -299,12 +320,12 @@ def _make_logic(sign: str, operands: list[Node]) -> Node:
 
 
 def _retry_without_nulls(node: Node) -> Node:
-    """``has`` is true for a field that is null. If what it guards then fails, the field counts as absent."""
+    """``has`` is true for a field that is null. If what it guards fails at that null, the field counts as absent."""
 
     def attempt(scope: Scope) -> Any:
         try:
             return node(scope)
-        except NotEvaluatedError:
+        except NullUsedError:
             if _NULL_IS_ABSENT in scope:
                 raise
         scope[_NULL_IS_ABSENT] = True
@@ -323,7 +344,9 @@ def _make_has(parent: Node, name: str) -> Node:
             fields = fields.value if fields.present else {}
         if type(fields) is not dict:
             raise refuse_types(f"has(….{name})", fields)
-        return fields.get(name) is not None if _NULL_IS_ABSENT in scope else name in fields
+        if _NULL_IS_ABSENT in scope and (id(fields), name) in scope.get(_NULLS_READ, ()):
+            return fields.get(name) is not None
+        return name in fields
 
     return has
 
@@ -333,14 +356,17 @@ def _make_lookup(parent: Node, key: Node, label: str, optional: bool) -> Node:
         within, at, maybe = parent(scope), key(scope), optional
         if type(within) is CelOptional:
             within, maybe = within.value, True
-        if type(within) is dict and type(at) in (str, int, UInt, bool):
-            found = within.get(at, _ABSENT)
+        if type(within) is dict and type(at) is str:
+            if (found := within.get(at, _ABSENT)) is None:
+                scope.setdefault(_NULLS_READ, set()).add((id(within), at))
+        elif type(within) is dict and type(at) in (int, UInt, bool):
+            found = within[at] if is_in(scope, at, within) else _ABSENT
         elif type(within) is list and type(at) in (int, UInt):
             found = within[at] if 0 <= at < len(within) else _ABSENT
         elif within is None and maybe:
             found = _ABSENT
         else:
-            raise refuse_types(f"the search for {label}", within)
+            raise refuse_types(f"the search for {label}", within, *[at] * (type(within) in (dict, list)))
         if maybe:
             return CelOptional() if found is _ABSENT or found is None else CelOptional(True, found)
         if found is _ABSENT:
@@ -361,11 +387,14 @@ def _make_alternative(name: str, first: Node, otherwise: Node) -> Node:
 
 def _make_collection(entries: list[tuple[bool, Node | None, Node]], *, is_map: bool) -> Node:
     def build(scope: Scope) -> Any:
+        spend(scope, COLLECTION_STEPS)
         result = {}
         for number, (optional, key, node) in enumerate(entries):
             at, value = key(scope) if key else number, node(scope)
             if type(at) not in (str, int, UInt, bool) or (optional and type(value) is not CelOptional):
                 raise refuse_types("an entry", at, value)
+            if at in result:
+                raise NotEvaluatedError("a map has a key twice")
             if not optional or value.present:
                 result[at] = value.value if optional else value
         return result if is_map else list(result.values())

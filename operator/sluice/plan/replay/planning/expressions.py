@@ -23,15 +23,16 @@ VARIABLES: Final = ("value", "key", "headers", "timestamp", "offset", "partition
 class Expression:
     """A compiled CEL expression: the variables that it uses, and a function that evaluates it for their values.
 
-    The function raises NotEvaluatedError or TooCostlyError.
+    The function raises NotEvaluatedError or TooCostlyError. ``mistake`` names a call that fails whenever it is reached.
     """
 
     names: frozenset[str]
     evaluate: Callable[[dict[str, Any]], Any]
+    mistake: str | None
 
 
 def compile_cel(text: str) -> Expression:
-    """Compile a CEL expression that selects records. Raises as `compile_cel_value`."""
+    """Compile a CEL expression that selects records. Raises as `compile_cel_value`, but not for a ``mistake``."""
     return _compile(text, _check_result)
 
 
@@ -41,7 +42,10 @@ def compile_cel_value(text: str) -> Expression:
     Raises:
         ValueError: the text isn't valid CEL, or uses an unknown variable or function; the message says where.
     """
-    return _compile(text, export_result)
+    expression = _compile(text, export_result)
+    if expression.mistake:
+        raise ValueError(expression.mistake)
+    return expression
 
 
 def _check_result(_: Scope, result: Any) -> bool:
@@ -64,4 +68,4 @@ def _compile(text: str, finish: Callable[[Scope, Any], Any]) -> Expression:
         except RecursionError:
             raise NotEvaluatedError("it or the value is nested too deeply") from None
 
-    return Expression(frozenset(parser.names), evaluate)
+    return Expression(frozenset(parser.names), evaluate, next(map(str, parser.mistakes), None))

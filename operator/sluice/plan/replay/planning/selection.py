@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from typing import Any, Final
 
 from sluice.api.choices import Framing, SchemaFormat
@@ -28,7 +29,7 @@ _MAPPING_BYTES: Final = 400
 _LENGTHS: Final = 9
 """Bytes of the lengths of three short headers and their values, and of the number of headers."""
 _OFFSET_DIGITS: Final = 12
-_SIZE: Final = re.compile(r"\bsize\s*\(")
+_WORD_CLASS: Final = re.compile(r"\bmatches\b.*\\[wWbB]", re.DOTALL)
 
 
 def hashed_selection(spec: ReplayJobSpec) -> dict[str, Any]:
@@ -86,8 +87,8 @@ def replay_mark(namespace: str, name: str, run_id: str | None) -> str:
     return "/".join([namespace, name, *([run_id] if run_id else [])])
 
 
-def explain_bad_selection(spec: ReplayJobSpec) -> str | None:
-    """The reason that an expression of the selection is invalid, or None."""
+def explain_bad_selection(spec: ReplayJobSpec, *, is_new: bool = False) -> str | None:
+    """The reason that an expression of the selection is invalid, or None. ``is_new``: it wasn't accepted before."""
     for field, expression in _expressions(spec):
         try:
             compile_regex(expression)
@@ -95,9 +96,11 @@ def explain_bad_selection(spec: ReplayJobSpec) -> str | None:
             return f"{field} isn't a valid regular expression (RE2): {error}; correct it"
     if spec.select is not None and spec.select.value is not None:
         try:
-            compile_cel(spec.select.value.cel)
+            mistake = compile_cel(spec.select.value.cel).mistake
         except ValueError as error:
-            return f"spec.select.value.cel isn't a valid CEL expression: {error}; correct it"
+            mistake, is_new = str(error), True
+        if mistake and is_new:
+            return f"spec.select.value.cel isn't a valid CEL expression: {mistake}; correct it"
     return None
 
 
@@ -227,8 +230,12 @@ def selection_warnings(spec: ReplayJobSpec) -> list[str]:
         )
     if spec.skip_present is not None and spec.skip_present.field is not None:
         messages.append(f"records without {spec.skip_present.field} are always copied (spec.skipPresent)")
-    if spec.select is not None and spec.select.value is not None and _SIZE.search(spec.select.value.cel):
-        messages.append('size() of a text counts its bytes in UTF-8, so size("café") is 5 (spec.select.value.cel)')
+    if spec.select is not None and spec.select.value is not None:
+        if _WORD_CLASS.search(spec.select.value.cel):
+            messages.append(r"\w and \b know only ASCII: \pL is a letter of any script (spec.select.value.cel)")
+        with suppress(ValueError):  # `explain_bad_selection` reports it
+            if mistake := compile_cel(spec.select.value.cel).mistake:
+                messages.append(f"spec.select.value.cel fails for each record that gets to {mistake}")
     if reads_target(spec):
         messages.append("each worker reads its partitions of the target before it copies anything")
     if spec.provenance is Provenance.HEADERS:

@@ -79,7 +79,8 @@ async def test_a_registrys_answer_is_no_schema(world):
 @pytest.mark.parametrize(
     ("spec", "warning"),
     [
-        ({"select": {"value": {"cel": "value.name.size() > 4"}}}, "counts its bytes"),
+        ({"select": {"value": {"cel": r"value.name.matches(r'^\w+$')"}}}, "know only ASCII"),
+        ({"select": {"value": {"cel": "value.a == 1 || lower(key) == 'a'"}}}, "there is no function lower"),
     ],
 )
 def test_sizes_of_texts_are_warned_of(spec, warning):

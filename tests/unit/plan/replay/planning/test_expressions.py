@@ -55,6 +55,9 @@ def evaluate(text, value=VALUE):
         "duration('-1.5h') + value.long == duration('0') && string(value.long) == '5400s'",
         "value.list.all(x, value.list.exists(x, x == 3) && x > 0) && value.list.map(value, value)[0] == 1",
         "(value.missing || true) && !(value.missing && false) && [0, 1].exists(x, 1 / x == 1)",
+        "!(true in {1: 0}) && !(0 in {false: 0}) && {1: 0} != {true: 0} && !{1: 0}[?true].hasValue() && {1: true}[1u]",
+        "9007199254740993 == 9007199254740992.0 && 9007199254740993 <= 9007199254740992.0",
+        "9007199254740993 in [9007199254740992.0] && 9007199254740993 != 9007199254740992",
         "1 + // a comment\n 2 * 3 == 7",
         " || ".join(["false"] * 2000) + " || true",
     ],
@@ -71,6 +74,7 @@ def test_these_are_true(text):
         ("value != null && has(value.none) && value.none > 100", False),
         ("has(value.none) && value.none.id == 1", False),
         ("has(value.none) && has(value.none.id)", False),
+        ("has(value.none) && value.missing > 1 && value['none'] > 1", False),
         ("!has(value.none) || value.none > 100", True),
         ("value.lines.filter(line, has(line.n) && line.n > 1)", [{"n": 5}]),
         ("[has(value.none) ? value.none * 2 : 0, has(value.none), value.map]", [0, True, {"a": 1, "b": None}]),
@@ -85,6 +89,13 @@ def test_has_guards_against_null_and_changes_nothing_else(text, result):
     [
         ("value.none > 100", "> can't be applied to null and int"),
         ("has(value.s) && value.s > 100", "> can't be applied to string and int"),
+        ("has(value.none) ? value.typo : 0", "typo is missing"),
+        ("has(value.none) && value.none == null && value.s > 1", "> can't be applied to string and int"),
+        ("has(value.none) && value.map.b > 1", "> can't be applied to null and int"),
+        ("value.list[value.s]", "the search for a key can't be applied to list and string"),
+        ("{'a': 1, 'a': 2}", "a map has a key twice"),
+        ("timestamp('2026-03-01T00:00:00.000000100Z')", "timestamp got a value that is invalid or out of range"),
+        ("duration('1500ns')", "duration got a value that is invalid or out of range"),
         ("value.none.id", "the search for id can't be applied to null"),
         ("value.map[value.s]", "a key is missing"),
         ("value.list[-1]", "an element is missing"),
@@ -121,7 +132,22 @@ def test_errors_name_the_cause_and_nothing_of_the_record(text, message):
 )
 def test_mistakes_are_refused_before_any_record(text, message):
     with pytest.raises(ValueError, match=message):
-        compile_cel(text)
+        compile_cel_value(text)
+
+
+@pytest.mark.parametrize("call", ["value.s.lower() == 'a'", "size() == 1", "value.s.matches('(?=a)')"])
+def test_a_released_selection_with_a_call_that_can_only_fail_still_runs(call):
+    expression = compile_cel(f"value.n == 3 || {call}")
+    assert expression.mistake.startswith("line 1, column ")
+    assert expression.evaluate({"value": VALUE}) is True
+    with pytest.raises(NotEvaluatedError):
+        expression.evaluate({"value": {**VALUE, "n": 4}})
+
+
+@pytest.mark.parametrize("pattern", [r"\u00e9", "(?x) a", r"\p{Alphabetic}", "a{1001}"])
+def test_a_pattern_that_only_earlier_releases_could_match_is_refused_and_not_left_to_on_error(pattern):
+    with pytest.raises(ValueError, match="invalid regular expression"):
+        compile_cel(f"key.matches(r'{pattern}')")
 
 
 @pytest.mark.parametrize(
@@ -133,6 +159,7 @@ def test_mistakes_are_refused_before_any_record(text, message):
         "[value.s]" + ".map(a, a.replace('', a))" * 9,
         "[value.s]" + ".map(a, a.split('').join(a))" * 9,
         "[1]" + ".map(a, [a, a])" * 60,
+        "value.list.map(x, " * 4 + "[" * 30 + "x" + "]" * 30 + ")" * 4 + ".size()",
         "[1]" + ".map(a, {1: a, 2: a})" * 60 + ".all(a, a == a)",
     ],
     ids=lambda text: text[:40],
