@@ -22,6 +22,8 @@ from sluice.plan.text import format_count
 
 _MARKS: Final = (API_VERSION, f"{GROUP}/v", "apiVersion: sluice", "clusterRef")
 """A file in a folder is read if it has one of these."""
+_RENDER: Final = "check the output of kubectl kustomize FOLDER, with - as the path"
+_TEMPLATE: Final = "it is a template. Render it first, such as with helm template or envsubst, and check the output"
 _FORMER: Final = "for a Git ref, use its files: git worktree add --detach /tmp/old REF, then --against /tmp/old/FOLDER"
 
 
@@ -33,6 +35,9 @@ class _ManifestSet:
     places: dict[Key, DocumentPlace] = field(default_factory=dict)
     findings: list[dict[str, Any]] = field(default_factory=list)
     is_whole: bool = True
+    invalid: dict[Key, Body] = field(default_factory=dict)
+    faults: set[str] = field(default_factory=set)
+    """The messages of the findings that only an edit of the manifests ends."""
 
     def report(self, finding: ManifestFinding, key: Key | None = None, place: DocumentPlace | None = None) -> None:
         place = place or (self.places[key] if key else None)
@@ -49,11 +54,12 @@ def run_check(sources: Sequence[str], against: Sequence[str], namespace: str, ou
         if source != "-" and not (source and Path(source).exists()):
             fail(f"{source!r} is no file or folder" + (f": {_FORMER}" if source in against else ""), 2)
     new, old = _read_set(sources, namespace), _read_set(against, namespace)
-    new.findings += [
-        {**found, "level": CheckLevel.INCOMPLETE.value, "message": f"not compared with --against: {found['message']}"}
-        for found in old.findings
-        if found["level"] != CheckLevel.UNCHECKED
-    ]
+    for found in old.findings:
+        if found["level"] != CheckLevel.UNCHECKED:
+            # No change could mend a manifest if its former fault failed the check.
+            level = CheckLevel.WARNING if found["message"] in old.faults else CheckLevel.INCOMPLETE
+            message = f"not compared with --against: {found['message']}"
+            new.findings.append({**found, "level": level.value, "message": message})
     if not new.places and new.is_whole:
         why = f"found no object of Sluice in {', '.join(sources)}. Name a folder with manifests, or render them first"
         new.report(ManifestFinding(CheckLevel.ERROR, why))
@@ -62,7 +68,7 @@ def run_check(sources: Sequence[str], against: Sequence[str], namespace: str, ou
         new.report(
             ManifestFinding(CheckLevel.UNCHECKED, f"{why}, so every object counts as new, and no change is judged")
         )
-    change = ManifestChange(new.bodies, old.bodies, datetime.now(UTC))
+    change = ManifestChange(new.bodies, old.bodies, old.invalid, datetime.now(UTC))
     for key in new.bodies:
         for finding in change.check_object(key):
             new.report(finding, key)
@@ -92,14 +98,16 @@ def _read_set(sources: Sequence[str], namespace: str) -> _ManifestSet:
     for source in sources:
         files = read_manifests(source, _MARKS, to_check=True)
         found.is_whole &= not files.unread
+        found.faults |= files.malformed
+        for file in (file for file, kinds in files.patched_kinds.items() if kinds & KINDS.keys()):
+            found.report(ManifestFinding(CheckLevel.INCOMPLETE, f"{file} changes objects of Sluice: {_RENDER}"))
         for level, messages in ((CheckLevel.ERROR, files.unread), (CheckLevel.UNCHECKED, files.notes)):
             for message in messages:
                 found.report(ManifestFinding(level, message))
         for document, place in zip(files.documents, files.places, strict=True):
             for body, inner in _list_objects(document, place):
                 if Path(place.file).resolve() in files.patches:
-                    why = "this is a patch: check the output of kubectl kustomize FOLDER, with - as the path"
-                    found.report(ManifestFinding(CheckLevel.INCOMPLETE, why), place=inner)
+                    found.report(ManifestFinding(CheckLevel.INCOMPLETE, f"this is a patch: {_RENDER}"), place=inner)
                 else:
                     _add_object(found, json.loads(json.dumps(body, default=str)), inner, namespace)
     return found
@@ -128,7 +136,7 @@ def _add_object(found: _ManifestSet, body: Body, place: DocumentPlace, namespace
     elif not key.name:
         why = "set metadata.name"
     elif any(mark in part for part in key for mark in ("{{", "${")):
-        why = "it is a template. Render it first, such as with helm template or envsubst, and check the output"
+        why = _TEMPLATE
     elif (first := found.places.get(key)) is not None:
         why = f"it is also in {first.file}:{first.find_line(())}: remove one, or check each environment by itself"
     else:
@@ -139,5 +147,5 @@ def _add_object(found: _ManifestSet, body: Body, place: DocumentPlace, namespace
     )
     for error in errors:
         found.report(error, key, place)
-    if not errors:
-        found.bodies[key] = stored
+    found.faults |= {error.message for error in errors} - {_TEMPLATE}
+    (found.invalid if errors else found.bodies)[key] = stored

@@ -19,6 +19,7 @@ from sluice.cli.text_files import decode_text
 from sluice.plan.importing.from_strimzi import RENDER_FIRST
 
 _SUFFIXES: Final = frozenset({".yaml", ".yml", ".json"})
+_TEMPLATE: Final = "it is a template"
 
 
 class _ManifestLoader(yaml.SafeLoader):
@@ -90,6 +91,10 @@ class ManifestFiles:
     """One for each document."""
     patches: set[Path] = field(default_factory=set)
     """The files that a kustomization in the folder names as patches."""
+    patched_kinds: dict[Path, set[str]] = field(default_factory=dict)
+    """The kinds that each kustomization names, as it does for the targets of its patches and replacements."""
+    malformed: set[str] = field(default_factory=set)
+    """Those of the messages in ``unread`` that only an edit of the file ends."""
 
 
 def read_manifests(source: str, kinds: Collection[str], *, to_check: bool = False) -> ManifestFiles:
@@ -102,6 +107,8 @@ def read_manifests(source: str, kinds: Collection[str], *, to_check: bool = Fals
     for file in _list_files(path, found, verb) if is_folder else [path]:
         if is_folder and file.stem.lower() == "kustomization":
             found.patches.update(_list_patches(file))
+            with suppress(OSError, ValueError):  # its note says that it isn't used
+                found.patched_kinds[file] = set(re.findall(r"\bkind\W+(\w+)", decode_text(file.read_bytes())))
             found.notes.append(
                 f"{file} isn't applied. For its patches and namespace, {verb} kubectl kustomize's output"
             )
@@ -123,6 +130,8 @@ def read_manifests(source: str, kinds: Collection[str], *, to_check: bool = Fals
         except (OSError, ValueError) as error:
             why = error.strerror if isinstance(error, OSError) else error
             found.unread.append(f"{'the input' if source == '-' else file} can't be read: {why}")
+            if isinstance(error, ValueError) and not str(error).startswith(_TEMPLATE):
+                found.malformed.add(found.unread[-1])
     return found
 
 
@@ -162,7 +171,7 @@ def _parse(text: str, kinds: Collection[str], *, to_check: bool) -> list[Any]:
     except yaml.YAMLError as error:
         if "{{" in text:
             advice = RENDER_FIRST.replace("convert", "check") if to_check else RENDER_FIRST
-            raise ValueError(f"it is a template. {advice}") from None
+            raise ValueError(f"{_TEMPLATE}. {advice}") from None
         mark, problem = getattr(error, "problem_mark", None), getattr(error, "problem", None)
         where = f"line {mark.line + 1} isn't YAML: {problem}" if mark else " ".join(str(error).split())
         raise ValueError(where) from None

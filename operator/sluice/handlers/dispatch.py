@@ -18,7 +18,6 @@ from sluice.manifests import names
 from sluice.manifests.labels import CLUSTER, owner_label
 from sluice.plan.admission import ClusterView, find_warnings, list_refusals
 from sluice.plan.ownership import find_meant_cluster, name_in_kafka
-from sluice.plan.tenant.admission import warn_of_foreign_names, warn_of_tenant_changes
 from sluice.plan.text import format_count
 from sluice.plan.window.admission import warn_of_long_windows
 from sluice.plan.window.lookup import DeletionWindows, parse_windows
@@ -90,7 +89,7 @@ class Dispatcher:
         return list_refusals(new, old, view)
 
     def typo_warnings(self, body: Mapping[str, Any], old: Mapping[str, Any] | None) -> list[str]:
-        """Admission warnings about values and cluster references that are probably mistakes."""
+        """Admission warnings about values, names and cluster references that are probably mistakes."""
         new = _add_name(body)
         key, _ = self._find_cluster(new, new.get("spec"))
         is_missing = key is not None and self._index.get(key) is None
@@ -102,16 +101,6 @@ class Dispatcher:
         """Read the object's MessagingCluster again; True if the index was outdated, as within one ``kubectl apply``."""
         key, _ = self._find_cluster(body, body.get("spec"))
         return key is not None and await self._resync.refresh_object(key)
-
-    def tenant_warnings(self, body: Mapping[str, Any], old: Mapping[str, Any] | None) -> list[str]:
-        """Warnings for an object that is admitted: names outside of tenants' prefixes that were accepted before."""
-        if body["kind"] == "MessagingCluster":
-            key = key_of(body)
-            return warn_of_tenant_changes(
-                body, old, (obj for kind in KINDS for obj in self._index.of_cluster(key, kind))
-            )
-        spec = body.get("spec") or {}
-        return warn_of_foreign_names(body, [self._find_cluster(body, part)[1] for part in (spec, spec.get("target"))])
 
     def window_warnings(self, body: Mapping[str, Any], old: Mapping[str, Any] | None) -> list[str]:
         """Warnings for an object that is admitted: deletion windows for which a disk may have no room."""
@@ -131,7 +120,8 @@ class Dispatcher:
         spec = body.get("spec") or {}
         if body["kind"] == "MessagingCluster":
             topics, deleted = (self._index.of_cluster(key_of(body), kind) for kind in ("Topic", "DeletedTopic"))
-            return ClusterView(topics=topics, windows=parse_windows(deleted))
+            dependents = [other for kind in KINDS for other in self._index.of_cluster(key_of(body), kind)]
+            return ClusterView(topics=topics, windows=parse_windows(deleted), dependents=dependents)
         key, cluster = self._find_cluster(body, spec)
         if key is None:
             return ClusterView()

@@ -12,8 +12,6 @@ from sluice.engine.cluster.encryption import check_encryption
 from sluice.engine.cluster.pod_templates import list_template_trials, run_template_trials
 from sluice.handlers.admission import INVALID, admit_or_refuse
 from sluice.handlers.schemas import admit_schema
-from sluice.plan.cluster.spec_conflicts import warn_of_unapplied_fields
-from sluice.plan.user.ineffective_acls import check_user_acls
 
 
 async def on_event(event: kopf.RawEvent, memo: Any, **_: Any) -> None:
@@ -29,19 +27,13 @@ async def validate(body: kopf.Body, memo: Any, **kwargs: Any) -> None:
         if not await memo.edge.has_newer_cluster(body):
             raise
         admit_or_refuse(memo.edge, body, **kwargs)
-    about_tenants = memo.edge.tenant_warnings(body, kwargs.get("old"))
-    kwargs["warnings"] += [warning for warning in about_tenants if warning not in kwargs["warnings"]]
     kwargs["warnings"] += memo.edge.window_warnings(body, kwargs.get("old"))
     kwargs["warnings"] += memo.edge.typo_warnings(body, kwargs.get("old"))
     refused: list[str] = []
-    if body["kind"] == "User":
-        refused, warnings = check_user_acls(body, kwargs.get("old"))
-        kwargs["warnings"] += warnings
-    elif body["kind"] == "Topic":
+    if body["kind"] == "Topic":
         refused, warnings = await admit_schema(body, kwargs.get("old"))
         kwargs["warnings"] += warnings
     elif body["kind"] == "MessagingCluster":
-        kwargs["warnings"] += warn_of_unapplied_fields(body)
         if tried := list_template_trials(body, kwargs.get("old")):
             refused = await run_template_trials(memo.operator.own, tried)
         unencrypted, warnings = await check_encryption(memo.operator.own, body, kwargs.get("old"))

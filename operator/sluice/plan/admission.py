@@ -37,18 +37,24 @@ from sluice.plan.archive.expiry import explain_shorter_keep
 from sluice.plan.archive.spec_checks import list_archive_mistakes
 from sluice.plan.cluster.broker_config import list_replication_refusals
 from sluice.plan.cluster.identity import version_key
-from sluice.plan.cluster.spec_conflicts import known_conflicts
+from sluice.plan.cluster.spec_conflicts import known_conflicts, warn_of_unapplied_fields
 from sluice.plan.cluster.volumes import quantity_bytes
 from sluice.plan.maintenance_windows import list_window_errors
 from sluice.plan.ownership import allows_namespace
-from sluice.plan.replay.planning import range, redrive, selection
+from sluice.plan.replay.planning import conversion, range, redrive, selection
 from sluice.plan.schema.compatibility import check_schema_change
 from sluice.plan.spec_mistakes import explain_default_replicas, find_spec_mistakes
-from sluice.plan.tenant.admission import list_name_refusals, refuse_own_namespace
+from sluice.plan.tenant.admission import (
+    list_name_refusals,
+    refuse_own_namespace,
+    warn_of_foreign_names,
+    warn_of_tenant_changes,
+)
 from sluice.plan.tenant.prefixes import explain_refused_external, fold_topic_name
 from sluice.plan.text import format_count
 from sluice.plan.topic import retention_classes
 from sluice.plan.topic.verification import find_retained_ids
+from sluice.plan.user.ineffective_acls import check_user_acls
 from sluice.plan.user.refusal import explain_foreign_user, explain_refused_name
 from sluice.plan.window import admission as window_admission
 from sluice.versions import KAFKA_VERSIONS
@@ -73,6 +79,8 @@ class ClusterView:
     """For a Topic: the DeletedTopics with the same name in Kafka."""
     former_cluster: Key | None = None
     """The MessagingCluster that the object referred to before this write, if that differs and exists."""
+    dependents: Sequence[Body] = ()
+    """Bodies of all objects that refer to it, if the object is a MessagingCluster."""
 
     @property
     def brokers(self) -> int | None:
@@ -91,6 +99,7 @@ def list_refusals(body: Body, old_body: Body | None, view: ClusterView) -> list[
         return []
     if old_body is not None and old_body.get("spec") == body.get("spec"):
         return []
+    of_acls = check_user_acls(body, old_body)[0] if body["kind"] == "User" else []
     old_body = _drop_if_moved(body, old_body)
     try:
         spec, unknown = read(KINDS[body["kind"]].spec, body.get("spec") or {})
@@ -116,14 +125,14 @@ def list_refusals(body: Body, old_body: Body | None, view: ClusterView) -> list[
         ranges = [part.source.range for part in spec.parts if part.source_ is not None]
         internal = redrive.explain_internal_source(spec) if old_body is None and ranges else None
         is_new = old_body is None or old_body.get("spec", {}).get("select") != body["spec"].get("select")
-        invalid = selection.explain_bad_selection(spec, is_new=is_new)
+        invalid = selection.explain_bad_selection(spec, is_new=is_new) or conversion.explain_invalid_migration(spec)
         checks = (internal, invalid, *map(range.describe_inverted_range, ranges))
         refusals += [problem for problem in checks if problem is not None]
     elif isinstance(spec, ArchiveSpec):
         refusals += list_archive_mistakes(spec, body["metadata"]["namespace"])
         refusals += filter(None, [explain_shorter_keep(spec, ((old_body or {}).get("spec") or {}).get("keep"))])
     elif isinstance(spec, UserSpec):
-        refusals += _check_user(body, spec, view.cluster)
+        refusals += [*_check_user(body, spec, view.cluster), *of_acls]
         if old_body is None and view.cluster is not None:
             refusals += filter(None, [explain_refused_external(view.cluster, body["metadata"]["namespace"], spec)])
     if view.former_cluster is not None:
@@ -133,8 +142,13 @@ def list_refusals(body: Body, old_body: Body | None, view: ClusterView) -> list[
 
 def find_warnings(body: Body, old_body: Body | None, view: ClusterView) -> list[str]:
     """Admission warnings for an object that is allowed, but probably isn't what its author meant."""
+    warnings = warn_of_foreign_names(body, (view.cluster, view.target))
+    if body["kind"] == "MessagingCluster":
+        warnings += [*warn_of_tenant_changes(body, old_body, view.dependents), *warn_of_unapplied_fields(body)]
+    elif body["kind"] == "User":
+        warnings += check_user_acls(body, old_body)[1]
     old_body = _drop_if_moved(body, old_body)
-    warnings = find_spec_mistakes(body, old_body, view.cluster, view.windows, view.brokers).warnings
+    warnings += find_spec_mistakes(body, old_body, view.cluster, view.windows, view.brokers).warnings
     if body["kind"] == "Topic" and view.cluster is not None:
         warnings += explain_default_replicas(body, old_body, broker_count(view.cluster))
     return warnings

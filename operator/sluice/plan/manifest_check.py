@@ -15,15 +15,12 @@ from pydantic import ValidationError
 from sluice.api.base import problems
 from sluice.api.objects import KINDS, AnyResource, Body, InvalidSpecError, Key, clusters_of, key_of, parse
 from sluice.plan.admission import ClusterView, check_topic_schema, find_warnings, list_refusals
-from sluice.plan.cluster.spec_conflicts import warn_of_unapplied_fields
 from sluice.plan.crd_validation import FieldFault, FieldPath, apply_crd, find_broken_rules
 from sluice.plan.hold.refusal import explain_refused_hold
-from sluice.plan.ownership import find_meant_cluster, name_in_kafka
+from sluice.plan.ownership import allows_namespace, find_meant_cluster, name_in_kafka
 from sluice.plan.schema.compatibility import check_schema_change
 from sluice.plan.spec_mistakes import quote_settings, times_without_zone
-from sluice.plan.tenant.admission import warn_of_foreign_names, warn_of_tenant_changes
 from sluice.plan.tenant.prefixes import fold_topic_name
-from sluice.plan.user.ineffective_acls import check_user_acls
 
 _READY: Final = {"observedGeneration": 1, "conditions": [{"type": "Ready", "status": "True"}]}
 _FIELD: Final = re.compile(r"\bspec(\.\w+)+")
@@ -77,9 +74,15 @@ def _find_claim(body: Body) -> tuple[object, ...]:
 
 
 class ManifestChange:
-    """Objects before and after a change, which have passed `store_manifest`. The former ones count as applied."""
+    """Objects before and after a change, which have passed `store_manifest`. The former ones count as applied.
 
-    def __init__(self, new: Mapping[Key, Body], old: Mapping[Key, Body], now: datetime) -> None:
+    ``invalid``: former manifests that haven't. Their objects count as new, but are held to the former schema.
+    """
+
+    def __init__(
+        self, new: Mapping[Key, Body], old: Mapping[Key, Body], invalid: Mapping[Key, Body], now: datetime
+    ) -> None:
+        self._invalid = invalid
         self._now = now
         self._old = {key: self._add_state(body, 0, body.get("status") or _READY) for key, body in old.items()}
         self._new = {
@@ -112,6 +115,7 @@ class ManifestChange:
         body, old = self._new[key], self._old.get(key)
         faults = find_broken_rules(body, old)
         yield from map(_describe_fault, faults)
+        yield from _rate(list(self._check_cluster_fit(key)), [])
         if not self.is_changed(key) or not all(fault.is_old for fault in faults):
             return
         try:
@@ -130,8 +134,17 @@ class ManifestChange:
             why = "spec.version changes: only the cluster's status says how far back it may go"
             yield ManifestFinding(CheckLevel.UNCHECKED, why, ("spec", "version"))
         if key.kind == "Topic":
-            yield from self._check_schema(body, old or self._predecessors.get(_find_claim(body)))
-            yield from _find_waiting_changes(body["spec"], old["spec"]) if old else ()
+            former = old or self._predecessors.get(_find_claim(body))
+            yield from self._check_schema(body, former or self._recover_schema(body))
+            yield from _find_waiting_changes(body["spec"], former["spec"]) if former else ()
+
+    def _recover_schema(self, body: Body) -> Body | None:
+        """A Topic with the schema of its invalid former manifest, if that differs and can be read."""
+        spec = self._invalid.get(key_of(body), {}).get("spec")
+        if not isinstance(spec, dict) or spec.get("schema") in (None, body["spec"].get("schema")):
+            return None
+        stored, faults = apply_crd({**body, "spec": {**body["spec"], "schema": spec["schema"]}})
+        return None if faults else stored
 
     def _admit(self, body: Body, old: Body | None) -> Iterator[ManifestFinding]:
         key = key_of(body)
@@ -144,16 +157,25 @@ class ManifestChange:
             if key.kind == "MessagingCluster"
             else []
         )
-        view = ClusterView(cluster, neighbours, target, [other for other in users if other["kind"] == "Topic"])
-        refusals, warnings = list_refusals(body, old, view), find_warnings(body, old, view)
-        warnings += [] if refusals else warn_of_foreign_names(body, (cluster, target))
-        if key.kind == "MessagingCluster":
-            warnings += [*warn_of_tenant_changes(body, old, users), *warn_of_unapplied_fields(body)]
-        elif key.kind == "User":
-            yield from _rate(*check_user_acls(body, old))
-        elif key.kind == "RetentionHold" and old is None:
+        topics = [other for other in users if other["kind"] == "Topic"]
+        view = ClusterView(cluster, neighbours, target, topics, dependents=users)
+        refusals = list_refusals(body, old, view)
+        if key.kind == "RetentionHold" and old is None:
             refusals += filter(None, [explain_refused_hold(self._parsed[key].spec, self._now)])
-        yield from _rate(refusals, warnings)
+        yield from _rate(refusals, [] if refusals else find_warnings(body, old, view))
+
+    def _check_cluster_fit(self, key: Key) -> Iterator[str]:
+        """What a reconciler refuses after a change of an object, or of its cluster alone."""
+        for cluster in filter(None, map(self._parsed.get, clusters_of(self._new[key]))):
+            if (
+                not self.is_changed(key)
+                and self.is_changed(cluster.key)
+                and not allows_namespace(cluster, key.namespace)
+            ):
+                yield f"{cluster.key} doesn't allow namespace {key.namespace}: allow it, or remove this object"
+            follows = key.kind == "Topic" and "registry" in self._new[key]["spec"].get("schema", {})
+            if follows and cluster.spec.schema_registry is None and any(map(self.is_changed, (key, cluster.key))):
+                yield f"spec.schema.registry needs spec.schemaRegistry in {cluster.key}: set it there"
 
     def _check_schema(self, body: Body, old: Body | None) -> Iterator[ManifestFinding]:
         schema, had = body["spec"].get("schema"), (old or {}).get("spec", {}).get("schema")
@@ -167,9 +189,6 @@ class ManifestChange:
                 warnings.remove(verdict.describe_wait())
                 why = f"{verdict.describe_wait()}. With such records, {verdict.unless_gone[0][1].message}"
                 yield from [] if refusals else [ManifestFinding(CheckLevel.INCOMPLETE, why, _SCHEMA)]
-        cluster = self._parsed.get(next(clusters_of(body)))
-        if spec.registry and cluster and cluster.spec.schema_registry is None:
-            refusals.append(f"spec.schema.registry needs spec.schemaRegistry in {cluster.key}: set it there")
         yield from _rate(refusals, warnings, _SCHEMA)
         if spec.registry and not refusals:
             compared = (
@@ -196,8 +215,11 @@ class ManifestChange:
 
 
 def _find_waiting_changes(spec: Body, old: Body) -> Iterator[ManifestFinding]:
-    """Changes of a Topic that are admitted, but may then wait for a consent, depending on its records."""
+    """Changes of a Topic that are admitted, but then aren't applied, or may wait for a consent."""
     partitions = spec.get("partitions", 0)
+    if 0 < partitions < old.get("partitions", 0):  # under the same name, the CRD has refused it
+        why = f"its topic has {old['partitions']} partitions, and Kafka can't remove any: keep that number"
+        yield ManifestFinding(CheckLevel.ERROR, why, ("spec", "partitions"))
     if partitions > old.get("partitions", partitions) and spec.get("allowPartitions") != partitions:
         why = f"more partitions move keys: if the topic was ever written to, set spec.allowPartitions: {partitions}"
         yield ManifestFinding(CheckLevel.WARNING, why, ("spec", "partitions"))

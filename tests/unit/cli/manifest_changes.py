@@ -32,6 +32,7 @@ def start_replay(time, **more):
 V1, V2, NEEDS_NOTE = make_order(ID), make_order(ID, NOTE), make_order(ID, {"name": "note", "type": "string"})
 NOON = "2013-01-01T12:00:00Z"
 EMPTY_POOL = POOL | {"storage": {"size": "0Gi"}}
+BAD_MIGRATION = {"topic": "copy", "schema": "Migrate", "migrations": [{"fromId": 1, "cel": "{'a': valeu.a}"}]}
 CHANGES = [
     # kind, spec before, spec after, words of the refusal or None
     *((kind, None, GOOD[kind], None) for kind in ("Topic", "ConsumerGroup", "User", "ReplayJob", "Archive")),
@@ -62,5 +63,6 @@ CHANGES = [
     ("ReplayJob", None, start_replay(NOON, select={"value": {"cel": "lower(key) == 'a'"}}), "no function lower"),
     ("ReplayJob", start_replay(NOON), start_replay("2013-01-01T13:00:00+01:00"), None),
     ("ReplayJob", start_replay(NOON), start_replay(NOON, runId="second"), "can't be changed"),
+    ("ReplayJob", None, GOOD["ReplayJob"] | {"target": BAD_MIGRATION}, "migrations[0].cel"),
     ("RetentionHold", None, GOOD["RetentionHold"] | {"until": "2020-01-01"}, "in the past"),
 ]

@@ -106,9 +106,9 @@ def test_every_rule_of_the_crds_can_be_compiled():
     assert len({compile_rule(rule["rule"]) for rule in list_rules()}) > 200
 
 
-def test_the_examples_pass():
-    code, said = run(str(EXAMPLES))
-    assert (code, "error: 0, incomplete: 0, warning: 0" in said) == (0, True), said
+def test_the_examples_pass_apart_from_their_patches():
+    found = json.loads(run(str(EXAMPLES), "-o", "json")[1])["findings"]
+    assert not [one for one in found if one["level"] != "unchecked" and "kubectl kustomize" not in one["message"]]
 
 
 def test_a_finding_has_file_line_and_remedy_as_text_and_as_json():
@@ -154,6 +154,7 @@ def test_a_moved_file_is_compared_however_it_was_saved(content, line):
         (ORDERS.replace("orders", "My_Orders"), "such as my-orders"),
         (ORDERS.replace("{name: demo}", "{name: n}"), "put it in quotes"),
         (ORDERS.replace("  name: orders", "  name: orders\n  lables: {}"), "did you mean labels?"),
+        (ORDERS.replace("  name: orders", "  name: orders\n  labels: {chart: c-1.0+b}"), "metadata.labels.chart"),
         (ORDERS + "  partitions: 7\n", "a second time"),
         (f"{ORDERS}---\n{ORDERS}", "it is also in new/a.yaml:1"),
         (f"{ORDERS}---\n{ORDERS.replace('orders', 'again')}  topicName: orders", "has the name orders in Kafka too"),
@@ -180,15 +181,53 @@ def test_paths_that_cannot_be_read_end_with_the_remedy():
     assert (code, "git worktree add" in said) == (2, True)
 
 
-def test_a_patch_and_an_unreadable_former_file_leave_the_check_incomplete():
+def test_a_patch_and_a_former_template_leave_the_check_incomplete():
     write("new/base/orders.yaml", ORDERS)
-    write("old/orders.yaml", ORDERS + " : [")
+    write("old/orders.yaml", ORDERS.replace("orders", "{{ .Values.name }}"))
     code, said = run("new", "--against", "old")
     assert (code, "not compared with --against: old/orders.yaml" in said) == (3, True)
     write("new/prod/more.yaml", ORDERS.replace("  clusterRef: {name: demo}\n", ""))
     write("new/prod/kustomization.yaml", "resources: [../base]\npatches: [{path: more.yaml}]")
     code, said = run("new")
     assert (code, "new/prod/more.yaml:1: incomplete: this is a patch" in said) == (3, True)
+    write("new/prod/kustomization.yaml", "patches: [{target: {kind: Topic}, patch: '[{op: remove, path: /spec}]'}]")
+    Path("new/prod/more.yaml").unlink()
+    code, said = run("new")
+    assert (code, "kustomization.yaml changes objects of Sluice" in said) == (3, True)
+
+
+@pytest.mark.parametrize(
+    "broken",
+    [ORDERS + " : [", ORDERS.replace("partitions", "partitons"), f"{ORDERS}---\n{ORDERS}", ORDERS + "  schema: 1"],
+)
+def test_a_change_that_mends_a_manifest_passes_and_says_what_was_not_compared(broken):
+    write("old/orders.yaml", broken)
+    code, said = run("-", "--against", "old", given=ORDERS)
+    assert (code, "warning" in said, "not compared with --against" in said) == (0, True, True), said
+
+
+def test_a_mended_manifest_is_held_to_its_former_schema():
+    old = with_versions(V1, compatibilty="Full") | {"replicas": "3"}
+    assert check_spec("Topic", old, with_versions(V1, V2))[0] == 0
+    assert "isn't backward compatible" in check_spec("Topic", old, with_versions(V1, NEEDS_NOTE))[1]
+
+
+def test_a_cluster_keeps_the_registry_and_the_namespaces_that_unchanged_objects_need():
+    cluster = changed(DEMO, "spec.allowedNamespaces", ["shop"])
+    cluster = changed(cluster, "spec.schemaRegistry", {"url": "https://registry.example"})
+    schema = {"format": "Avro", "framing": "Confluent", "registry": "Follow"}
+    spec = {"clusterRef": {"name": "demo", "namespace": "default"}, "schema": schema}
+    topic = make_manifest("Topic", "it", spec, namespace="shop")
+    assert check_change([], [cluster, topic])[0] == 0
+    for field, words in (("schemaRegistry", "needs spec.schemaRegistry"), ("allowedNamespaces", "doesn't allow")):
+        code, said = check_change([cluster, topic], [changed(cluster, f"spec.{field}", None), topic])
+        assert (code, words in said) == (1, True), said
+
+
+def test_a_renamed_topic_keeps_its_partitions():
+    new = make_manifest("Topic", "renamed", TOPIC | {"topicName": "orders", "partitions": 5})
+    code, said = check_change(make_manifest("Topic", "orders", TOPIC), new)
+    assert (code, "Kafka can't remove any" in said) == (1, True)
 
 
 def test_what_only_a_cluster_knows_is_said():

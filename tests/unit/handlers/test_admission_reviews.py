@@ -28,10 +28,10 @@ class Edge:
     async def has_newer_cluster(self, body: Any) -> bool:
         return False
 
-    def tenant_warnings(self, body: Any, old: Any) -> list[str]:
+    def typo_warnings(self, body: Any, old: Any) -> list[str]:
         return []
 
-    window_warnings = typo_warnings = tenant_warnings
+    window_warnings = typo_warnings
 
 
 async def others(review: Any, **asked: Any) -> Any:

@@ -186,9 +186,9 @@ async def test_admission_reads_the_index_only_in_the_loops_own_thread() -> None:
             judging.append(threading.get_ident())
             return []
 
-        tenant_warnings = window_warnings = typo_warnings = refusals
+        window_warnings = typo_warnings = refusals
 
     # As kopf calls it: what isn't a coroutine function goes to a thread.
     memo = SimpleNamespace(edge=Watched())
     await invoke(validate, kwargs={"body": body("Topic", "a"), "memo": memo, "old": None, "warnings": []})
-    assert judging == [threading.get_ident()] * 4
+    assert judging == [threading.get_ident()] * 3

@@ -184,10 +184,16 @@ def _explain_bad_migrations(spec: ReplayJobSpec, source: Schema) -> str | None:
         if names & taken:
             return f"{field} names the same version as an earlier entry: remove one of them"
         taken |= names
+    return explain_invalid_migration(spec)
+
+
+def explain_invalid_migration(spec: ReplayJobSpec) -> str | None:
+    """The reason that an expression in ``target.migrations`` is invalid, or None."""
+    for number, migration in enumerate((spec.target_ and spec.target_.migrations) or ()):
         try:
             compile_cel_value(migration.cel)
         except ValueError as error:
-            return f"{field}.cel isn't a valid CEL expression: {error}; correct it"
+            return f"spec.target.migrations[{number}].cel isn't a valid CEL expression: {error}; correct it"
     return None
 
 
