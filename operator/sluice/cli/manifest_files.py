@@ -48,7 +48,7 @@ _KubectlLoader.bool_values = {**yaml.SafeLoader.bool_values, "y": True, "n": Fal
 
 @dataclass(frozen=True)
 class DocumentPlace:
-    """Where a document, or a part of it, stands. ``path`` begins with the document's number in the file's ``text``."""
+    """The place of a document or of its part. ``path`` begins with the document's number in the file's ``text``."""
 
     file: str
     text: str

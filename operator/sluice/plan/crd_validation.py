@@ -1,4 +1,4 @@
-"""What an API server does with a manifest by its CRD, without a server: defaults, validation, and rules in CEL."""
+"""An API server's work on a manifest by its CRD, without a server: defaults, validation, and rules in CEL."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ _REWRITES: Final = {
     ".__namespace__": ".namespace",
     "!isQuantity(self) || quantity(self).isGreaterThan(quantity('0'))": "!self.matches('^[0.]+[A-Za-z]*$')",
 }
-"""What only Kubernetes' CEL has, and the same in Sluice's."""
+"""Syntax that only Kubernetes' CEL has, and the same in Sluice's."""
 
 
 class FieldFault(NamedTuple):
@@ -105,7 +105,7 @@ def _fill(schema: Body, value: Any, path: FieldPath, faults: list[FieldFault]) -
 
 
 def _identify(schema: Body, item: Any) -> str | None:
-    """What identifies an item of a list whose order doesn't count; None in other lists."""
+    """The identity of an item of a list whose order doesn't count; None in other lists."""
     if schema.get("x-kubernetes-list-type", "atomic") == "atomic":
         return None
     keys = schema.get("x-kubernetes-list-map-keys") if isinstance(item, dict) else None

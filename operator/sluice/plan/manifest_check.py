@@ -69,7 +69,7 @@ def _rate(refusals: list[str], warnings: list[str], path: FieldPath = ()) -> Ite
 
 
 def _find_claim(body: Body) -> tuple[object, ...]:
-    """What an object has in Kafka. Objects that have the same are rivals, or one is the other's successor."""
+    """An object's name in Kafka. Objects that have the same are rivals, or one is the other's successor."""
     return (body["kind"], *clusters_of(body), name_in_kafka(body)) if KINDS[body["kind"]].name_field else key_of(body)
 
 
@@ -165,7 +165,7 @@ class ManifestChange:
         yield from _rate(refusals, [] if refusals else find_warnings(body, old, view))
 
     def _check_cluster_fit(self, key: Key) -> Iterator[str]:
-        """What a reconciler refuses after a change of an object, or of its cluster alone."""
+        """The refusals of a reconciler after a change of an object, or of its cluster alone."""
         for cluster in filter(None, map(self._parsed.get, clusters_of(self._new[key]))):
             if (
                 not self.is_changed(key)
@@ -198,7 +198,7 @@ class ManifestChange:
             yield ManifestFinding(CheckLevel.UNCHECKED, f"{why}, so the schema was compared {compared}", _SCHEMA)
 
     def describe_removal(self, key: Key) -> ManifestFinding:
-        """What it does to delete an object that only the former manifests have."""
+        """The effects of deleting an object that only the former manifests have."""
         body = self._old[key]
         name, spec = name_in_kafka(body), body["spec"]
         if (successor := self._owners.get(_find_claim(body))) is not None:

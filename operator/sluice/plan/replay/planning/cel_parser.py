@@ -44,7 +44,7 @@ _NULL_IS_ABSENT: Final = "null is absent"
 _NULLS_READ: Final = "nulls read"
 _ABSENT: Final = object()
 _FORMER_SYNTAX: Final = re.compile(r"\\[uUpP<>]|\(\?[a-zA-Z-]*[xuR]|\{[0-9,]{4}")
-"""What RE2 may refuse, and earlier releases could match. To fail for each record instead would change the selection."""
+"""Syntax that RE2 may refuse, and earlier releases could match. Failing for each record would change the selection."""
 
 
 class CelParser:
