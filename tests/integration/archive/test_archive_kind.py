@@ -12,8 +12,10 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from sluice.api.objects import Key
+from sluice.api.reasons import Reason
 from sluice.archive.repository import ArchiveRepository
 from sluice.engine.archive.writer import ARCHIVE_WORKERS, writer_group
+from sluice.engine.runtime.errors import UserError
 from sluice.plan.archive.commits import RestorePoint
 from tests.integration.support.replay import fill, make_topic, outcome
 from tests.integration.support.replay_world import acls
@@ -61,7 +63,8 @@ async def test_its_writer_archives_with_the_rights_that_it_gets_and_its_job_veri
     logins = {"writer": (s3.writer_access_key, s3.writer_secret_key), "admin": (s3.access_key, s3.secret_key)}
     for name, (key_id, secret) in logins.items():
         await here.make_secret(name, {"AWS_ACCESS_KEY_ID": key_id, "AWS_SECRET_ACCESS_KEY": secret})
-    await here.make_secret("vault", {"token": vault.token})
+    token = (await asyncio.to_thread(vault.request, "POST", "auth/token/create", {}))["auth"]["client_token"]
+    await here.make_secret("vault", {"token": token})
     storage = {"url": f"s3://{bucket}/main", "endpoint": s3.endpoint, "region": s3.region}
     spec = {
         "topics": {"names": [topic]},
@@ -93,6 +96,12 @@ async def test_its_writer_archives_with_the_rights_that_it_gets_and_its_job_veri
         async with run_job(here, "archive-verify", tmp_path / "verify") as verification:
             code, summary = await asyncio.to_thread(outcome, verification)
         assert (code, summary["result"]["sound"]) == (0, True), summary
+
+        await asyncio.to_thread(vault.request, "POST", "auth/token/revoke", {"token": token})
+        here.now += timedelta(minutes=5)
+        refusal = (await here.reconcile(key))[key]
+        assert isinstance(refusal, UserError), refusal
+        assert (refusal.reason, "Renew the token" in refusal.message) == (Reason.KEY_REFUSED, True)
     finally:
         await here.delete(key)
         await here.settle(key)

@@ -46,8 +46,8 @@ async def open_bucket(world, root_key=None):
     return await ArchiveRepository.open(world.bucket().open(), root_key or make_root_key())
 
 
-async def commit(world, *, point=True, **fields):
-    catalog = (await open_bucket(world)).catalog
+async def commit(world, *, point=True, root_key=None, **fields):
+    catalog = (await open_bucket(world, root_key)).catalog
     head, timeline, now = catalog.head, catalog.amendments.timelines[-1], int(world.now.timestamp() * 1000)
     number = head.number + 1 if head else 1
     new = ArchiveCommit(number, head.digest if head else "", "w", now, timeline.number, timeline.kafka_id, **fields)

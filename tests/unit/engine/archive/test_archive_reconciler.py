@@ -8,7 +8,7 @@ from datetime import timedelta
 import pytest
 
 from sluice.api.objects import Key
-from sluice.archive.errors import BucketRefusedError
+from sluice.archive.errors import ArchiveKeyError, BucketRefusedError
 from sluice.engine.archive.writer import ARCHIVE_WORKERS
 from sluice.engine.workers.orphaned_credentials import OrphanedCredentials
 from sluice.manifests.metadata import decode_secret
@@ -103,6 +103,24 @@ async def test_a_creation_that_vault_has_interrupted_is_completed(world):
     world.vault.sealed = False
     await go_on(world, key)
     assert list(world.vault.versions) == [world.status(key)["archiveId"]]
+
+
+async def test_ready_tells_within_five_minutes_that_vaults_token_is_revoked(world):
+    async def deny(*_):
+        raise ArchiveKeyError("the key manager denies it. Renew the token")
+
+    await world.settle(key := world.put_archive(encryption=VAULT))
+    await commit(world, root_key=world.vault)
+    await go_on(world, key)
+    assert world.condition(key) == ("True", "Ready")
+    world.vault.before = deny
+    for _ in range(4):  # passes in between don't put it off
+        await go_on(world, key, 60)
+    assert await fail(world, key, 60) == ("KeyRefused", "the key manager denies it. Renew the token")
+    world.vault.before = None
+    await commit(world, root_key=world.vault)
+    await go_on(world, key)
+    assert world.condition(key) == ("True", "Ready")
 
 
 async def test_an_operator_that_is_killed_at_any_write_ends_with_one_timeline_and_one_writer():
