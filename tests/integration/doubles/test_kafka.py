@@ -11,6 +11,7 @@ import pytest
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.offsets import NEWEST
 from sluice.kafka.errors import KafkaError, ResultsByKey
+from sluice.kafka.records.leader_epochs import EpochEnd
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.kafka_types import AclBinding, TopicPartition
 from tests.integration.doubles import kafka_requests as requests
@@ -292,6 +293,8 @@ async def test_records_and_transactions_get_the_same_offsets_and_refusals(kafka,
             await pair.read("offsets", find_offsets)
             for after in itertools.product((offset, offset + 99), (0, 1)):
                 await pair.read(f"fetch {after}", lambda c, x=after: requests.fetch_after_epoch(c.admin, own, *x))
+                ends = {place: EpochEnd(after[1], after[0])}
+                await pair.read(f"diverging {after}", lambda c, x=ends: c.admin.find_diverging(x))
 
 
 async def test_retention_and_compaction_leave_the_same_records(tmp_path, own, draw):

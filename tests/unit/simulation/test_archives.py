@@ -2,6 +2,8 @@
 
 import math
 
+import pytest
+
 from sluice.api.objects import Key
 from tests.simulation.history import story
 from tests.simulation.subjects.archives.storage import ARCHIVE
@@ -23,6 +25,37 @@ def test_an_erasure_hides_archived_records_that_an_unclean_election_has_lost():
         simulation.clients.elect_unclean(name="orders", batches=2, then=0)
         simulation.expiry.erase(name="orders")
         assert any(one.lost < math.inf and one.keys for one in simulation.expiry.hidden)
+
+
+@pytest.mark.parametrize("new_batches", [0, 1, 3])
+def test_a_replay_waits_until_the_writer_has_recorded_an_unclean_election_and_copies_no_lost_record(new_batches):
+    with story("archives", 1) as simulation:
+        for then in (0, 0, 12):
+            simulation.clients.produce(name="orders", kind="plain", age="0s", then=then)
+        simulation.faults.slow_uploads(seconds=25, then=0)
+        simulation.clients.elect_unclean(name="orders", batches=2, then=0)
+        for _ in range(new_batches):
+            simulation.clients.produce(name="orders", kind="plain", age="0s", then=0)
+        simulation.replays.replay(source="orders", span="all", option="none", skips=False, then=3)
+        key = simulation.replays.all[0].key
+        ready = simulation.get_condition(key)
+        assert ready["reason"] == "ArchiveBehind"
+        assert ready["message"].startswith("Kafka has lost records of topic orders in partition 0, as in an unclean")
+        simulation.faults.mend(then=70)
+        assert simulation.get_status(key)["phase"] == "Completed"
+        source, target = (simulation.clients.history.find(simulation.kafka, name) for name in ("orders", key.name))
+        kept = [one.record.value for one in source.list_committed(0) if one.lost == math.inf]
+        assert [one.record.value for one in target.list_committed(0)] == kept
+
+
+def test_a_replay_doesnt_wait_for_the_writer_after_a_clean_election():
+    with story("archives", 1) as simulation:
+        simulation.clients.produce(name="orders", kind="plain", age="0s", then=12)
+        simulation.faults.slow_uploads(seconds=25, then=0)
+        partition = simulation.kafka.topics["orders"].partitions[0]
+        partition.elect_unclean(partition.end)  # the new leader lacks nothing
+        simulation.replays.replay(source="orders", span="all", option="none", skips=False, then=3)
+        assert simulation.get_status(simulation.replays.all[0].key)["plan"]
 
 
 def test_an_erasure_names_the_archive_of_a_deleted_archive_object():
@@ -75,6 +108,50 @@ def test_an_approved_restore_outlasts_a_spoiled_pack_and_revives_no_revoked_pass
         simulation.disasters.heal()
         assert simulation.is_ready(Key("User", "shop", "app"))
         assert simulation.revocations.is_restored()
+
+
+def approve_restore(simulation, *flags):
+    return simulation.command("restore", "approve", CLUSTER.name, "-n", CLUSTER.namespace, *flags, user="bob")
+
+
+def await_approval(simulation):
+    """The hash of a restore's plan that needs one approval."""
+    simulation.disasters.lose_everything(point="newest", order=0, approvals=1, then=12)
+    restore = simulation.get_status(CLUSTER)["restore"]
+    assert restore["phase"] == "AwaitingApproval"
+    return restore["planHash"]
+
+
+def test_the_command_approves_a_restore_only_if_it_names_its_plan():
+    with story("disasters", 3) as simulation:
+        plan = await_approval(simulation)
+        before = simulation.get(CLUSTER)["metadata"].get("annotations")
+        wrong = approve_restore(simulation, "--plan", "0123abcd")
+        assert wrong.exit_code == 1
+        assert f"you named plan 0123abcd, but the plan of {CLUSTER.name} is {plan}" in wrong.output
+        simulation.wait(12)
+        assert simulation.get(CLUSTER)["metadata"].get("annotations") == before
+        assert simulation.get_status(CLUSTER)["restore"]["phase"] == "AwaitingApproval"
+        simulation.disasters.allow_restore()
+        right = approve_restore(simulation, "--plan", plan)
+        assert (right.exit_code, f"plan {plan} is approved" in right.output) == (0, True)
+        simulation.wait(40)
+        assert simulation.get_status(CLUSTER)["restore"]["phase"] == "Completed"
+        late = approve_restore(simulation, "--plan", plan)
+        assert (late.exit_code, f"no restore of {CLUSTER.name} waits for approval" in late.output) == (1, True)
+
+
+def test_breaking_the_glass_begins_a_restore_without_approvals_and_the_audit_log_has_the_reason():
+    with story("disasters", 3) as simulation:
+        await_approval(simulation)
+        simulation.disasters.allow_restore()
+        broken = approve_restore(simulation, "--break-glass", "no approver is awake")
+        assert (broken.exit_code, "the glass is broken" in broken.output) == (0, True)
+        simulation.wait(40)
+        assert simulation.get_status(CLUSTER)["restore"]["phase"] == "Completed"
+        (audit,) = simulation.kafka.topics["sluice-replay-audit"].partitions
+        entries = [record.value for batch in audit.batches if not batch.control for record in batch.records]
+        assert any(b"no approver is awake" in entry and b"bob" in entry for entry in entries)
 
 
 def test_a_topic_that_waits_for_the_writers_group_keeps_its_records_until_they_are_archived():

@@ -5,7 +5,7 @@ Functions that open the archive raise `ArchiveError`.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
@@ -26,6 +26,7 @@ from sluice.plan.kafka_types import PartitionDescription, TopicDescription, Topi
 from sluice.plan.replay.planning.archive import (
     choose_incarnation,
     describe_missing_topic,
+    describe_unrecorded_loss,
     explain_denied_topic,
     find_seam_gaps,
 )
@@ -41,6 +42,7 @@ if TYPE_CHECKING:
     from sluice.archive.repository import ArchiveRepository
 
 _DENIED_SECONDS: Final = 60.0
+_BEHIND_SECONDS: Final = 10.0
 
 
 @dataclass(frozen=True)
@@ -99,6 +101,16 @@ async def find_archived_source(context: Context, kafkas: ReplayClusters, job: Re
         () if catalog.head is not None and topic_id in catalog.head.names else behind,
     )
     return OpenedSource(live, ArchivedLog(repository, {name: topic_id}, extents, admin, starts), source, regions)
+
+
+async def require_same_log(kafkas: ReplayClusters, archived: OpenedSource, numbers: Iterable[int]) -> None:
+    """Raise `WaitingError` while the archive has other records than Kafka at the same offsets of these partitions."""
+    name = archived.topic.name
+    with name_cluster_in_errors(kafkas.source_label):
+        replaced = await archived.log.find_replaced([TopicPartition(name, number) for number in numbers])
+    if replaced:
+        message = describe_unrecorded_loss(archived.source.archive.name, name, [p.partition for p in replaced])
+        raise WaitingError(Reason.ARCHIVE_BEHIND, message, _BEHIND_SECONDS)
 
 
 def _list_gaps(

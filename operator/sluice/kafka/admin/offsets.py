@@ -22,6 +22,7 @@ from sluice.kafka.errors import (
     code_name,
     error_from_code,
 )
+from sluice.kafka.records.leader_epochs import EpochEnd
 from sluice.plan.kafka_types import OffsetAndTime, TopicDescription, TopicPartition
 
 if TYPE_CHECKING:
@@ -194,6 +195,36 @@ class OffsetAdmin(TopicAdmin):
                 return read(at, await self._fetch_one(*at, leaders[at[0]], size, _REMOTE_WAIT_MS))
 
         return list(await asyncio.gather(*map(ask, places)))
+
+    async def find_diverging(self, ends: Mapping[TopicPartition, EpochEnd]) -> dict[TopicPartition, EpochEnd]:
+        """The partitions whose logs don't have an epoch up to an offset, each with the epoch's end that it has."""
+        leaders, topic = (await self._leaders(list(ends), None)).all(), FetchRequest.FetchTopic
+
+        async def ask(place: TopicPartition) -> EpochEnd | None:
+            epoch, offset = ends[place]
+            wanted = topic.FetchPartition(
+                partition=place.partition, fetch_offset=offset, last_fetched_epoch=epoch, partition_max_bytes=1
+            )
+            request = FetchRequest(
+                max_wait_ms=0,
+                min_bytes=0,
+                max_bytes=1,
+                isolation_level=READ_UNCOMMITTED,
+                topics=[topic(topic=place.topic, partitions=[wanted])],
+                min_version=TOPICS_BY_NAME,
+                max_version=TOPICS_BY_NAME,
+            )
+            async with self._fetching:
+                response = await self.fetch(request, f"leader epoch of {place}", leaders[place], ATTEMPTS)
+            answered = response.responses[0].partitions[0]
+            if answered.error_code and code_name(answered.error_code) == "OFFSET_OUT_OF_RANGE":
+                return None
+            check_error_code(answered.error_code, f"leader epoch of {place}")
+            there = answered.diverging_epoch
+            return EpochEnd(there.epoch, there.end_offset) if there is not None and there.end_offset >= 0 else None
+
+        answers = await asyncio.gather(*map(ask, ends))
+        return {place: there for place, there in zip(ends, answers, strict=True) if there is not None}
 
     async def _batch_at(self, place: TopicPartition, position: int, leader: int) -> BatchTime | None:
         """Offsets and time of the batch at a position, from its header: nothing is decompressed."""

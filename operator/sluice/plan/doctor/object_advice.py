@@ -293,6 +293,8 @@ def _diagnose_condition(key: Key, condition: Body, now: datetime, ended: str | N
         advice = Advice(advice.severity, _ERASURE)
     if key.kind == "Archive" and word in (Reason.WORKER_FAILED, Reason.WORKERS_NOT_STARTED):
         advice = ADVICE[Reason.ARCHIVE_BEHIND]
+    if key.kind == "ReplayJob" and word == Reason.ARCHIVE_BEHIND:
+        advice = Advice(Severity.WARNING, "the replay's start", ADVICE[Reason.ARCHIVE_NOT_FOUND].next)
     if key.kind == "MessagingCluster" and word in (Reason.AWAITING_APPROVAL, Reason.WORKERS_NOT_STARTED):
         advice = Advice(advice.severity, ADVICE[Reason.RESTORE_BLOCKED].blocks)
     since = parse_time(ended) or parse_time(condition.get("lastTransitionTime"))

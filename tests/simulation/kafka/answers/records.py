@@ -84,7 +84,7 @@ def fetch(kafka, request, call):
 
     def read(topic, wanted):
         nonlocal taken
-        unknown = {"high_watermark": -1, "last_stable_offset": -1, "log_start_offset": -1}
+        unknown = {"high_watermark": -1, "last_stable_offset": -1, "log_start_offset": -1, "diverging_epoch": None}
         with Outcome(partition_index=wanted.partition, aborted_transactions=None, records=b"", **unknown) as reply:
             name, offset = _name_topic(kafka, topic.topic, topic.topic_id), wanted.fetch_offset
             call.require("Read", "Topic", name)

@@ -83,6 +83,10 @@ class Disasters(Subject):
         self._is_unapproved &= (name, user) != (CLUSTER.name, "bob")
         self.simulation.command("restore", "approve", name, "-n", CLUSTER.namespace, user=user)
 
+    def allow_restore(self):
+        """A story approves the cluster's restore in a way of its own."""
+        self._is_unapproved = False
+
     def _is_without_restore(self):
         return self.simulation.storage.is_foreign and CLUSTER not in self.restoring
 

@@ -105,16 +105,12 @@ class ArchiveReplays(Subject):
         is_told = status["progress"].get("expired")
         since = replay.plan.get("fromTime")
         since_ms = datetime.fromisoformat(since).timestamp() * 1000 if since else -math.inf
-        # The manual: until the writer has noticed an unclean election, a replay may get the records that it has lost.
-        replaced = {one.record.offset for one in copied if one.lost < math.inf}
         for one in source.list_committed(partition):
             record = one.record
             is_in_range = record.offset >= 3 if replay.span == "from offset 3" else record.timestamp >= since_ms
             if one in copied:
                 if not is_in_range:
                     simulation.violate("a replay copies only its range", f"{replay.key}: {one}")
-            elif record.offset in replaced:
-                continue
             elif is_in_range and one.lost == math.inf and not simulation.expiry.may_be_erased(source, one):
                 # An open transaction ends a range, and lasts for a minute at most.
                 is_early = record.appended < replay.applied and not any(

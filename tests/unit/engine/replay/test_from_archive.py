@@ -26,6 +26,7 @@ from tests.unit.engine.replay.replays import (
     put_object,
     put_topic,
     start_replay,
+    write_records,
 )
 from tests.unit.engine.world import CLUSTER, NOW
 
@@ -513,3 +514,37 @@ async def test_a_resumed_replay_with_more_workers_gets_its_grant_again(world, ar
 def test_what_cannot_be_read_from_an_archive_is_invalid(spec, words):
     with pytest.raises(ValueError, match=words):
         ReplayJobSpec.model_validate({"clusterRef": OWN, **spec})
+
+
+async def archive_two_epochs(world, archive):
+    """The archive has offsets 0 to 9 of leader epoch 0, and 10 to 19 of epoch 1. Returns Kafka's log, with 0 to 9."""
+    add_source(world, "source", 10)
+    world.kafka.compares_epochs = True
+    topic_id = archive.add_topic("source", 3, topic_id=find_topic_id(world, "source"))
+    await fill(archive, topic_id, 1)
+    place = PartitionId(topic_id, 0)
+    archive.positions[place] = archive.positions[place]._replace(epoch=1)
+    await fill(archive, topic_id, 1, partitions=[0])
+    return world.kafka.topics["source"].partitions[0]
+
+
+@pytest.mark.parametrize("epoch", [0, 2])
+async def test_a_replay_waits_while_kafka_has_records_of_another_epoch_at_archived_offsets(world, archive, epoch):
+    log = await archive_two_epochs(world, archive)
+    log.leader_epoch = epoch
+    write_records(world, 10, partitions=[0])
+    log.leader_epoch = 2
+    write_records(world, 10, partitions=[0])
+    world.job.apply(**read_from())
+    error = await world.job.expect_error()
+    assert error.reason is Reason.ARCHIVE_BEHIND
+    assert error.message.startswith("Kafka has lost records of topic source in partition 0,")
+
+
+async def test_an_epoch_that_compaction_has_removed_from_kafka_is_no_loss(world, archive):
+    log = await archive_two_epochs(world, archive)
+    write_records(world, 10, partitions=[0])
+    log.batches.pop()
+    log.leader_epoch = 2
+    write_records(world, 10, partitions=[0])
+    assert (await plan(world, **read_from()))["partitions"][0]["end"] == 30

@@ -502,3 +502,8 @@ def test_partitions_that_take_no_writes_are_found_though_every_pod_runs() -> Non
     (found,) = [one for one in diagnose_cluster(seen, NOW) if one.severity is Severity.CRITICAL]
     assert found.reason == "PartitionsUnavailable"
     assert "2 without a leader, 5 with fewer replicas in sync than min.insync.replicas" in found.what
+
+
+def test_a_replay_that_waits_for_its_archive_isnt_taken_for_the_archive() -> None:
+    (found,) = diagnose_object(thing("ReplayJob", Reason.ARCHIVE_BEHIND), NOW)
+    assert (found.blocks, found.next) == ("the replay's start", "kubectl get archives.sluice.dev -A")

@@ -13,8 +13,10 @@ from sluice.archive.repository import ArchiveRepository, refuse_batches
 from sluice.concurrent_tasks import run_concurrently
 from sluice.engine.replay.planning.range_end import EndCandidate, read_range_ends
 from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.admin.offsets import LATEST
 from sluice.kafka.record_errors import CorruptBatchError
-from sluice.kafka.records.batch import RecordBatch, split_batches
+from sluice.kafka.records.batch import FRAME, RecordBatch, split_batches
+from sluice.kafka.records.leader_epochs import UNKNOWN, EpochEnd
 from sluice.kafka.records.records import each_record
 from sluice.plan.archive.commits import Chunk, PartitionId
 from sluice.plan.group.lag import BatchTime
@@ -104,6 +106,20 @@ class ArchivedLog:
             lasts = await self._repository.catalog.last_offsets(self._list_ranges(starts), late_ms)
             tails |= {place: RangeTail(lasts.get(self._identify(place), found)) for place, found in starts.items()}
         return tails
+
+    async def find_replaced(self, places: Sequence[TopicPartition]) -> list[TopicPartition]:
+        """The partitions whose last archived records Kafka has lost, while the archive has no gap for them yet."""
+        ends = {p: EpochEnd(e.epoch, e.end) for p in places if p in self._live and (e := self._extents.get(p))}
+        latest = (await self._admin.each_offset(dict.fromkeys(ends, LATEST))).all()
+        replaced = {place for place, end in ends.items() if (latest[place].offset or 0) < end.offset}
+        elected = {p: end for p, end in ends.items() if end.epoch not in (UNKNOWN, latest[p].leader_epoch)}
+        for place, there in (await self._admin.find_diverging(elected)).items():
+            end = ends[place].offset
+            # A leader doesn't know an epoch whose records are all compacted. Then it has no others in their place.
+            (last,) = await self._admin.batches_at([(place, end - 1)])
+            if there.offset < end or (last and FRAME.unpack_from(last)[0] < end):
+                replaced.add(place)
+        return sorted(replaced)
 
     def _identify(self, place: TopicPartition) -> PartitionId:
         return PartitionId(self._topic_ids[place.topic], place.partition)

@@ -10,7 +10,7 @@ from datetime import datetime
 from sluice.api.objects import ReplayJob, cluster_key
 from sluice.api.replay import Ordering
 from sluice.concurrent_tasks import run_concurrently
-from sluice.engine.replay.archive import explain_large_scan, find_archived_source
+from sluice.engine.replay.archive import explain_large_scan, find_archived_source, require_same_log
 from sluice.engine.replay.clusters import ReplayClusters
 from sluice.engine.replay.planning.changed_spec import add_waiting_start, subtract_earlier_copies, take_over_ranges
 from sluice.engine.replay.planning.live_writers import has_new_writes
@@ -65,7 +65,8 @@ async def make_frozen_plan(
     With ``everywhere``, residency and schemas of Topics in other MessagingClusters for the same Kafka count too.
 
     Raises:
-        WaitingError: a topic doesn't exist (yet), or another Redrive is to send the waiting dead letters.
+        WaitingError: a topic doesn't exist (yet), its archive has records that Kafka has lost, or another Redrive is
+            to send the waiting dead letters.
     """
     now = context.clock()
     observations = await _observe_sources(context, kafkas, job, notes, now, everywhere=everywhere)
@@ -91,6 +92,7 @@ async def _observe_sources(
     now: datetime,
     *,
     everywhere: bool = True,
+    is_frozen: bool = False,
 ) -> list[PlanInput]:
     known, parts = await known_snapshots(kafkas, job, context.fence, now), split_by_source(job)
 
@@ -98,6 +100,8 @@ async def _observe_sources(
         own = own_settings_in(context.index, cluster_key(destination_cluster(job.spec), job.namespace))
         archived = await find_archived_source(context, kafkas, part)
         observation = await observe_replay(kafkas, part, notes, now, known, len(parts), own, archived)
+        if archived is not None and not is_frozen:  # afterwards, so that no election precedes the range unseen
+            await require_same_log(kafkas, archived, observation.partitions)
         keep_ms = trim_delay_ms(observation.target.id, context.index.list("Topic"))
         schemas = schemas_of(context, part, everywhere=everywhere)
         boundary = boundary_of(context, part, everywhere=everywhere, unknown=archived.regions if archived else None)
@@ -119,7 +123,7 @@ async def refresh_entry_warnings(
     if entry.lasting is None:
         return entry
     now = context.clock()
-    observations = await _observe_sources(context, kafkas, job, (), now)
+    observations = await _observe_sources(context, kafkas, job, (), now, is_frozen=True)
     warnings = [*entry.lasting, *await asyncio.to_thread(present_warnings, job.spec, entry.plan, observations, now)]
     if warnings != entry.plan.warnings:
         entry = replace(entry, plan=entry.plan.model_copy(update={"warnings": warnings}))

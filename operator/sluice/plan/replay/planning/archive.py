@@ -46,6 +46,16 @@ def describe_missing_topic(archive: Key, name: str, asked: str | None, ids: Sequ
     )
 
 
+def describe_unrecorded_loss(archive: str, name: str, numbers: Sequence[int]) -> str:
+    """The message for partitions in which an archive still has records that Kafka has lost."""
+    return (
+        f"Kafka has lost records of topic {name} in {name_items('partition', [str(n) for n in numbers])}, as in an"
+        f" unclean election, and Archive {archive} still has them at offsets that other records get. The replay is"
+        " planned once the Archive's writer has recorded that. If this lasts, check that the Archive is Ready and"
+        " selects the topic, or create a ReplayJob without spec.source.archive"
+    )
+
+
 def explain_denied_topic(archive: Key, namespace: str, name: str, *, is_live: bool) -> str | None:
     """The reason that a namespace may not read an archived topic, or None.
 
