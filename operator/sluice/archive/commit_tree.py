@@ -25,7 +25,7 @@ def explain_lost_commit(error: DamagedArchiveError) -> DamagedArchiveError:
     """The error for a commit that no summary stands in for, so that nothing after it can be read."""
     return DamagedArchiveError(
         f"{error}. If no copy has it, copy the prefix to another one, without the commits and summaries from that"
-        " number on, and apply the Archive anew with that URL: it has everything up to the commit before"
+        " number on, and apply the Archive again with that URL: it has everything up to the commit before"
     )
 
 
