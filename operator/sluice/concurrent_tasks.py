@@ -15,7 +15,12 @@ async def run_concurrently(*work: Coroutine[Any, Any, T]) -> list[T]:
     A failing TaskGroup cancels its parent task, and Python 3.11 leaves that task marked as cancelled, which breaks its
     next `asyncio.timeout`. So the group runs in a task of its own.
     """
-    return await asyncio.create_task(_run_in_group(work))
+    try:
+        return await asyncio.create_task(_run_in_group(work))
+    except asyncio.CancelledError:
+        for coroutine in work:  # none has begun if that task was cancelled before its first step
+            coroutine.close()
+        raise
 
 
 async def _run_in_group(work: Sequence[Coroutine[Any, Any, T]]) -> list[T]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import inspect
 
 import pytest
 
@@ -39,3 +40,12 @@ async def test_who_is_cancelled_ends_all_of_it() -> None:
     with pytest.raises(asyncio.CancelledError):
         await task
     assert ended == ["ended", "ended"]
+
+
+async def test_who_is_cancelled_before_the_work_begins_leaves_no_coroutine_that_was_never_awaited() -> None:
+    work = wait([])
+    task = asyncio.create_task(run_concurrently(work))
+    asyncio.get_running_loop().call_soon(task.cancel)
+    with pytest.raises(asyncio.CancelledError):
+        await task
+    assert inspect.getcoroutinestate(work) == inspect.CORO_CLOSED
