@@ -110,6 +110,20 @@ def test_an_approved_restore_outlasts_a_spoiled_pack_and_revives_no_revoked_pass
         assert simulation.revocations.is_restored()
 
 
+def test_an_erasure_before_a_takeover_lists_the_archive_and_another_one_afterwards_reaches_it():
+    with story("disasters", 3) as simulation:
+        simulation.clients.produce(name="customers", kind="plain", age="0s", then=12)
+        simulation.disasters.lose_everything(point="none", order=0, then=12)
+        simulation.expiry.erase(name="customers")
+        (copy,) = simulation.get_status(Key("Erasure", "shop", "request-1"))["copies"]
+        assert (copy["where"], "here again when it follows this one" in copy["why"]) == (str(ARCHIVE), True)
+        simulation.disasters.take_over(then=70)
+        simulation.expiry.check_calm()
+        assert not simulation.expiry.hidden
+        simulation.expiry.erase(name="customers", then=12)
+        assert simulation.expiry.hidden
+
+
 def approve_restore(simulation, *flags):
     return simulation.command("restore", "approve", CLUSTER.name, "-n", CLUSTER.namespace, *flags, user="bob")
 

@@ -82,7 +82,10 @@ class ErasureArchives:
                     raise WaitingError(
                         Reason.PROGRESSING, f"{archive.key} has the topic, and doesn't follow this Kafka yet", 10.0
                     )
-                why = "it follows another Kafka, so nothing is erased in it: erase the key in that cluster"
+                why = (
+                    "it follows another Kafka, so nothing is erased in it: erase the key in that cluster, or here again"
+                    " when it follows this one"
+                )
                 foreign.append(Copy(where=str(archive.key), why=why))
         if (own := self.cluster.status.restore) and own.start_time and own.archive_id not in opened:
             why = "this Kafka was restored from it, and has no Archive for it: erase the key in the cluster that has"

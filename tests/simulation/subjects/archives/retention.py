@@ -37,7 +37,7 @@ class ArchiveRetention(Subject):
         self._history = self.simulation.clients.history
         self._numbers = itertools.count(1)
         self._holds, self._held, self._erasures, self._destroyed = {}, set(), {}, set()
-        self._without_archive = set()
+        self._out_of_reach = set()
         self.simulation.cluster.spec["retention"] = {"classes": [_AT_MOST]}
         self._was_limited = False
 
@@ -91,10 +91,14 @@ class ArchiveRetention(Subject):
         key = Key("Erasure", "shop", f"request-{next(self._numbers)}")
         named = [history for history in self._history.topics.values() if history.name == name]
         self._erasures[key] = name, [one for of in named for one in of.list_all() if one.record.key == ERASED_KEY]
-        if self.simulation.get(ARCHIVE) is None:
-            self._without_archive.add(key)
+        if self._is_out_of_reach():
+            self._out_of_reach.add(key)
         flags = "--name", key.name, "-n", key.namespace, "--timeout", "0", "--key-file", "-", "--encoding", "hex"
         self.simulation.command("topic", "erase", name, *flags, answers=ERASED_KEY.hex())
+
+    def _is_out_of_reach(self):
+        simulation = self.simulation
+        return simulation.get(ARCHIVE) is None or simulation.get_condition(ARCHIVE).get("reason") == "OtherTimeline"
 
     @action(1, keys=("index", f"topic {ORDERS}", f"topic {CUSTOMERS}"))
     def replace_keys(self, keys):
@@ -143,8 +147,8 @@ class ArchiveRetention(Subject):
             key for key in self._holds if simulation.get(key) and (key in self._held or simulation.is_ready(key))
         }
         for key, (name, records) in self._erasures.items():
-            if simulation.get(ARCHIVE) is None and "plan" not in simulation.get_status(key):
-                self._without_archive.add(key)
+            if self._is_out_of_reach() and "plan" not in simulation.get_status(key):
+                self._out_of_reach.add(key)
             for part in simulation.get_status(key).get("archives", ()):
                 if part.get("amendments"):
                     for one in records:
@@ -162,8 +166,8 @@ class ArchiveRetention(Subject):
             status = simulation.get_status(key)
             has_ended = status.get("phase") in ("Erased", "ValuesErased", "Expiring", "KeyNotFound")
             copies = [copy["where"].lower() for copy in status.get("copies", ())]
-            if key in self._without_archive and any(where.startswith("archive ") for where in copies):
-                continue  # the manual: it lists an archive whose Archive was deleted
+            if key in self._out_of_reach and any(where.startswith("archive ") for where in copies):
+                continue  # the manual: it lists an archive whose Archive was deleted, or follows another Kafka
             if has_ended and (left := [one for one in self._erasures[key][1] if one.is_readable]):
                 simulation.violate("an erasure reaches the archive", f"{key}: {left[0]}: {status}")
 
