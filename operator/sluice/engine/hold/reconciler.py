@@ -211,7 +211,7 @@ class HoldSync:
             return False
         record = await RestoreRecords(self.admin, self.context.fence).read()
         ids: dict[str | None, str] = (
-            {t.source_id: record.topic_ids[t.name] for t in record.plan.topics} if record else {}
+            {id_: record.topic_ids[t.name] for t in record.plan.topics for id_ in t.former_ids} if record else {}
         )
         moved = [hold for hold in self.holds if any(topic.topic_id in ids for topic in hold.status.topics)]
         for hold in moved:

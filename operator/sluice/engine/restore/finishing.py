@@ -84,7 +84,7 @@ async def finish_restore(
             warnings.append(f"Sluice couldn't {what}: {error.message}")
 
     topics = [topic for topic in plan.topics if topic.name in existing]
-    new_ids = {topic.source_id: existing[topic.name].id for topic in topics}
+    new_ids = {id_: existing[topic.name].id for topic in topics for id_ in topic.former_ids}
     await run("restore revocations and holds", _restore_markers(current, plan))
     await run("update the ledger", _update_ledger(current, plan, new_ids, positions))
     await run("look for deletion windows", _warn_of_windows(current, topics))
@@ -108,8 +108,13 @@ async def _update_ledger(
 ) -> None:
     """Let the replays that had begun count for the restored topics, and end those that were under way."""
     replays, point = Ledger(current.admin, current.context.fence), format_ms(plan.point_ms)
-    former = {topic.name: topic.source_id for topic in plan.topics}
-    ends = {PartitionId(former[at.topic], at.partition): p.bookmarks[-1] for at, p in positions.items() if p.bookmarks}
+    former = {topic.name: topic.former_ids for topic in plan.topics}
+    ends = {
+        PartitionId(id_, at.partition): position.bookmarks[-1]
+        for at, position in positions.items()
+        if position.bookmarks
+        for id_ in former[at.topic]
+    }
     found = replays.find_replays({*new_ids, *new_ids.values()})
     for entry in [one.entry async for one in found if isinstance(one, KnownReplay) and _has_copied(one)]:
         if (moved := move_replay_plan(entry.plan, new_ids, ends)) == entry.plan:

@@ -25,6 +25,7 @@ from sluice.plan.archive.following import is_restorable
 from sluice.plan.replay.planning.residency import ClusterRegions, residency_boundary
 from sluice.plan.restore import frozen_plan
 from sluice.plan.restore.frozen_plan import NumberedPoint, RestorePlan, TopicCoverage
+from sluice.plan.restore.later_ids import TopicLifetime, find_later_ids
 from sluice.plan.restore.targets import warn_of_expiry
 from sluice.plan.text import name_items
 from sluice.plan.times import format_ms, format_time, to_utc
@@ -87,8 +88,12 @@ async def plan_restore(current: RestorePass, spec: RestoreFrom) -> RestoreRecord
         topic.topic_id: await _read_coverage(catalog, topic, newest.commit if topic.name in JOURNAL else chosen.commit)
         for topic in frozen_plan.choose_topics(chosen.point, newest.point, JOURNAL)
     }
+    lifetimes = [
+        TopicLifetime(t.first_commit, t.last_commit, t.timeline, t.name, t.topic_id) for t in await catalog.topics()
+    ]
+    later_ids = find_later_ids(lifetimes, catalog.amendments.timelines, chosen.commit)
     plan = frozen_plan.make_restore_plan(
-        archive_id, current.kafka_id, spec.parallelism, chosen, newest, JOURNAL, coverage
+        archive_id, current.kafka_id, spec.parallelism, chosen, newest, JOURNAL, coverage, later_ids
     )
     plan = replace(plan, warnings=[*plan.warnings, *_warn_of_archive(current, archive, catalog.head, coverage)])
     needed = _apply_policies(current, archive, [topic.name for topic in plan.topics])

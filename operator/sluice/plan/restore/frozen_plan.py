@@ -50,7 +50,10 @@ class TopicCoverage:
 
 @dataclass(frozen=True)
 class RestoredTopic:
-    """A topic to restore: its id in the archive, the settings that it gets in the end, and ranges by partition."""
+    """A topic to restore: its id in the archive, the settings that it gets in the end, and ranges by partition.
+
+    ``later_ids`` are those that other restores gave it after the point.
+    """
 
     name: str
     source_id: str
@@ -60,6 +63,12 @@ class RestoredTopic:
     ends: Sequence[int]
     oldest_ms: int | None = None
     is_journal: bool = False
+    later_ids: tuple[str, ...] = ()
+
+    @property
+    def former_ids(self) -> tuple[str, ...]:
+        """The ids in lost Kafkas that the restored topic stands for."""
+        return (self.source_id, *self.later_ids)
 
     @property
     def places(self) -> list[TopicPartition]:
@@ -153,6 +162,7 @@ def make_restore_plan(
     newest: NumberedPoint,
     journal: Collection[str],
     coverage: Mapping[str, TopicCoverage],
+    later_ids: Mapping[str, tuple[str, ...]],
 ) -> RestorePlan:
     """Plan the restore of the ``chosen`` point. ``coverage`` is by topic id, for the topics of `choose_topics`."""
     latest = {topic.name: topic for topic in newest.point.topics}
@@ -166,6 +176,7 @@ def make_restore_plan(
             topic.ends,
             coverage[topic.topic_id].oldest_ms,
             topic.name in journal,
+            later_ids.get(topic.topic_id, ()),
         )
         for topic in choose_topics(chosen.point, newest.point, journal)
     ]

@@ -6,8 +6,10 @@ import pytest
 
 from sluice.api.keys import REVOKE_ANNOTATION
 from sluice.manifests.metadata import decode_secret
+from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.hold.deny_acls import cluster_deny_acls, topic_deny_acls
 from sluice.plan.restore.frozen_plan import RestoredTopic, RestorePlan
+from sluice.plan.restore.later_ids import TopicLifetime, find_later_ids
 from sluice.plan.restore.marker_acls import choose_acls, find_revocations
 from sluice.plan.user.login_names import LastRevocation, last_revocation_acl, login_acl, revocation_acl
 from sluice.plan.user.tokens import cutoff_acl, subject_owner_acl
@@ -194,6 +196,80 @@ async def test_a_replay_that_was_completed_after_an_older_point_is_refused(world
     await reconcile_often(world, world.put("ReplayJob", "copy", REPLAY))
     assert "after the restore point" in world.message(key)
     assert (world.find_keys("Job"), read_records(world.kafka, "copy")) == ([], [[], [], []])
+
+
+async def restore_and_archive_again(world):
+    """Restore the newest point, let the Archive go on with the new Kafka, and return the time of that point."""
+    point = await archive_kafka(world)
+    await lose_everything(world)
+    await advance(world)
+    await pass_time(world, 3600)
+    await reconcile_often(world, key := world.put_archive())
+    assert world.status(key)["kafkaId"] == world.kafka.cluster_id, world.message(key)
+    for job in world.find_keys("Job"):
+        world.delete(job, force=True)
+    return point
+
+
+async def restore_older_point(world, older):
+    await lose_everything(world, RESTORE | {"time": older, "allowOlderThan": await archive_kafka(world)})
+    assert (await advance(world))["phase"] == "Completed", world.message(CLUSTER)
+
+
+@story
+async def test_a_completed_replay_counts_for_a_point_from_before_an_earlier_restore(world):
+    key = await start_replay(world)
+    await run_workers(world)
+    await reconcile_often(world, key)
+    copied = read_records(world.kafka, "copy")
+    await restore_older_point(world, await restore_and_archive_again(world))
+    await reconcile_often(world, world.put("ReplayJob", "copy", REPLAY))
+    assert world.status(key)["phase"] == "AlreadyCompleted", world.message(key)
+    assert read_records(world.kafka, "copy") == copied
+    await reconcile_often(world, key := world.put("ReplayJob", "other", REPLAY | {"dryRun": True}))
+    assert "ReplayJob ns/copy may have copied" in "".join(world.status(key)["plan"]["warnings"])
+
+
+@pytest.mark.parametrize(("completes", "why"), [(True, "after the restore point"), (False, "was under way")])
+@story
+async def test_a_replay_between_two_restores_of_one_point_ends_with_the_reason(world, completes, why):
+    world.kafka.create_topic("copy", 3)
+    older = await restore_and_archive_again(world)
+    await reconcile_often(world, key := world.put("ReplayJob", "copy", REPLAY))
+    if completes:
+        await run_workers(world)
+        await reconcile_often(world, key)
+    await restore_older_point(world, older)
+    await reconcile_often(world, world.put("ReplayJob", "copy", REPLAY))
+    assert why in world.message(key)
+    assert (world.find_keys("Job"), read_records(world.kafka, "copy")) == ([], [[], [], []])
+
+
+@story
+async def test_a_hold_with_its_status_follows_its_topic_to_a_point_from_before_an_earlier_restore(world):
+    older = await restore_and_archive_again(world)
+    await reconcile_often(world, key := world.put("RetentionHold", "case", {"topics": ["orders"], "reason": "a case"}))
+    backup = world.get(key)
+    await restore_older_point(world, older)
+    create_copy(world, backup)
+    world.deliver(key)
+    await reconcile_often(world, key)
+    assert world.condition(key) == ("True", "Watched"), world.message(key)
+
+
+def test_a_topic_that_was_created_again_isnt_taken_for_a_restored_one():
+    timelines = [NewTimeline(1, "a"), NewTimeline(2, "b", 5), NewTimeline(3, "c", 25), NewTimeline(4, "taken over")]
+    lifetimes = [
+        TopicLifetime(1, 9, 1, "orders", "first"),
+        TopicLifetime(10, 19, 1, "orders", "created again"),
+        TopicLifetime(20, 29, 2, "orders", "restored"),
+        TopicLifetime(30, 39, 2, "orders", "created after the restore"),
+        TopicLifetime(40, 49, 3, "orders", "restored twice"),
+        TopicLifetime(50, 59, 4, "orders", "unrelated"),
+    ]
+    assert find_later_ids(lifetimes, timelines, 5)["first"] == ("restored", "restored twice")
+    assert find_later_ids(lifetimes, timelines, 15)["created again"] == ()
+    assert find_later_ids(lifetimes, timelines, 25)["restored"] == ("restored twice",)
 
 
 @story

@@ -1,0 +1,42 @@
+"""The ids that earlier restores gave to the topics of a point. The newest ledger and holds' statuses have these."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import NamedTuple
+
+from sluice.plan.archive.amendments import NewTimeline
+
+
+class TopicLifetime(NamedTuple):
+    """The commits that follow a topic with one id, and their timeline."""
+
+    first_commit: int
+    last_commit: int
+    timeline: int
+    name: str
+    topic_id: str
+
+
+def find_later_ids(
+    lifetimes: Iterable[TopicLifetime], timelines: Sequence[NewTimeline], commit: int
+) -> dict[str, tuple[str, ...]]:
+    """For each topic id, the ids that restores gave to the same topic after ``commit``.
+
+    Only the first topic of its name in a timeline was restored. One that was created again is another topic.
+    """
+    restored = {timeline.number: timeline.restored_commit for timeline in timelines}
+    by_name: dict[str, list[TopicLifetime]] = {}
+    origins: dict[str, str] = {}
+    later: dict[str, list[str]] = {}
+    for topic in sorted(lifetimes):
+        earlier, point = by_name.setdefault(topic.name, []), restored.get(topic.timeline)
+        origin = topic.topic_id
+        if point is not None and all(one.timeline != topic.timeline for one in earlier):
+            sources = (one for one in reversed(earlier) if one.first_commit <= point <= one.last_commit)
+            origin = next((origins[one.topic_id] for one in sources), origin)
+        origins[topic.topic_id] = origin
+        earlier.append(topic)
+        if topic.first_commit > commit:
+            later.setdefault(origin, []).append(topic.topic_id)
+    return {id_: tuple(other for other in later.get(origin, ()) if other != id_) for id_, origin in origins.items()}
