@@ -35,6 +35,7 @@ NOT_OUT_OF_RECORDS = {
         "sourceSchemaHash",
         "targetSchemaHash",
         "deadLetterTopicId",
+        "partitioners",
         "residency",
         "warnings",
     },
@@ -42,6 +43,7 @@ NOT_OUT_OF_RECORDS = {
     "RewindStatus": {"hash", "snapshot", "warnings"},
     "RewoundPosition": {"topic"},
     "SampleRecord": {"topic"},
+    "SchemaMapping": {"fromGuid", "toGuid"},
     "TopicPlan": {
         "source",
         "sourceId",
