@@ -18,6 +18,7 @@ TEXT: Final = (ROOT / "bench" / "README.md").read_text(encoding="utf-8")
     [
         "replay",
         "archive",
+        "contracts",
         "failover",
         "objects",
         "chaos",
