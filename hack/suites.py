@@ -240,6 +240,18 @@ SUITES: Final = (
         ),
     ),
     Suite(
+        "browse",
+        minutes=8,
+        tests=(
+            *_integration("browse/"),
+            *_scenarios("test_browser.py", "test_incident.py", "test_laptop.py", "test_traces.py"),
+        ),
+        sources=(
+            *_package("*browse/*", "cli/dashboard/*", "*port_forward*", "*trac*", "cli/status.py"),
+            *_package("kafka/wire/*", "kafka/record*", "worker/selection/*"),
+        ),
+    ),
+    Suite(
         "old-kafka",
         minutes=5,
         tests=_integration("old_kafka/"),

@@ -11,13 +11,21 @@ from typing import Annotated
 
 import typer
 
+from sluice.cli import group_commands, hold_commands
 from sluice.cli.archive import commands as archive_commands
+from sluice.cli.browse import (
+    client_command,
+    listing_commands,
+    record_commands,
+    search_command,
+    timeline_command,
+)
+from sluice.cli.dashboard import command as dashboard_command
 from sluice.cli.erasure_key import KeyEncoding, read_given_key
 from sluice.cli.kubectl_flags import PlainCommand, describe_bad_name, fail, read_name
 from sluice.cli.options import (
     ClusterName,
     Context,
-    Everywhere,
     ManifestFormat,
     Namespace,
     Seconds,
@@ -39,14 +47,13 @@ ErasureTimeout = Annotated[
     ),
 ]
 GroupName = Annotated[str, typer.Argument(metavar="GROUP", help="Name of the ConsumerGroup.")]
-StatusOutput = Annotated[
-    ManifestFormat | None, typer.Option("--output", "-o", help="Print the status in a machine-readable format.")
-]
 
 
 def register(app: typer.Typer) -> None:
     """Add the commands to ``app``, in the order of the help."""
-    add_commands(app, status, doctor)
+    listing_commands.register_status(app)
+    dashboard_command.register(app)
+    add_commands(app, doctor)
     app.command(cls=PlainCommand)(check)
     add_commands(app, rebalance, let_go)
     add_commands(add_group(app, "upgrade", "Control a cluster's upgrade."), finalize, retry, roll)
@@ -57,32 +64,25 @@ def register(app: typer.Typer) -> None:
     )
     add_commands(app, **{"import": import_})
     add_commands(add_group(app, "retention", "Show how long topics keep records."), report, changes)
-    add_commands(add_group(app, "hold", "Release held topics."), release)
+    holds = add_group(app, "hold", "Create, list and release holds on topics.")
+    hold_commands.register(holds)
+    add_commands(holds, release)
     rotation = add_group(app, "rotate", "Replace credentials while clients keep working.")
     add_commands(rotation, user=rotate, cluster=rotate_cluster)
     add_commands(add_group(app, "revoke", "Take credentials away at once."), user=revoke)
     add_commands(add_group(app, "erasure", "Follow and approve erasures of keys."), watch, approve)
-    add_commands(add_group(app, "topic", "Act on the records of a topic."), erase, restore, verify)
-    groups = add_group(app, "group", "Show and manage consumer groups. To move one, use replay create --rewind.")
-    add_commands(groups, show, snapshot, snapshots)
-
-
-def status(
-    output: Annotated[
-        ManifestFormat | None,
-        typer.Option("--output", "-o", help="Print the objects in a machine-readable format, as kubectl get does."),
-    ] = None,
-    namespace: Namespace = None,
-    everywhere: Everywhere = False,
-    context: Context = None,
-) -> None:
-    """Show every object of Sluice, whether it is ready, and what trouble it has.
-
-    Exit code 1 if one isn't ready, or the namespace doesn't exist. Finished replays and erasures don't count.
-    """
-    from sluice.cli.status import run_status
-
-    raise typer.Exit(run_status(namespace, everywhere, context, output.value if output else None))
+    topics = add_group(app, "topic", "Show topics, and read, search, write or erase their records.")
+    listing_commands.register_topics(topics)
+    timeline_command.register(topics)
+    search_command.register(topics)
+    record_commands.register(topics)
+    add_commands(topics, erase, restore, verify)
+    groups = add_group(app, "group", "Show consumer groups, rewind them, and send their dead letters back.")
+    listing_commands.register_groups(groups)
+    group_commands.register(groups)
+    add_commands(groups, snapshot, snapshots)
+    listing_commands.register_users(add_group(app, "user", "Show Users' logins and rights."))
+    client_command.register(app)
 
 
 def doctor(
@@ -409,13 +409,6 @@ def verify(
     from sluice.cli.topic_verify import run_verify
 
     raise typer.Exit(run_verify(topic, output.value if output else None, timeout, namespace, context))
-
-
-def show(name: GroupName, output: StatusOutput = None, namespace: Namespace = None, context: Context = None) -> None:
-    """Show a group's lag in each partition, its objective, members and stuck partitions."""
-    from sluice.cli.group_show import run_show
-
-    raise typer.Exit(run_show(name, output.value if output else None, namespace, context))
 
 
 def snapshot(name: GroupName, timeout: Seconds = 60, namespace: Namespace = None, context: Context = None) -> None:

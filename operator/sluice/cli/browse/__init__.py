@@ -1,0 +1,1 @@
+"""Commands that look at a Kafka: `sluice.browse` reads, and these print."""

@@ -1,0 +1,9 @@
+"""The commands ``group rewind`` and ``group redrive``."""
+
+from __future__ import annotations
+
+import typer
+
+
+def register(app: typer.Typer) -> None:
+    """Add the commands to ``app``."""

@@ -1,0 +1,1 @@
+"""Decisions and values of `sluice.browse`."""
