@@ -127,11 +127,7 @@ class ClusterRestores:
 
         It has no ``kafka_id``, so the missing ``restoreFrom`` doesn't abandon that restore.
         """
-        record = None
-        with suppress(KafkaRefusedError):  # a restore needs the same rights
-            record = await RestoreRecords(
-                await self._context.clusters.admin_of(cluster.key), self._context.fence
-            ).read()
+        record = await RestoreRecords(await self._context.clusters.admin_of(cluster.key), self._context.fence).read()
         if record is None or record.stage is RestoreStage.ENDED:
             self._whole[cluster.key] = cluster.uid, kafka_id
             return None

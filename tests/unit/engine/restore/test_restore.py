@@ -155,6 +155,23 @@ async def test_a_half_restored_kafka_whose_cluster_lacks_restore_from_is_neither
 
 
 @story
+async def test_a_refusal_to_read_the_record_of_a_restore_is_never_taken_for_a_whole_kafka(world):
+    await archive_kafka(world)
+    await lose_everything(world)
+    assert (await advance(world, 2, workers=False))["phase"] == "Running"
+    world.kafka.refuses["Fetch"] = "TOPIC_AUTHORIZATION_FAILED"
+    await lose_kubernetes(world, restore=None)
+    await world.settle(CLUSTER)
+    del world.kafka.refuses["Fetch"]
+    await world.settle(CLUSTER)
+    assert world.condition(CLUSTER) == ("False", "RestoreBlocked")
+
+    world.kafka.refuses["Fetch"] = "TOPIC_AUTHORIZATION_FAILED"
+    await world.settle(CLUSTER)
+    assert world.condition(CLUSTER) == ("False", "RestoreBlocked")
+
+
+@story
 async def test_without_a_lost_commit_the_point_before_is_restored_as_the_message_says(world):
     await archive_kafka(world)
     objects, records = world.bucket().objects, read_records(world.kafka)
