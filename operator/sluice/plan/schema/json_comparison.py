@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final
 from jsonschema_rs import ReferencingError
 
 from sluice.plan.schema.compiled import ChangeVerdict, SchemaDifference
-from sluice.plan.schema.json_formulas import Formula, FormulaBuilder, Formulas, UndecidedError
+from sluice.plan.schema.json_formulas import Formula, FormulaBuilder, Formulas, OpaqueKeywordError, UndecidedError
 from sluice.plan.schema.json_search import ValueSearch
 
 if TYPE_CHECKING:
@@ -70,7 +70,7 @@ def _find_differences(reader: JsonSchema, writer: JsonSchema) -> Iterator[Schema
             continue
         if found.doubt is None:
             for formula in (read, written):
-                with suppress(NotImplementedError):
+                with suppress(OpaqueKeywordError):
                     formulas.holds(formula, found.value)  # within the budget, which the validators don't have
             if writer.validator.is_valid(found.value) and not reader.validator.is_valid(found.value):
                 yield from _describe_break(reader, found.value)

@@ -33,6 +33,10 @@ _NO_FORMAT: Final = "\\ {[ ^"
 """A string that has none of the formats and encodings that are checked."""
 
 
+class OpaqueKeywordError(Exception):
+    """A formula has a keyword that only a real validator can evaluate."""
+
+
 class UndecidedError(Exception):
     """A comparison would take too long."""
 
@@ -118,7 +122,7 @@ class Formulas:
         return join("all", join("any", *one.parts), join("not", pairs))
 
     def holds(self, formula: Formula, value: Any) -> bool:
-        """Evaluate a formula, with at least the work of a validator. Raises NotImplementedError for an opaque one."""
+        """Evaluate a formula, with at least the work of a validator. Raises OpaqueKeywordError for an opaque one."""
         self.spend()
         if (kind := find_kind(value)) not in formula.kinds:
             return True
@@ -152,7 +156,7 @@ class Formulas:
                 return bool(sum(self.holds(parts[0], item) for item in value) >= arg)
             case "unique":
                 return len(set(map(freeze_value, value))) == len(value)
-        raise NotImplementedError(formula.op)
+        raise OpaqueKeywordError(formula.op)
 
 
 class FormulaBuilder:

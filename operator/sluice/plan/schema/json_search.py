@@ -12,7 +12,7 @@ from functools import lru_cache
 from itertools import chain, count, islice
 from typing import Any, Final
 
-from sluice.plan.schema.json_formulas import KINDS, NUMBERS, Formula, Formulas, find_kind
+from sluice.plan.schema.json_formulas import KINDS, NUMBERS, Formula, Formulas, OpaqueKeywordError, find_kind
 
 Claim = tuple[Formula, bool]
 """A formula, and whether it is to hold."""
@@ -195,7 +195,7 @@ class ValueSearch:
         """Whether a value may fulfil claims and choices. The real validators have the last word."""
 
         def may_hold(formula: Formula, holds: bool) -> bool:
-            with suppress(NotImplementedError):
+            with suppress(OpaqueKeywordError):
                 return self._formulas.holds(formula, value) == holds
             return True
 
