@@ -7,7 +7,7 @@ import json
 import os
 import platform
 import re
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Container, Mapping
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Final, Protocol
@@ -80,6 +80,11 @@ def keep_part(file: Path, part: str, figures: Mapping[str, float], measured: obj
 def tell(console: Console, results: Results, file: Path) -> None:
     """Print the table and the figures."""
     console.print(results.table())
-    for name, value in results.figures().items():
-        console.print(f"{name} = {value}")
+    print_figures(console, results.figures(), (), file)
+
+
+def print_figures(console: Console, figures: Mapping[str, object], missed: Container[str], file: Path) -> None:
+    """Print the figures, which of them miss their goal, and the file that has them."""
+    for name, value in figures.items():
+        console.print(f"{name} = {value}{' (MISSES its goal)' if name in missed else ''}")
     console.print(f"written to {os.path.relpath(file)}")

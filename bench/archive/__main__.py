@@ -26,7 +26,7 @@ from bench.archive.programs import ProgramCost
 from bench.archive.results import COPY_PARTS, compute_figures, list_missed, tabulate_costs
 from bench.archive.scene import ArchiveServers, start_servers
 from bench.archive.year import measure_year
-from bench.common import keep_part
+from bench.common import keep_part, print_figures
 
 RESULTS: Final = Path(__file__).parents[1] / "results" / "archive.json"
 PARTS: Final = (*COPY_PARTS, "tenfold", "year", "following", "faults")
@@ -96,9 +96,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
             keep_part(options.output, part, compute_figures(parts), parts[part])
     console.print(tabulate_costs(parts))
     missed = list_missed(figures := compute_figures(parts))
-    for name, value in figures.items():
-        console.print(f"{name} = {value}{' (MISSES its goal)' if name in missed else ''}")
-    console.print(f"written to {os.path.relpath(options.output)}")
+    print_figures(console, figures, missed, options.output)
     return int(bool(missed))
 
 

@@ -21,7 +21,7 @@ from confluent_kafka.schema_registry import Schema, SchemaRegistryClient
 from rich.console import Console
 
 from bench.archive.programs import MeasuredProgram
-from bench.common import JVM, keep_part
+from bench.common import JVM, keep_part, print_figures
 from bench.contracts.contestants import SOURCE, Contestants, compile_java_loop
 from bench.contracts.orders import DEFINITIONS, Digests, count_misread, fill_topic
 from bench.contracts.results import compute_figures, list_missed, tabulate_runs
@@ -105,9 +105,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     keep_part(options.output, "copies", figures, {**measured, "warm_java_seconds": round(warm_java, 3)})
     console.print(tabulate_runs(runs))
     missed = list_missed(figures)
-    for name, value in figures.items():
-        console.print(f"{name} = {value}{' (MISSES its goal)' if name in missed else ''}")
-    console.print(f"written to {os.path.relpath(options.output)}")
+    print_figures(console, figures, missed, options.output)
     return int(bool(missed))
 
 
