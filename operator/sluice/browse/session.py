@@ -6,6 +6,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING
 
+from sluice.kafka.errors import KafkaError
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kafka.wire.brokers import BrokerConnections
 
@@ -18,15 +19,27 @@ class BrowseError(Exception):
     """Something can't be shown. The text names the cause and the remedy."""
 
 
+class NoUserError(BrowseError):
+    """The person can use no User that has the rights."""
+
+
+class NoRouteError(BrowseError):
+    """The brokers can't be reached from here, neither directly nor through the API server."""
+
+
 class KafkaSession:
     """Clients of one Kafka. They connect when they are first used.
 
     Attributes:
         identity: whose credentials these are, for messages: ``User shop/auditor``, or ``the user in client.json``.
         cluster: the MessagingCluster; None if a file has the credentials, and no cluster was named.
+        user: the User; None if a file has the credentials.
     """
 
-    def __init__(self, settings: ConnectionSettings, identity: str, cluster: Key | None = None) -> None:
+    def __init__(
+        self, settings: ConnectionSettings, identity: str, cluster: Key | None = None, user: Key | None = None
+    ) -> None:
+        self.user = user
         self.settings = settings
         self.identity = identity
         self.cluster = cluster
@@ -50,6 +63,10 @@ class KafkaSession:
             yield brokers
         finally:
             brokers.close()
+
+    def describe_error(self, error: KafkaError) -> str:
+        """The error as a message for the person: Kafka's refusals are about this session's user, not the operator."""
+        return error.message.replace("Sluice's own user", self.identity)
 
     async def close(self) -> None:
         """End the admin client's connections."""

@@ -10,13 +10,11 @@ from pathlib import Path
 from typing import Any, ClassVar, Final
 from urllib.parse import unquote, urlsplit
 
-from sluice.api.external import ExternalAuthenticationType
+from sluice.browse.client_config import AWS_MECHANISM, TOKEN_MECHANISMS
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kafka.token_sources import AwsIam, ClientCredentials, find_region
 from sluice.kafka.tokens import OAUTHBEARER, RenewedToken, Token, TokenError, TokenSource
 
-_AWS: Final = ExternalAuthenticationType.AWS_MSK_IAM.value
-TOKEN_MECHANISMS: Final = (OAUTHBEARER, _AWS)
 _PREFIX: Final = "sasl.oauthbearer."
 
 
@@ -61,7 +59,7 @@ async def with_tokens(settings: ConnectionSettings, config: Mapping[str, Any]) -
 
 
 def _build_source(settings: ConnectionSettings, config: Mapping[str, Any]) -> TokenSource:
-    if settings.sasl_mechanism == _AWS:
+    if settings.sasl_mechanism == AWS_MECHANISM:
         if (region := config.get("aws.region") or find_region(settings.bootstrap_servers)) is None:
             raise ValueError("bootstrap.servers doesn't name one AWS region: set aws.region")
         return AwsIam(str(region))

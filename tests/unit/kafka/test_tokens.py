@@ -16,7 +16,7 @@ from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 from kafka.net.sasl import get_sasl_mechanism
 
-from sluice.cli.replay.audit_and_report import parse_connection
+from sluice.browse.client_config import parse_connection
 from sluice.cli.token_config import with_tokens
 from sluice.kafka.errors import error_from_code
 from sluice.kafka.principal_names import own_names

@@ -23,16 +23,16 @@ from rich.text import Text
 from sluice.api.base import API_VERSION
 from sluice.api.objects import ReplayJob, parse
 from sluice.api.replay import Mode, ReplayPhase
+from sluice.browse.client_config import CONFIG_KEY, TOKEN_MECHANISMS, parse_connection
 from sluice.cli.kubectl_flags import fail, print_failure
 from sluice.cli.kubernetes import current_namespace, get_resource, open_kubernetes
 from sluice.cli.printing import format_documents, format_output, print_table
 from sluice.cli.replay.plan_output import describe_after_phase, print_lines
 from sluice.cli.text_files import decode_text
-from sluice.cli.token_config import TOKEN_MECHANISMS, with_tokens
+from sluice.cli.token_config import with_tokens
 from sluice.journal.audit import TOPIC, AuditLog
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError, KafkaUnreachableError
-from sluice.kafka.settings import ConnectionSettings
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError
 from sluice.manifests.metadata import decode_secret
@@ -46,14 +46,8 @@ Fact = Mapping[str, Any]
 
 _PAGE: Final = 500
 """Rows printed at a time: a table is laid out as a whole."""
-_CONFIG_KEY: Final = "librdkafka.json"
-_ALIASES: Final = {"metadata.broker.list": "bootstrap.servers", "sasl.mechanisms": "sasl.mechanism"}
-_PROTOCOLS: Final = ("PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL")
-_MECHANISMS: Final = ("SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN", *TOKEN_MECHANISMS)
-_UNUSABLE: Final = ("ssl.keystore.location", "ssl.key.password")
-_SYSTEM_CAS: Final = "probe"
 _FROM_OUTSIDE: Final = (
-    f". From outside of the cluster, save {_CONFIG_KEY} of the User's Secret, set its bootstrap.servers to a listener"
+    f". From outside of the cluster, save {CONFIG_KEY} of the User's Secret, set its bootstrap.servers to a listener"
     " that can be reached from here, and name the file with --config instead of --user"
 )
 
@@ -116,47 +110,6 @@ def run_report(
 ) -> int:
     """Print the timeline of a replay; return exit code 1 if nothing is known of it."""
     return asyncio.run(_report(name, identity, namespace or current_namespace(context), context, output))
-
-
-def parse_connection(text: str, *, is_local: bool = False) -> ConnectionSettings:
-    """Connection settings from a librdkafka configuration in JSON, as in the Secret of a User.
-
-    ``is_local``: the text is from a local file, so the certificate files that it names may be read.
-
-    Raises:
-        ValueError: the configuration can't be used; the message says why.
-        OSError: a file that it names can't be read.
-    """
-    try:
-        config = {_ALIASES.get(key, key): value for key, value in json.loads(text).items()}
-        servers = tuple(server.strip() for server in config["bootstrap.servers"].split(","))
-    except (ValueError, KeyError, TypeError, AttributeError) as error:
-        raise ValueError(
-            "the configuration isn't JSON with bootstrap.servers, as a User's librdkafka.json is"
-        ) from error
-    protocol, mechanism = str(config.get("security.protocol", "plaintext")).upper(), config.get("sasl.mechanism")
-    if protocol not in _PROTOCOLS:
-        raise ValueError(f"security.protocol is {protocol}: set one of {', '.join(_PROTOCOLS)}")
-    if protocol.startswith("SASL") and mechanism not in _MECHANISMS:
-        raise ValueError(f"sasl.mechanism is {mechanism or 'missing'}: set one of {', '.join(_MECHANISMS)}")
-    if unusable := [key for key in _UNUSABLE if config.get(key)]:
-        raise ValueError(f"this command can't use {unusable[0]}: give it certificate and key as unencrypted PEM")
-
-    def read_pem(what: str) -> str | None:
-        inline: str | None = config.get(f"ssl.{what}.pem")
-        location = config.get(f"ssl.{what}.location") if is_local and protocol.endswith("SSL") else None
-        return inline if inline or location in (None, "", _SYSTEM_CAS) else decode_text(Path(location).read_bytes())
-
-    return ConnectionSettings(
-        servers,
-        tls=protocol.endswith("SSL"),
-        ca_pem=read_pem("ca"),
-        cert_pem=read_pem("certificate"),
-        key_pem=read_pem("key"),
-        sasl_mechanism=mechanism if protocol.startswith("SASL") else None,
-        username=config.get("sasl.username"),
-        password=config.get("sasl.password"),
-    )
 
 
 def facts_table(found: Iterable[Fact]) -> Table:
@@ -281,11 +234,13 @@ async def _stream_facts(
             text = decode_text(identity.config.read_bytes())
         else:
             text = await _config_of(identity.user or "", namespace, context)
-        settings = parse_connection(text, is_local=identity.config is not None)
+        settings = parse_connection(
+            text, read_file=(lambda path: decode_text(Path(path).read_bytes())) if identity.config else None
+        )
         if identity.config is None and settings.sasl_mechanism in TOKEN_MECHANISMS:
             # Whoever writes that Secret mustn't choose which file or identity of this machine is sent where.
             raise ValueError(
-                f"User {identity.user} logs in by token: save {_CONFIG_KEY} of its Secret, add"
+                f"User {identity.user} logs in by token: save {CONFIG_KEY} of its Secret, add"
                 " sasl.oauthbearer.token.endpoint.url, and name the file with --config instead of --user"
             )
         async with with_tokens(settings, json.loads(text)) as login:
@@ -320,9 +275,9 @@ async def _config_of(user: str, namespace: str | None, context: str | None) -> s
     async with open_kubernetes(context) as kube:
         kafka_user = await get_resource(kube, "User", home, name)
         data = decode_secret(await kube.get("v1", "Secret", home, kafka_user.status.secret_name or name))
-    if _CONFIG_KEY not in data:
-        raise ValueError(f"User {home}/{name} has no Secret with {_CONFIG_KEY} yet")
-    return data[_CONFIG_KEY]
+    if CONFIG_KEY not in data:
+        raise ValueError(f"User {home}/{name} has no Secret with {CONFIG_KEY} yet")
+    return data[CONFIG_KEY]
 
 
 async def _events(kube: Kube, job: ReplayJob) -> list[dict[str, Any]]:

@@ -11,15 +11,16 @@ from rich.console import Console
 from typer.testing import CliRunner
 
 from sluice.api.objects import parse
+from sluice.browse.client_config import parse_connection
 from sluice.cli.main import app
 from sluice.cli.replay.audit_and_report import (
     AuditIdentity,
     entry_of,
     explain_unreadable_audit,
     facts_table,
-    parse_connection,
     timeline,
 )
+from sluice.cli.text_files import decode_text
 from sluice.kafka.errors import KafkaError, KafkaUnreachableError
 
 ENDED = {"fact": "Completed", "at": "3", "message": "all is there", "records": 1200, "bytes": 5}
@@ -157,7 +158,7 @@ def test_a_file_may_have_the_other_spellings_of_librdkafka_and_name_further_file
     (tmp_path / "ca.crt").write_text("CA")
     config = {"metadata.broker.list": "a:1, b:2", "security.protocol": "sasl_ssl", "sasl.mechanisms": "PLAIN"}
     text = json.dumps(config | {"ssl.ca.location": str(tmp_path / "ca.crt")})
-    found = parse_connection(text, is_local=True)
+    found = parse_connection(text, read_file=lambda path: decode_text(Path(path).read_bytes()))
     assert (found.bootstrap_servers, found.sasl_mechanism, found.ca_pem) == (("a:1", "b:2"), "PLAIN", "CA")
     assert parse_connection(text).ca_pem is None, "a Secret can't have files of this machine read"
 

@@ -1,0 +1,60 @@
+"""librdkafka's configuration in JSON, as Users' Secrets and ``--config`` have it."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable
+from typing import Final
+
+from sluice.kafka.settings import ConnectionSettings
+from sluice.kafka.tokens import OAUTHBEARER
+
+AWS_MECHANISM: Final = "AWS_MSK_IAM"
+TOKEN_MECHANISMS: Final = (OAUTHBEARER, AWS_MECHANISM)
+CONFIG_KEY: Final = "librdkafka.json"
+_ALIASES: Final = {"metadata.broker.list": "bootstrap.servers", "sasl.mechanisms": "sasl.mechanism"}
+_PROTOCOLS: Final = ("PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL")
+_MECHANISMS: Final = ("SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN", *TOKEN_MECHANISMS)
+_UNUSABLE: Final = ("ssl.keystore.location", "ssl.key.password")
+_SYSTEM_CAS: Final = "probe"
+
+
+def parse_connection(text: str, *, read_file: Callable[[str], str] | None = None) -> ConnectionSettings:
+    """Connection settings from a librdkafka configuration in JSON, as in the Secret of a User.
+
+    ``read_file`` reads the certificate files that it names. Only a configuration from a local file may have any read.
+
+    Raises:
+        ValueError: the configuration can't be used; the message says why.
+        OSError: a file that it names can't be read.
+    """
+    try:
+        config = {_ALIASES.get(key, key): value for key, value in json.loads(text).items()}
+        servers = tuple(server.strip() for server in config["bootstrap.servers"].split(","))
+    except (ValueError, KeyError, TypeError, AttributeError) as error:
+        raise ValueError(
+            "the configuration isn't JSON with bootstrap.servers, as a User's librdkafka.json is"
+        ) from error
+    protocol, mechanism = str(config.get("security.protocol", "plaintext")).upper(), config.get("sasl.mechanism")
+    if protocol not in _PROTOCOLS:
+        raise ValueError(f"security.protocol is {protocol}: set one of {', '.join(_PROTOCOLS)}")
+    if protocol.startswith("SASL") and mechanism not in _MECHANISMS:
+        raise ValueError(f"sasl.mechanism is {mechanism or 'missing'}: set one of {', '.join(_MECHANISMS)}")
+    if unusable := [key for key in _UNUSABLE if config.get(key)]:
+        raise ValueError(f"this command can't use {unusable[0]}: give it certificate and key as unencrypted PEM")
+
+    def read_pem(what: str) -> str | None:
+        inline: str | None = config.get(f"ssl.{what}.pem")
+        location = config.get(f"ssl.{what}.location") if protocol.endswith("SSL") else None
+        return inline if inline or read_file is None or location in (None, "", _SYSTEM_CAS) else read_file(location)
+
+    return ConnectionSettings(
+        servers,
+        tls=protocol.endswith("SSL"),
+        ca_pem=read_pem("ca"),
+        cert_pem=read_pem("certificate"),
+        key_pem=read_pem("key"),
+        sasl_mechanism=mechanism if protocol.startswith("SASL") else None,
+        username=config.get("sasl.username"),
+        password=config.get("sasl.password"),
+    )

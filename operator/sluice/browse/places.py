@@ -1,0 +1,125 @@
+"""The cluster and the topic that a person means by a name, or by a namespace alone."""
+
+from __future__ import annotations
+
+import asyncio
+from dataclasses import dataclass
+from typing import Final
+
+from sluice.api.base import API_VERSION
+from sluice.api.objects import Body, InvalidSpecError, Key, Topic, clusters_of, key_of, parse
+from sluice.browse.session import BrowseError
+from sluice.kube.client import Kube
+from sluice.kube.errors import ForbiddenError
+from sluice.plan.text import join_some
+
+_CLUSTER: Final = "MessagingCluster"
+
+
+@dataclass(frozen=True)
+class TopicPlace:
+    """A topic: its cluster, its name in Kafka, and its Topic if it has one that the person may read."""
+
+    cluster: Key
+    name: str
+    resource: Topic | None
+
+
+def parse_key(kind: str, text: str, namespace: str) -> Key:
+    """The object that ``[NAMESPACE/]NAME`` names.
+
+    Raises:
+        BrowseError: the text has another form.
+    """
+    home, _, name = text.rpartition("/")
+    if not name or "/" in home or {home, name} & {".", ".."}:
+        raise BrowseError(f"{text!r} isn't the name of a {kind}: write NAME or NAMESPACE/NAME")
+    return Key(kind, home or namespace, name)
+
+
+async def locate_cluster(kube: Kube, namespace: str, cluster: str | None) -> Key:
+    """The cluster that ``[NAMESPACE/]NAME`` names, or the only one that the namespace has or uses.
+
+    Raises:
+        BrowseError: there is none, or there are several.
+    """
+    named = None if cluster is None else parse_key(_CLUSTER, cluster, namespace)
+    exists: bool | None = None
+    if named is not None:
+        try:
+            exists = await kube.get(API_VERSION, *named) is not None
+        except ForbiddenError:  # tenants use a cluster without the right to read it
+            exists = None
+        if exists or (exists is None and "/" in str(cluster)):
+            return named
+    known = await _list_clusters(kube, namespace)
+    fitting = [key for key in known if named is None or cluster == key.name]
+    if len(fitting) == 1 and not (exists is False and fitting == [named]):
+        return fitting[0]
+    if named is not None and exists is None and not fitting:
+        return named
+    if len(fitting) > 1:
+        raise BrowseError(f"namespace {namespace} uses {_name_clusters(fitting)}: choose one with --cluster")
+    others = [key_of(body) for body in await _list_permitted(kube, _CLUSTER, None)] or known
+    cause = f"{named} doesn't exist" if named else f"you can see no {_CLUSTER} that namespace {namespace} has or uses"
+    choice = f" ({_name_clusters(others)})" if others else ""
+    raise BrowseError(f"{cause}: name another namespace with -n, or a cluster with --cluster NAMESPACE/NAME{choice}")
+
+
+async def locate_topic(kube: Kube, namespace: str, name: str, cluster: str | None) -> TopicPlace:
+    """The topic of the Topic ``name``, or else the one that has this name in Kafka. It needn't exist in Kafka.
+
+    Raises:
+        BrowseError: the cluster isn't clear.
+    """
+    chosen = None if cluster is None else await locate_cluster(kube, namespace, cluster)
+
+    def is_on_cluster(body: Body) -> bool:
+        return chosen is None or chosen in clusters_of(body)
+
+    async def find_by_kafka_name(where: str | None) -> list[Body]:
+        bodies = await _list_permitted(kube, "Topic", where)
+        return [body for body in bodies if _name_in_kafka(body) == name and is_on_cluster(body)]
+
+    if not name.strip(".") or "/" in name:
+        raise BrowseError(f"{name!r} isn't the name of a topic: kubectl sluice topic list shows the names")
+    try:
+        own = await kube.get(API_VERSION, "Topic", namespace, name)
+    except ForbiddenError:
+        own = None
+    found = [own] if own is not None and is_on_cluster(own) else await find_by_kafka_name(namespace)
+    if len(clusters := sorted({key for body in found for key in clusters_of(body)})) > 1:
+        raise BrowseError(f"topic {name} is in {_name_clusters(clusters)}: choose one with --cluster")
+    chosen = clusters[0] if clusters else chosen or await locate_cluster(kube, namespace, None)
+    found = found or await find_by_kafka_name(None)
+    if not found:
+        return TopicPlace(chosen, name, None)
+    # Of several Topics with one name in Kafka, only the owner has the topic's id.
+    body = max(found, key=lambda body: "topicId" in (body.get("status") or {}))
+    try:
+        return TopicPlace(chosen, _name_in_kafka(body), parse(body, to_act=False))
+    except InvalidSpecError as error:
+        raise BrowseError(f"{key_of(body)} can't be read by this version: {error}. Upgrade the command") from error
+
+
+async def _list_clusters(kube: Kube, namespace: str) -> list[Key]:
+    kinds = (_CLUSTER, "User", "Topic", "ConsumerGroup")
+    own, *using = await asyncio.gather(*(_list_permitted(kube, kind, namespace) for kind in kinds))
+    return sorted({*map(key_of, own), *(key for bodies in using for body in bodies for key in clusters_of(body))})
+
+
+async def _list_permitted(kube: Kube, kind: str, namespace: str | None) -> list[Body]:
+    try:
+        return list(await kube.list(API_VERSION, kind, namespace))
+    except ForbiddenError as error:
+        if error.code == 401:
+            raise
+        return []
+
+
+def _name_in_kafka(topic: Body) -> str:
+    return str(topic["spec"].get("topicName") or topic["metadata"]["name"])
+
+
+def _name_clusters(keys: list[Key]) -> str:
+    return join_some([f"{key.namespace}/{key.name}" for key in keys])

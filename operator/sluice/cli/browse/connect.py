@@ -1,0 +1,114 @@
+"""The connection of a command to Kafka, by its flags."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import AsyncIterator
+from contextlib import AsyncExitStack, asynccontextmanager
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import typer
+
+from sluice.browse.client_config import TOKEN_MECHANISMS, parse_connection
+from sluice.browse.session import BrowseError, KafkaSession
+from sluice.cli.browse.options import AccessFlags
+from sluice.cli.kubectl_flags import fail
+from sluice.cli.text_files import decode_text
+from sluice.kafka.errors import KafkaError
+from sluice.kafka.settings import ConnectionSettings
+from sluice.plan.browse.user_choice import KafkaAction, KafkaNeed
+
+if TYPE_CHECKING:
+    from sluice.browse.places import TopicPlace
+    from sluice.kube.client import Kube
+
+
+@dataclass(frozen=True)
+class Connected:
+    """The clients of a command. With ``--config`` alone, it has neither ``kube`` nor ``place``.
+
+    Attributes:
+        namespace: that of ``-n`` or the kubeconfig; with ``--config`` alone, that of ``-n`` or ``default``.
+        topic: the name in Kafka; empty if the command named no topic.
+    """
+
+    kube: Kube | None
+    namespace: str
+    session: KafkaSession
+    place: TopicPlace | None
+    topic: str
+
+
+@asynccontextmanager
+async def connect(flags: AccessFlags, action: KafkaAction | str, topic: str | None) -> AsyncIterator[Connected]:
+    """Connect as the flags say, to do ``action`` on the topic. Errors within the block end the command with a message.
+
+    Raises:
+        typer.Exit: Kubernetes or Kafka refuses or doesn't answer, or no User is usable.
+    """
+    if flags.user is not None and flags.config is not None:
+        fail("--user and --config both name credentials: leave out one of the two", 2)
+    connected: Connected | None = None
+    try:
+        async with AsyncExitStack() as stack:
+            if flags.config is not None and flags.cluster is None:
+                session = await stack.enter_async_context(open_config_session(flags.config))
+                connected = Connected(None, flags.namespace or "default", session, None, topic or "")
+            else:
+                connected = await _connect_by_kubernetes(stack, flags, KafkaAction(action), topic)
+            yield connected
+    except BrowseError as error:
+        fail(str(error))
+    except KafkaError as error:
+        fail(error.message if connected is None else connected.session.describe_error(error))
+
+
+async def _connect_by_kubernetes(
+    stack: AsyncExitStack, flags: AccessFlags, action: KafkaAction, topic: str | None
+) -> Connected:
+    from sluice.browse.access import locate_cluster, locate_topic, open_session
+    from sluice.cli.kubernetes import current_namespace, open_kubernetes
+
+    namespace = flags.namespace or current_namespace(flags.context)
+    kube = await stack.enter_async_context(open_kubernetes(flags.context))
+    place = None if topic is None else await locate_topic(kube, namespace, topic, flags.cluster)
+    cluster = place.cluster if place else await locate_cluster(kube, namespace, flags.cluster)
+    if flags.config is not None:
+        session = await stack.enter_async_context(open_config_session(flags.config))
+        session.cluster = cluster
+    else:
+        need = KafkaNeed(action, place.name if place else None)
+        session = await stack.enter_async_context(open_session(kube, namespace, cluster, need, flags.user))
+        if flags.user is None:
+            typer.echo(f"as {session.identity} (--user chooses another)", err=True)
+    return Connected(kube, namespace, session, place, place.name if place else "")
+
+
+@asynccontextmanager
+async def open_config_session(path: Path) -> AsyncIterator[KafkaSession]:
+    """A session with the credentials in a file of librdkafka's configuration.
+
+    Raises:
+        BrowseError: the file can't be used.
+    """
+    async with AsyncExitStack() as stack:
+        try:
+            text = _read_text(path)
+            settings: ConnectionSettings = parse_connection(text, read_file=_read_text)
+            if settings.sasl_mechanism in TOKEN_MECHANISMS:
+                from sluice.cli.token_config import with_tokens
+
+                settings = await stack.enter_async_context(with_tokens(settings, json.loads(text)))
+        except OSError as error:
+            raise BrowseError(f"{error.filename or path} can't be read: {error.strerror or error}") from error
+        except ValueError as error:
+            raise BrowseError(f"{path} can't be used: {error}") from error
+        session = KafkaSession(settings, f"the user in {path}")
+        stack.push_async_callback(session.close)
+        yield session
+
+
+def _read_text(path: Path | str) -> str:
+    return decode_text(Path(path).read_bytes())
