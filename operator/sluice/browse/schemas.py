@@ -1,0 +1,97 @@
+"""The schemas by which a topic's records are decoded and encoded."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from sluice.api.choices import Framing
+from sluice.plan.browse.decoding import RecordSchemas
+from sluice.plan.schema.compiled import MisfitError
+from sluice.plan.schema.schema import Schema
+from sluice.plan.schema.texts import SchemaVersion
+from sluice.plan.schema.versions import VersionFinder
+
+if TYPE_CHECKING:
+    from sluice.api.schema import SchemaStatus, TopicSchema
+    from sluice.browse.access import TopicPlace
+    from sluice.kube.client import Kube
+
+
+async def find_topic_schemas(kube: Kube | None, place: TopicPlace | None) -> RecordSchemas:
+    """The schemas of a topic with their versions, compiled; none for a topic without a Topic.
+
+    A registry is asked without credentials, since the cluster's Secret for it is the operator's. If that fails, only
+    the Topic's own definition is known, and a note says so.
+    """
+    if kube is None or place is None or place.resource is None or (spec := place.resource.spec.schema_) is None:
+        return RecordSchemas()
+    found = RecordSchemas(Schema.of(spec))
+    if spec.registry is not None:
+        found = await _add_registered_versions(kube, place, spec, place.resource.status.schema_)
+    await asyncio.to_thread(_compile_versions, found)
+    return found
+
+
+async def _add_registered_versions(
+    kube: Kube, place: TopicPlace, spec: TopicSchema, status: SchemaStatus | None
+) -> RecordSchemas:
+    from sluice.kafka.schema_registry import RegistryError
+    from sluice.plan.schema.compatibility import hash_text
+    from sluice.plan.schema.subjects import apply_options
+
+    own, current_id = Schema.of(spec), status.id if status else None
+    versions: list[SchemaVersion] = []
+    keys: list[SchemaVersion] = []
+    problem = None
+    try:
+        versions, keys = await _read_subjects(kube, place, spec)
+    except RegistryError as error:
+        problem = f"The schema registry {error}"
+        if status and spec.definition is not None and status.hash == hash_text(own.text):
+            versions = [SchemaVersion(own.text, status.id, status.guid, status.version)]
+    versions = [apply_options(one, spec) for one in versions if one.text.format == spec.format]
+    current = next((one for one in versions if one.id == current_id), versions[-1] if versions else None)
+    known = "only the Topic's present version is known" if current else "the Topic's schema isn't known"
+    notes = (f"{problem}. So {known}",) if problem else () if current else ("The Topic's subject has no version yet",)
+    key = keys and _make_schema(Schema(keys[-1].text.format, "", Framing.CONFLUENT), keys[-1], keys)
+    return RecordSchemas(current and _make_schema(own, current, versions), key or None, notes)
+
+
+async def _read_subjects(
+    kube: Kube, place: TopicPlace, spec: TopicSchema
+) -> tuple[list[SchemaVersion], list[SchemaVersion]]:
+    """The versions of values and of keys. Raises RegistryError."""
+    from sluice.api.base import API_VERSION
+    from sluice.kafka.schema_registry import RegistryAccess, RegistryClient, RegistryError, connect_by_http
+    from sluice.kube.errors import ForbiddenError
+
+    cluster = None
+    with suppress(ForbiddenError):
+        cluster = await kube.get(API_VERSION, *place.cluster)
+    if not (registry := (cluster or {}).get("spec", {}).get("schemaRegistry")):
+        raise RegistryError(f"isn't known, because {place.cluster} names none, or you may not read that object")
+    if registry.get("secretName"):
+        raise RegistryError("needs a Secret that only the operator uses")
+    async with connect_by_http(RegistryAccess(registry["url"])) as send:
+        client = RegistryClient(send, {}, lambda _: None, str)
+        values = await client.read_subject(spec.subject_for(place.name))
+        keys = await client.read_subject(f"{place.name}-key") if spec.key_framing is Framing.CONFLUENT else []
+    return [one.version for one in values], [one.version for one in keys]
+
+
+def _make_schema(base: Schema, current: SchemaVersion, versions: list[SchemaVersion]) -> Schema:
+    text = current.text
+    return replace(
+        base, definition=text.definition, imports=text.imports, schema_id=current.id, versions=tuple(versions)
+    )
+
+
+def _compile_versions(schemas: RecordSchemas) -> None:
+    """Fill the cache of compiled schemas: Protobuf waits for a child process."""
+    for finder in (VersionFinder(schema) for schema in (schemas.value, schemas.key) if schema):
+        for version in finder.versions:
+            with suppress(MisfitError):  # each record of that version gets the reason as its note
+                finder.compile(version)

@@ -1,0 +1,89 @@
+"""Print records: a line each for people, JSON lines, or YAML documents."""
+
+from __future__ import annotations
+
+import json
+import re
+import sys
+from collections.abc import Iterable
+from typing import Final
+
+from sluice.plan.browse.decoding import DataForm, DecodedPart, DecodedRecord, format_json
+from sluice.plan.browse.record_failure import FAILURE_PREFIXES
+from sluice.plan.browse.safe_text import escape_controls, quote_text
+from sluice.plan.text import format_count
+
+_LONGEST_VALUE: Final = 2000
+_LONGEST_HEADER: Final = 300
+"""Characters that a terminal gets."""
+_WORD: Final = re.compile(r"(?!0x|null$)[A-Za-z0-9_./:@+-]+")
+"""Text that needs no quotes."""
+
+
+class RecordPrinter:
+    """Prints records on standard output. ``output`` is ``json``, ``yaml``, or None for people."""
+
+    def __init__(self, output: str | None) -> None:
+        self._output = output
+        self._cuts = sys.stdout.isatty()
+        self._is_unicode = (sys.stdout.encoding or "").lower().startswith("utf")
+
+    def print(self, records: Iterable[DecodedRecord]) -> None:
+        """Print the records, and flush them, so that the next command of a pipe has them at once."""
+        for record in records:
+            text = self._format(record)
+            sys.stdout.write(text if self._is_unicode else text.encode("ascii", "backslashreplace").decode())
+        sys.stdout.flush()
+
+    def _format(self, record: DecodedRecord) -> str:
+        if self._output is None:
+            return self._format_line(record) + "\n"
+        if self._output == "json":
+            line = json.dumps(record.as_json(), ensure_ascii=not self._is_unicode, separators=(",", ":"))
+            return escape_controls(line) + "\n"
+        import yaml
+
+        from sluice.cli.printing import format_documents
+
+        document = record.as_json()
+        if self._is_unicode and format_json(document).isprintable():
+            return format_documents([document])
+        return yaml.safe_dump(document, explicit_start=True, sort_keys=False, default_style='"', width=sys.maxsize)
+
+    def _format_line(self, record: DecodedRecord) -> str:
+        time = record.time or ("no time" if record.timestamp is None else f"time={record.timestamp}")
+        fields = [time, f"{record.partition}:{record.offset}", f"key={_format_key(record.key)}"]
+        if failure := record.failure:
+            place = ":".join(str(number) for number in (failure.partition, failure.offset) if number is not None)
+            fields.append(f"from={self._cut(_quote(failure.topic), _LONGEST_HEADER)}/{place}")
+            fields += [f"reason={self._cut(quote_text(failure.reason), _LONGEST_HEADER)}"] if failure.reason else []
+        headers = [
+            self._cut(f"{_quote(name)}={_format_part(part)}", _LONGEST_HEADER)
+            for name, part in record.headers
+            if not (failure and name.startswith(FAILURE_PREFIXES))
+        ]
+        fields += [f"[{' '.join(headers)}]"] if headers else []
+        fields.append(self._cut(_format_part(record.value), _LONGEST_VALUE))
+        parts = (("key", record.key), ("value", record.value))
+        return "  ".join(fields + [f"({name}: {escape_controls(part.note)})" for name, part in parts if part.note])
+
+    def _cut(self, text: str, most: int) -> str:
+        if not self._cuts or len(text) <= most:
+            return text
+        return f"{text[:most]}... ({format_count(len(text) - most, 'more character')}: see -o json)"
+
+
+def _quote(text: str) -> str:
+    return text if _WORD.fullmatch(text) else quote_text(text)
+
+
+def _format_part(part: DecodedPart) -> str:
+    if part.form is DataForm.TEXT:
+        return _quote(part.data)
+    return f"0x{part.data}" if part.form is DataForm.HEX else escape_controls(format_json(part.data))
+
+
+def _format_key(key: DecodedPart) -> str:
+    """A key, with its bytes if its text doesn't tell them: letters beyond ASCII can look alike."""
+    is_clear = key.raw is None or key.form is DataForm.HEX or (key.form is DataForm.TEXT and key.raw.isascii())
+    return _format_part(key) + ("" if is_clear else f" (0x{(key.raw or b'').hex()})")

@@ -1,0 +1,208 @@
+"""Records as people read them: decoded by their topic's schema, or else as JSON, text or hex."""
+
+from __future__ import annotations
+
+import json
+import math
+import re
+from base64 import b64encode
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from datetime import datetime, timedelta
+from decimal import Decimal
+from enum import StrEnum
+from typing import Any, Final
+
+from sluice.api.choices import SchemaFormat
+from sluice.plan.browse.raw_record import RawRecord
+from sluice.plan.browse.record_failure import RecordFailure, read_failure
+from sluice.plan.schema.compiled import ExactValue, MisfitError
+from sluice.plan.schema.framing import KEY_HEADER, VALUE_HEADER, Frame, read_frame
+from sluice.plan.schema.json_schema import parse_exactly
+from sluice.plan.schema.schema import Schema
+from sluice.plan.schema.versions import VersionFinder
+from sluice.plan.times import FIRST_TIME, format_rfc3339
+
+_BINARY: Final = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1a\x1c-\x1f\x7f]")
+"""Characters that text doesn't have, but numbers in binary do."""
+_DEEPEST: Final = 100
+"""Levels of a value that can be printed as JSON and YAML."""
+
+
+class DataForm(StrEnum):
+    """The notation in which a key, a value or a header is shown."""
+
+    AVRO = "Avro"
+    PROTOBUF = "Protobuf"
+    JSON = "JSON"
+    TEXT = "text"
+    HEX = "hex"
+    NULL = "null"
+
+
+@dataclass(frozen=True, slots=True)
+class RecordSchemas:
+    """The schemas of a topic's values and keys. ``notes``: sentences on versions that are missing."""
+
+    value: Schema | None = None
+    key: Schema | None = None
+    notes: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class DecodedPart:
+    """A key, a value, or a header's value.
+
+    ``data``: a value of JSON; a string for text and hex. ``note``: why the topic's schema doesn't fit.
+    """
+
+    form: DataForm
+    data: Any
+    raw: bytes | None
+    schema_id: int | str | None = None
+    schema_version: int | None = None
+    note: str | None = None
+
+    @property
+    def text(self) -> str | None:
+        """``data`` as text, which isn't escaped for a terminal; None for null."""
+        return self.data if self.form in (DataForm.TEXT, DataForm.HEX, DataForm.NULL) else format_json(self.data)
+
+    def as_json(self, name: str, *, as_text: bool = False) -> dict[str, Any]:
+        """The part under the key ``name``, and further keys that begin with it.
+
+        ``…Base64`` has the bytes, if they can't be derived from what is shown.
+        """
+        plain = self.form in (DataForm.TEXT, DataForm.HEX, DataForm.NULL)
+        is_exact = plain or (self.form is DataForm.JSON and format_json(self.data).encode() == self.raw)
+        optional = {
+            "SchemaId": self.schema_id,
+            "SchemaVersion": self.schema_version,
+            "Note": self.note,
+            "Base64": None if is_exact else b64encode(self.raw or b"").decode(),
+        }
+        shown = {name: self.text if as_text else self.data, f"{name}Form": self.form.value}
+        return shown | {name + end: value for end, value in optional.items() if value is not None}
+
+
+@dataclass(frozen=True, slots=True)
+class DecodedRecord:
+    """A record for people. ``timestamp`` is in Unix milliseconds. ``failure`` is set for a dead letter."""
+
+    partition: int
+    offset: int
+    timestamp: int | None
+    key: DecodedPart
+    value: DecodedPart
+    headers: tuple[tuple[str, DecodedPart], ...] = ()
+    failure: RecordFailure | None = None
+
+    @property
+    def time(self) -> str | None:
+        """The timestamp as RFC 3339; None if there is none, or it is beyond the year 9999."""
+        if self.timestamp is not None:
+            with suppress(OverflowError):
+                time = FIRST_TIME + timedelta(milliseconds=self.timestamp)
+                return time.isoformat(timespec="milliseconds").replace("+00:00", "Z")
+        return None
+
+    def as_json(self, *, as_text: bool = False) -> dict[str, Any]:
+        """The record without a loss. ``as_text``: key and value are strings, so that JavaScript rounds no number."""
+        return {
+            "partition": self.partition,
+            "offset": self.offset,
+            "time": self.time,
+            "timestamp": self.timestamp,
+            **self.key.as_json("key", as_text=as_text),
+            **self.value.as_json("value", as_text=as_text),
+            "headers": [{"name": name, **part.as_json("value")} for name, part in self.headers],
+            "deadLetter": self.failure.as_json() if self.failure else None,
+        }
+
+
+class RecordDecoder:
+    """Decodes the records of one topic. No content makes it fail."""
+
+    def __init__(self, schemas: RecordSchemas | None = None) -> None:
+        self._values = VersionFinder(schemas.value) if schemas and schemas.value else None
+        self._keys = VersionFinder(schemas.key) if schemas and schemas.key else None
+
+    def decode(self, record: RawRecord) -> DecodedRecord:
+        """Decode a record. A key without a schema is text or hex, so that its bytes can be recognised."""
+        named = dict(record.headers)
+        return DecodedRecord(
+            record.partition,
+            record.offset,
+            record.timestamp,
+            _decode_part(record.key, self._keys, named.get(KEY_HEADER), guess_json=False),
+            _decode_part(record.value, self._values, named.get(VALUE_HEADER), guess_json=True),
+            tuple((name, decode_plainly(value)) for name, value in record.headers),
+            read_failure(record.headers),
+        )
+
+
+def format_json(data: Any) -> str:
+    """A value as JSON without blanks."""
+    return json.dumps(data, ensure_ascii=False, separators=(",", ":"))
+
+
+def decode_plainly(raw: bytes | None, *, guess_json: bool = False) -> DecodedPart:
+    """Bytes without a schema, as text or hex. With ``guess_json``, objects and arrays are parsed."""
+    if raw is None:
+        return DecodedPart(DataForm.NULL, None, None)
+    if guess_json and raw.lstrip()[:1] in (b"{", b"["):
+        with suppress(MisfitError):
+            return DecodedPart(DataForm.JSON, export_value(parse_exactly(raw)), raw)
+    with suppress(UnicodeDecodeError):
+        if not _BINARY.search(text := raw.decode()):
+            return DecodedPart(DataForm.TEXT, text, raw)
+    return DecodedPart(DataForm.HEX, raw.hex(), raw)
+
+
+def _decode_part(
+    raw: bytes | None, finder: VersionFinder | None, header: bytes | None, *, guess_json: bool
+) -> DecodedPart:
+    if raw is None or finder is None:
+        return decode_plainly(raw, guess_json=guess_json)
+    frame: Frame | None = None
+    try:
+        at = 0
+        if header is not None and finder.reads_headers:
+            frame, _ = read_frame(header, indexed=finder.indexed)
+        elif finder.framed:
+            frame, at = read_frame(raw, indexed=finder.indexed)
+        version, writer = finder.find(frame), finder.find_writer(frame)
+        is_json = version.text.format == SchemaFormat.JSON_SCHEMA
+        data = export_value(parse_exactly(raw[at:]) if is_json else writer.read_exactly(raw[at:]))
+    except MisfitError as error:
+        note = f"the schema can't read it: {error}"
+        return replace(decode_plainly(raw, guess_json=guess_json), schema_id=frame and frame.name, note=note)
+    violation = writer.validate(raw[at:]) if is_json else None
+    form = DataForm.JSON if is_json else DataForm(version.text.format)
+    return DecodedPart(form, data, raw, frame and frame.name, version.number, violation and violation[0])
+
+
+def export_value(value: Any, levels: int = _DEEPEST) -> Any:
+    """A decoded value in JSON's types. Times, bytes (in hex), and numbers that a double would round become strings.
+
+    Raises:
+        MisfitError: it is nested too deeply.
+    """
+    if not levels:
+        raise MisfitError("it is nested too deeply to be shown")
+    match value:
+        case str() | int() | None:
+            return value
+        case dict():
+            return {k if isinstance(k, str) else json.dumps(k): export_value(v, levels - 1) for k, v in value.items()}
+        case list():
+            return [export_value(item, levels - 1) for item in value]
+        case float():
+            return value if math.isfinite(value) else json.dumps(value)
+        case datetime():
+            return format_rfc3339(value)
+        case timedelta():
+            return f"{Decimal(value // timedelta(microseconds=1)).scaleb(-6).normalize():f}s"
+        case ExactValue():
+            return value.text
+    return f"0x{bytes(value).hex()}"

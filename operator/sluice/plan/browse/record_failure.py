@@ -1,0 +1,70 @@
+"""The origin of a dead letter and the reason of its failure, for people."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import asdict, dataclass
+from typing import Any, Final
+
+from sluice.api.dead_letters import REASON_HEADER, SOURCE_HEADER
+
+_SMALL_RYE: Final = ("dead-letter-", "delayed-retry-")
+_SPRING: Final = ("kafka_dlt-", "kafka_")
+_ORIGINS: Final = ("__connect.errors.", "__dlq.errors.", *(f"{prefix}original-" for prefix in _SPRING), *_SMALL_RYE)
+"""Prefixes of the headers ``topic``, ``partition`` and ``offset``."""
+_CLASSES: Final = (
+    "__connect.errors.exception.class.name",
+    *(f"{prefix}{end}-fqcn" for end in ("exception-cause", "exception", "key-exception") for prefix in _SPRING),
+    *(f"{prefix}exception-class-name" for prefix in _SMALL_RYE),
+)
+_MESSAGES: Final = (
+    REASON_HEADER,
+    "__connect.errors.exception.message",
+    "__dlq.errors.message",
+    *(f"{prefix}{end}-message" for end in ("exception", "key-exception") for prefix in _SPRING),
+    *(f"{prefix}reason" for prefix in _SMALL_RYE),
+)
+FAILURE_PREFIXES: Final = (*_ORIGINS, "kafka_dlt-", "kafka_exception-", "kafka_key-exception-", "sluice-dead-letter-")
+"""Prefixes of the headers that describe a failure, and not the record."""
+
+
+@dataclass(frozen=True, slots=True)
+class RecordFailure:
+    """The place where a dead letter failed first, and the reason of its latest failure."""
+
+    topic: str
+    partition: int | None
+    offset: int | None
+    reason: str | None
+
+    def as_json(self) -> dict[str, Any]:
+        """The fields by their names."""
+        return asdict(self)
+
+
+def read_failure(headers: Sequence[tuple[str, bytes | None]]) -> RecordFailure | None:
+    """The failure that a record's headers describe; None unless they name an origin."""
+    if not any(name.startswith(FAILURE_PREFIXES) for name, _ in headers):
+        return None
+    # Clients append the headers of a further failure, but SmallRye puts them in front.
+    in_order = [one for one in headers[::-1] if one[0].startswith(_SMALL_RYE)]
+    in_order += [one for one in headers if not one[0].startswith(_SMALL_RYE)]
+    present = [(name, value) for name, value in in_order if value]
+    oldest, latest = dict(present[::-1]), dict(present)
+    parts = (next((latest[name] for name in names if name in latest), None) for names in (_CLASSES, _MESSAGES))
+    reason = b": ".join(filter(None, parts)).decode(errors="replace") or None
+    prefix = next((one for one in _ORIGINS if f"{one}topic" in oldest), "")
+    if prefix:
+        topic, *numbers = (oldest.get(prefix + name, b"") for name in ("topic", "partition", "offset"))
+    else:
+        topic, *numbers = oldest.get(SOURCE_HEADER, b"").rsplit(b"/", 2)
+    if not topic or len(numbers) != 2:
+        return None
+    partition, offset = (_read_number(one, binary=prefix.startswith(_SPRING)) for one in numbers)
+    return RecordFailure(topic.decode(errors="replace"), partition, offset, reason)
+
+
+def _read_number(data: bytes, *, binary: bool) -> int | None:
+    if binary:
+        return int.from_bytes(data, signed=True) if len(data) in (4, 8) else None
+    return int(data) if data.isdigit() and len(data) < 20 else None
