@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final
 import yaml
 
 if TYPE_CHECKING:
-    from rich.table import Table
+    from rich.console import Console, RenderableType
 
 _PLAIN: Final = re.compile(r"[A-Za-z][A-Za-z0-9._/-]*")
 """Text that no reader of YAML takes for anything else, but for the words below."""
@@ -45,18 +45,28 @@ def format_documents(values: Iterable[Any]) -> str:
     return "".join(f"---\n{format_output(value, 'yaml')}\n" for value in values)
 
 
-def print_table(table: Table) -> None:
+def print_table(table: RenderableType) -> None:
     """Print a table: in a terminal as wide as that is, and otherwise with each row in one line, as `grep` needs it."""
-    from rich.console import Console
-
-    console = Console(markup=False, emoji=False, highlight=False)
+    console = make_console()
     if console.is_terminal:
         console.print(table)
-        return
+    else:
+        print(format_plain(table))
+
+
+def make_console() -> Console:
+    """A console for standard output, on which text stays text."""
+    from rich.console import Console
+
+    return Console(markup=False, emoji=False, highlight=False)
+
+
+def format_plain(shown: RenderableType) -> str:
+    """A table or the like as text for a pipe, in which no line wraps."""
+    console = make_console()
     console.width = _UNLIMITED
-    with console.capture() as captured:
-        console.print(table)
-    print("\n".join(map(str.rstrip, captured.get().splitlines())))
+    lines = console.render_lines(shown, pad=False)
+    return "\n".join("".join(segment.text for segment in line).rstrip() for line in lines)
 
 
 def format_duration(seconds: int) -> str:

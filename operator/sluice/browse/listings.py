@@ -1,0 +1,153 @@
+"""Lists and describes what a cluster has: Kafka's view for one User, merged with the objects of Kubernetes.
+
+Without a session, or if Kafka doesn't answer, a result has the objects alone, and says so. ``kube`` and ``cluster`` are
+None if a file has the credentials.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from datetime import UTC, datetime
+from typing import TYPE_CHECKING
+
+from sluice.api.objects import Body, InvalidSpecError, Key, parse
+from sluice.browse.listings_groups import read_group_facts, read_group_rows
+from sluice.browse.listings_sources import ListingSources
+from sluice.browse.session import BrowseError, KafkaSession
+from sluice.concurrent_tasks import iterate_cooperatively
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.plan.browse.group_views import GroupDetails, GroupListing, detail_group
+from sluice.plan.browse.topic_views import (
+    PartitionRow,
+    SettingRow,
+    TopicAccess,
+    TopicDetails,
+    TopicListing,
+    TopicRow,
+    list_access,
+    list_partition_rows,
+    summarise_schema,
+    summarise_topic,
+)
+from sluice.plan.group.members import DEAD
+from sluice.plan.kafka_types import AclBinding
+from sluice.plan.user.changes import desired_acls, principal
+
+if TYPE_CHECKING:
+    from sluice.kube.client import Kube
+
+Partitions = dict[str, tuple[PartitionRow, ...]]
+
+
+async def list_topics(
+    kube: Kube | None, session: KafkaSession | None, namespace: str, cluster: Key | None
+) -> TopicListing:
+    """All topics of a cluster, internal ones too."""
+    sources = ListingSources(kube, session, namespace, cluster)
+    rows, _ = await _read_topics(sources, await sources.list_objects("Topic"), None)
+    return sources.sign(TopicListing(rows))
+
+
+async def describe_topic(
+    kube: Kube | None, session: KafkaSession | None, namespace: str, cluster: Key | None, name: str
+) -> TopicDetails:
+    """All about the topic that has this name in Kafka.
+
+    Raises:
+        BrowseError: it has no Topic, and Kafka doesn't show it.
+    """
+    sources = ListingSources(kube, session, namespace, cluster)
+    body = (await sources.list_objects("Topic")).get(name)
+    (row,), partitions = await _read_topics(sources, {name: body}, [name])
+    if body is None and not row.in_kafka:
+        cause = "Kafka has no such topic" if row.in_kafka is False else sources.notes[-1]
+        raise BrowseError(f"topic {name} has no Topic, and {cause}. kubectl sluice topic list shows the topics")
+    settings = None
+    if sources.session is not None and row.in_kafka:
+        with sources.optional("the topic's settings"):
+            values = (await sources.session.admin.describe_topic_configs({name: None})).get(name, {})
+            settings = tuple(SettingRow(key, value.value, value.overridden) for key, value in sorted(values.items()))
+    groups, access = await read_group_rows(sources, name), await _read_access(sources, name)
+    return sources.sign(TopicDetails(row, partitions.get(name), settings, summarise_schema(body), groups, access))
+
+
+async def list_groups(
+    kube: Kube | None, session: KafkaSession | None, namespace: str, cluster: Key | None
+) -> GroupListing:
+    """All groups of a cluster, with their lag and dead letters."""
+    sources = ListingSources(kube, session, namespace, cluster)
+    return sources.sign(GroupListing(await read_group_rows(sources)))
+
+
+async def describe_group(session: KafkaSession, name: str) -> GroupDetails:
+    """Members, and the lag in each partition, of the group that has this id.
+
+    Raises:
+        BrowseError: Kafka has no such group, or doesn't show it.
+    """
+    sources = ListingSources(None, session, "", session.cluster)
+    facts = await read_group_facts(sources, session.admin, {name: None}, ages=True)
+    if name not in facts.memberships:
+        raise BrowseError(sources.notes[0])
+    if facts.memberships[name] == DEAD:
+        raise BrowseError(f"Kafka has no group {name}: kubectl sluice group list shows the groups")
+    return sources.sign(detail_group(name, facts, datetime.now(UTC)))
+
+
+async def _read_topics(
+    sources: ListingSources, bodies: Mapping[str, Body | None], names: list[str] | None
+) -> tuple[tuple[TopicRow, ...], Partitions]:
+    """Rows and partitions of the named topics; for None, of all that Kafka shows or that have an object."""
+    partitions: Partitions = {}
+    missing: set[str] = set()
+    if sources.session is not None:
+        with sources.surviving_kafka():
+            partitions, missing = await _read_partitions(sources, sources.session.admin, bodies, names)
+    now = datetime.now(UTC)
+    rows = [
+        summarise_topic(name, bodies.get(name), partitions.get(name), now, missing=name in missing)
+        async for name in iterate_cooperatively(sorted({*bodies, *partitions}))
+    ]
+    return tuple(rows), partitions
+
+
+async def _read_partitions(
+    sources: ListingSources, admin: KafkaAdmin, expected: Collection[str], names: list[str] | None
+) -> tuple[Partitions, set[str]]:
+    """The topics' partitions, and those ``expected`` topics of which Kafka says that they don't exist."""
+    topics = await admin.each_topic(names)
+    if names is None:  # only an answer by name tells a hidden topic from a missing one
+        topics.add(await admin.each_topic([name for name in expected if name not in topics.found]))
+    sources.note_errors("the partitions", "topic", topics.errors)
+    ends = await sources.read_ends(admin, topics.found)
+    sizes: dict[tuple[str, int, int | None], int] = {}
+    with sources.optional("sizes, which need Describe on the cluster"):
+        folders = await admin.describe_log_dirs()
+        sizes = {(one.topic, one.partition, one.broker): one.size_bytes for at in folders for one in at.replicas}
+    partitions = {
+        name: list_partition_rows(topic, ends, sizes)
+        async for name, topic in iterate_cooperatively(topics.found.items())
+    }
+    return partitions, {name for name in expected if name not in topics.found and name not in topics.errors}
+
+
+async def _read_access(sources: ListingSources, topic: str) -> tuple[TopicAccess, ...]:
+    """The readers and writers of a topic: by Kafka's ACLs if it shows them, and otherwise by the Users' specs."""
+    users: dict[str, str] = {}
+    declared: set[AclBinding] = set()
+    async for name, body in iterate_cooperatively((await sources.list_objects("User")).items(), 50):
+        try:
+            user = parse(body, to_act=False)
+        except InvalidSpecError:
+            sources.note_gap(f"this version of the command can't read User {name}: upgrade the command")
+            continue
+        logins = [name, *user.status.principals]
+        users |= {principal(login.removeprefix("User:")): f"{user.namespace}/{user.name}" for login in logins}
+        declared |= desired_acls(user.spec, name)
+    if sources.session is not None:
+        with sources.optional("its ACLs"):
+            access = list_access(topic, await sources.session.admin.describe_acls(), users)
+            sources.notes.append("readers and writers are from Kafka's ACLs: super users, such as Sluice, need none")
+            return access
+    sources.notes.append("readers and writers are from the Users' specs: Kafka may have other ACLs, and super users")
+    return list_access(topic, declared, users)

@@ -1,0 +1,117 @@
+"""Reads members, offsets and lag of many groups in a few requests."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from datetime import UTC, datetime
+from typing import Final
+
+from sluice.api.objects import Body
+from sluice.browse.listings_sources import ListingSources
+from sluice.concurrent_tasks import iterate_cooperatively
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.admin.offsets import MARKS_PASSED
+from sluice.kafka.errors import KafkaError
+from sluice.plan.browse.group_views import (
+    GroupFacts,
+    GroupRow,
+    find_letter_positions,
+    list_group_topics,
+    name_letter_topic,
+    summarise_group,
+)
+from sluice.plan.group.members import CLASSIC, CONSUMER, DEAD
+from sluice.plan.kafka_types import SHARE, TopicPartition
+
+MOST_BATCHES: Final = 200
+"""Batches that one listing fetches to tell records from commit markers, and for the records' age."""
+
+
+async def read_group_rows(sources: ListingSources, topic: str | None = None) -> tuple[GroupRow, ...]:
+    """All groups, or those of one topic, by their ids."""
+    bodies = await sources.list_objects("ConsumerGroup")
+    names = {name for name, body in bodies.items() if topic is None or topic in body["spec"]["topics"]}
+    facts = GroupFacts()
+    if (session := sources.session) is not None:
+        with sources.surviving_kafka():
+            listed = await session.admin.list_groups()
+            wanted = {name: bodies.get(name) for name in names | (listed.keys() - bodies.keys())}
+            facts = await read_group_facts(sources, session.admin, wanted, only=topic)
+            names = set(wanted)
+    now = datetime.now(UTC)
+    return tuple(
+        [
+            summarise_group(name, bodies.get(name), facts, now)
+            async for name in iterate_cooperatively(sorted(names), 20)
+            if topic is None or topic in list_group_topics(name, bodies.get(name), facts)
+        ]
+    )
+
+
+async def read_group_facts(
+    sources: ListingSources,
+    admin: KafkaAdmin,
+    groups: Mapping[str, Body | None],
+    *,
+    only: str | None = None,
+    ages: bool = False,
+) -> GroupFacts:
+    """Ask Kafka about groups, given with their ConsumerGroups.
+
+    Args:
+        only: leave out the groups that don't consume this topic.
+        ages: also read the time of each partition's next record.
+    """
+    facts = await _read_positions(sources, admin, groups)
+    consumed = {name: list_group_topics(name, body, facts) for name, body in groups.items()}
+    groups = {name: body for name, body in groups.items() if only is None or only in consumed[name]}
+    names = {topic for name, body in groups.items() for topic in (*consumed[name], name_letter_topic(body)) if topic}
+    described = await admin.each_topic(sorted(names))
+    sources.note_errors("the partitions", "topic", described.errors)
+    facts.topics = described.found
+    facts.ends = await sources.read_ends(admin, facts.topics)  # after the commits, which so lie before the ends
+    positions = {at for name in groups for at in facts.committed.get(name, {}).items()}
+    positions |= {at for body in groups.values() for at in find_letter_positions(body, facts).items()}
+    starts = {(place, max(offset, facts.ends[place].start)) for place, offset in positions if place in facts.ends}
+    behind = {at: left for at in starts if (left := facts.ends[at[0]].end - at[1]) > 0}
+    await _read_batches(sources, admin, facts, [at for at, left in behind.items() if ages or left <= MARKS_PASSED])
+    return facts
+
+
+async def _read_positions(sources: ListingSources, admin: KafkaAdmin, groups: Collection[str]) -> GroupFacts:
+    facts, unknown = GroupFacts(), list(groups)
+    errors: dict[str, KafkaError] = {}
+    for protocol in (CLASSIC, CONSUMER, SHARE):
+        if unknown:
+            answers = await admin.each_membership(unknown, protocol)
+            facts.memberships |= answers.found
+            errors |= answers.errors
+            unknown = [name for name in unknown if name not in facts.memberships and name not in errors]
+    facts.memberships |= dict.fromkeys(unknown, DEAD)
+    shared = {name for name, membership in facts.memberships.items() if membership.protocol == SHARE}
+    commits = await admin.each_group_offsets({name: None for name in facts.memberships if name not in shared})
+    shares = await admin.each_share_offsets(sorted(shared))
+    facts.committed = commits.found
+    for name, offsets in shares.found.items():
+        facts.committed[name] = {place: offset.start for place, offset in offsets.items()}
+        facts.share_lags[name] = {place: offset.lag for place, offset in offsets.items()}
+    sources.note_errors("the offsets", "group", errors | commits.errors | shares.errors)
+    return facts
+
+
+async def _read_batches(
+    sources: ListingSources, admin: KafkaAdmin, facts: GroupFacts, positions: list[tuple[TopicPartition, int]]
+) -> None:
+    """Read the first batch at each position. A group that has read all records stands before a commit marker."""
+    positions = sorted(positions, key=lambda at: facts.ends[at[0]].end - at[1])
+    unread, left = len(positions) > MOST_BATCHES, positions[:MOST_BATCHES]
+    while left:
+        turn = dict(left)  # one position of each partition
+        left = [(place, offset) for place, offset in left if turn[place] != offset]
+        answers = await admin.each_batch_time(turn, facts.topics)
+        facts.batches |= {(place, turn[place]): batch for place, batch in answers.found.items()}
+        unread |= bool(answers.errors)
+    if unread:
+        sources.notes.append(
+            "Sluice didn't read the next record of each partition, so a small lag may consist of commit markers"
+        )

@@ -1,0 +1,67 @@
+"""A cluster at a glance, from its MessagingCluster: nodes, disks, addresses and the expiry of certificates."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import datetime
+from typing import cast
+
+from sluice.api.certificates import NOUNS, Subject
+from sluice.api.cluster import MESSAGING_CLUSTER, ListenerStatus, MessagingClusterStatus
+from sluice.api.objects import Body, known_status
+from sluice.api.storage_status import BrokerStorage
+from sluice.plan.browse.object_views import JsonView, ObjectSummary, summarise_object
+
+
+@dataclass(frozen=True)
+class NodeSummary(JsonView):
+    """A node. ``disk`` is as the operator last recorded it, which it does when the disk's room or size changes."""
+
+    id: int
+    name: str
+    roles: tuple[str, ...]
+    ready: bool
+    disk: BrokerStorage | None
+
+
+@dataclass(frozen=True)
+class CertificateExpiry(JsonView):
+    """The end of a CA, or of the brokers' oldest certificate."""
+
+    what: str
+    expires: datetime
+    renew_at: datetime | None
+
+
+@dataclass(frozen=True)
+class ClusterSummary(JsonView):
+    """A cluster. An external one has no nodes or certificates of which Sluice knows."""
+
+    object: ObjectSummary
+    external: bool
+    version: str | None
+    brokers: int | None
+    nodes: tuple[NodeSummary, ...]
+    listeners: tuple[ListenerStatus, ...]
+    certificates: tuple[CertificateExpiry, ...]
+
+
+def summarise_cluster(body: Body, now: datetime, ca_expires: datetime | None = None) -> ClusterSummary:
+    """Summarise a MessagingCluster. ``ca_expires`` counts without ``spec.keys``, where the status has no such times."""
+    status, spec = cast("MessagingClusterStatus", known_status(MESSAGING_CLUSTER, body)), body.get("spec") or {}
+    roles = {pool["name"]: tuple(pool.get("roles", ())) for pool in spec.get("nodePools") or ()}
+    disks = {disk.broker: disk for disk in status.storage}
+    keys = {subject: status.keys.of(subject) for subject in Subject} if status.keys else {}
+    certificates = [CertificateExpiry(NOUNS[of], key.expires, key.renew_at) for of, key in keys.items() if key.expires]
+    if not certificates and ca_expires is not None:
+        certificates = [CertificateExpiry(NOUNS[Subject.CA], ca_expires, None)]
+    servers = ",".join((spec.get("external") or {}).get("bootstrapServers", ()))
+    return ClusterSummary(
+        summarise_object(body, now),
+        "external" in spec,
+        status.version,
+        status.brokers,
+        tuple(NodeSummary(n.id, n.name, roles.get(n.pool, ()), n.ready, disks.get(n.id)) for n in status.nodes),
+        tuple(status.listeners or ([ListenerStatus(name="external", bootstrap_servers=servers)] if servers else ())),
+        tuple(sorted(certificates, key=lambda certificate: certificate.expires)),
+    )

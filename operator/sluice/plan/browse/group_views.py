@@ -1,0 +1,166 @@
+"""Groups with their lag, from Kafka's answers and from their ConsumerGroups."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from datetime import datetime
+
+from sluice.api.group_lag import LagReport, MembershipStatus
+from sluice.api.objects import Body
+from sluice.plan.browse.object_views import JsonView, ObjectSummary, SourcedView, summarise_object
+from sluice.plan.group.dead_letters import measure_waiting
+from sluice.plan.group.lag import UNKNOWN, BatchTime, Lag, PartitionEnds, lag_report
+from sluice.plan.group.members import CLASSIC, CONSUMER, Membership, membership_status
+from sluice.plan.kafka_types import TopicDescription, TopicPartition
+
+
+@dataclass(frozen=True)
+class TopicLag(JsonView):
+    """A group's lag in one topic. ``lag`` is None if any partition's is unknown; ``known_lag`` sums up the others."""
+
+    topic: str
+    lag: int | None
+    known_lag: int
+
+
+@dataclass(frozen=True)
+class WaitingLetters(JsonView):
+    """A group's dead-letter topic, and the offsets in it that no completed Redrive has read."""
+
+    topic: str
+    waiting: int | None
+
+
+@dataclass(frozen=True)
+class GroupRow(JsonView):
+    """A group. ``name`` is its id in Kafka, and its ``state`` is ``Dead`` if Kafka has no such group."""
+
+    name: str
+    object: ObjectSummary | None
+    state: str | None
+    protocol: str | None
+    members: int | None
+    lag: int | None
+    known_lag: int
+    topics: tuple[TopicLag, ...]
+    dead_letters: WaitingLetters | None
+
+
+@dataclass(frozen=True)
+class GroupListing(SourcedView):
+    """The groups of a cluster, by their ids."""
+
+    groups: tuple[GroupRow, ...]
+
+
+@dataclass(frozen=True)
+class GroupDetails(SourcedView):
+    """A group with its members and partitions, in the forms of a ConsumerGroup's status."""
+
+    group_id: str
+    membership: MembershipStatus | None
+    lag_report: LagReport
+
+
+@dataclass
+class GroupFacts:
+    """Kafka's answers about some groups. Each lacks what Kafka didn't tell.
+
+    Attributes:
+        share_lags: the lag of share groups as Kafka counts it, without records that were finished out of order.
+        batches: the first batch with records at some positions.
+    """
+
+    memberships: dict[str, Membership] = field(default_factory=dict)
+    committed: dict[str, dict[TopicPartition, int]] = field(default_factory=dict)
+    share_lags: dict[str, dict[TopicPartition, int | None]] = field(default_factory=dict)
+    topics: Mapping[str, TopicDescription] = field(default_factory=dict)
+    ends: dict[TopicPartition, PartitionEnds] = field(default_factory=dict)
+    batches: dict[tuple[TopicPartition, int], BatchTime] = field(default_factory=dict)
+
+    def list_partitions(self, topic: str) -> list[TopicPartition]:
+        """The partitions of a topic; none if Kafka didn't describe it."""
+        described = self.topics.get(topic)
+        return [TopicPartition(topic, part.id) for part in described.partitions] if described else []
+
+
+def list_group_topics(name: str, body: Body | None, facts: GroupFacts) -> list[str]:
+    """The topics that a group's ConsumerGroup names; without one, those with its offsets or assignments."""
+    if body is not None:
+        return sorted(body["spec"]["topics"])
+    members = facts.memberships[name].members if name in facts.memberships else ()
+    places = [*facts.committed.get(name, ()), *(place for member in members for place in member.partitions)]
+    return sorted({place.topic for place in places})
+
+
+def find_letter_positions(body: Body | None, facts: GroupFacts) -> dict[TopicPartition, int]:
+    """In each partition of a group's dead-letter topic, the first offset that no completed Redrive has read."""
+    topic = name_letter_topic(body)
+    if body is None or topic is None or topic not in facts.topics:
+        return {}
+    status = (body.get("status") or {}).get("deadLetters") or {}
+    redriven = (status.get("redriven") or {}) if status.get("topicId") == facts.topics[topic].id else {}
+    return {place: redriven.get(str(place.partition), 0) for place in facts.list_partitions(topic)}
+
+
+def name_letter_topic(body: Body | None) -> str | None:
+    """The dead-letter topic of a ConsumerGroup, if it has one."""
+    return None if body is None else (body["spec"].get("deadLetters") or {}).get("topic")
+
+
+def measure_lag(place: TopicPartition, position: int | None, facts: GroupFacts, now: datetime) -> Lag:
+    """The lag at a position. It is unknown beyond the end, and without a position unless the partition is empty."""
+    ends = facts.ends.get(place)
+    if ends is None or (ends.start < ends.end if position is None else position > ends.end):
+        return UNKNOWN
+    start = max(ends.start, position or 0)
+    return measure_waiting(PartitionEnds(start, ends.end), facts.batches.get((place, start)), now.timestamp())
+
+
+def _measure_topic(name: str, topic: str, facts: GroupFacts, now: datetime) -> dict[TopicPartition, Lag]:
+    if name not in facts.committed:
+        return dict.fromkeys(facts.list_partitions(topic), UNKNOWN)
+    lags = {at: measure_lag(at, facts.committed[name].get(at), facts, now) for at in facts.list_partitions(topic)}
+    return lags | {at: Lag(lag, None) for at, lag in facts.share_lags.get(name, {}).items() if at in lags}
+
+
+def _add_up(counts: list[int | None]) -> int | None:
+    return None if not counts or None in counts else sum(filter(None, counts))
+
+
+def summarise_group(name: str, body: Body | None, facts: GroupFacts, now: datetime) -> GroupRow:
+    """A group's row. Where Kafka didn't tell state and members, they are as the operator last recorded them."""
+    topics = []
+    for topic in list_group_topics(name, body, facts):
+        counts = [lag.records for lag in _measure_topic(name, topic, facts, now).values()]
+        topics.append(TopicLag(topic, _add_up(counts), sum(filter(None, counts))))
+    recorded = ((body or {}).get("status") or {}).get("membership") or {}
+    state, protocol, members = recorded.get("state"), recorded.get("protocol"), recorded.get("count")
+    if (live := facts.memberships.get(name)) is not None:
+        counted = live.members or live.empty or live.protocol in (CLASSIC, CONSUMER)
+        state, protocol, members = live.state, live.protocol or None, len(live.members) if counted else None
+    waiting = [measure_lag(*at, facts, now).records for at in find_letter_positions(body, facts).items()]
+    letters = name_letter_topic(body)
+    return GroupRow(
+        name,
+        None if body is None else summarise_object(body, now),
+        state,
+        protocol,
+        members,
+        _add_up([topic.lag for topic in topics]),
+        sum(topic.known_lag for topic in topics),
+        tuple(topics),
+        None if letters is None else WaitingLetters(letters, _add_up(waiting)),
+    )
+
+
+def detail_group(name: str, facts: GroupFacts, now: datetime) -> GroupDetails:
+    """Members and partitions of a group without a ConsumerGroup."""
+    topics = list_group_topics(name, None, facts)
+    lags = {at: lag for topic in topics for at, lag in _measure_topic(name, topic, facts, now).items()}
+    membership = facts.memberships[name]
+    report = lag_report("", now, lags, facts.committed.get(name, {}), facts.ends, membership.members)
+    if not topics or any(topic not in facts.topics for topic in topics):
+        report = report.model_copy(update={"records": None})
+    return GroupDetails(name, membership_status(membership, now), report)
