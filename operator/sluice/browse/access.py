@@ -10,6 +10,7 @@ from sluice.api.base import API_VERSION
 from sluice.api.objects import Body, Key, clusters_of, key_of, ready_condition
 from sluice.browse.client_config import CONFIG_KEY, TOKEN_MECHANISMS, parse_connection
 from sluice.browse.places import TopicPlace, locate_cluster, locate_topic, parse_key
+from sluice.browse.route import open_route
 from sluice.browse.session import BrowseError, KafkaSession, NoRouteError, NoUserError
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError
@@ -115,11 +116,12 @@ async def open_session_as(kube: Kube, credentials: UserCredentials) -> AsyncIter
             f"{user} logs in by token: save {CONFIG_KEY} of its Secret, add sasl.oauthbearer.token.endpoint.url, and"
             " name the file with --config instead of --user"
         )
-    session = KafkaSession(settings, str(user), credentials.cluster, user)
-    try:
-        yield session
-    finally:
-        await session.close()
+    async with open_route(kube, credentials.cluster, settings) as routed:
+        session = KafkaSession(routed, str(user), credentials.cluster, user)
+        try:
+            yield session
+        finally:
+            await session.close()
 
 
 async def _find_usable(

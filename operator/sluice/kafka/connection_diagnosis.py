@@ -13,6 +13,7 @@ from sluice.kafka.wire.connection import Connection
 
 DIAGNOSIS_SECONDS: Final = 3.0
 """For a connection or a handshake. A login has the time that `Connection.open` gives it."""
+_LATE: Final = "accepts the connection now, but didn't answer in time before"
 _OF_LOGINS: Final = (NOT_ACCEPTED, "UNSUPPORTED_SASL_MECHANISM", "ILLEGAL_SASL_STATE")
 _UNKNOWN_ISSUER: Final = (2, 18, 19, 20, 21)
 """OpenSSL's codes for a certificate that no trusted CA has signed."""
@@ -31,6 +32,8 @@ async def diagnose_connection(settings: ConnectionSettings) -> KafkaError:
 async def _try_address(settings: ConnectionSettings, server: str) -> KafkaError | str:
     host, _, port = with_port(server).rpartition(":")
     host = host.strip("[]")
+    if settings.route is not None:
+        return await _try_route(settings, host, int(port))
     if (failure := await _connect(host, port, None)) is not None:
         return _describe(failure)
     if settings.tls and (failure := await _connect(host, port, settings.ssl_context())) is not None:
@@ -41,10 +44,18 @@ async def _try_address(settings: ConnectionSettings, server: str) -> KafkaError 
         if isinstance(error, KafkaError) and error.code in _OF_LOGINS:
             return error
     else:
-        return "accepts the connection now, but didn't answer in time before"
+        return _LATE
     if not settings.tls and await _connect(host, port, settings.ssl_context(verify=False)) is None:
         return "expects TLS: set spec.external.tls (tls: {} trusts the system's CAs)"
     return _explain_silence(settings)
+
+
+async def _try_route(settings: ConnectionSettings, host: str, port: int) -> KafkaError | str:
+    try:
+        (await Connection.open(host, port, lambda: settings)).close()
+    except KafkaError as error:
+        return error
+    return _LATE
 
 
 async def _connect(host: str, port: str, context: ssl.SSLContext | None) -> Exception | None:

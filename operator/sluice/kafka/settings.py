@@ -5,10 +5,11 @@ from __future__ import annotations
 import ipaddress
 import os
 import re
+import socket
 import ssl
 import tempfile
 from dataclasses import dataclass, field
-from typing import Any, Final
+from typing import Any, Final, Protocol
 
 from sluice.api.reasons import Reason
 from sluice.kafka.errors import NOT_ACCEPTED, NOT_ACCEPTED_ADVICE, KafkaError, KafkaRefusedError, KafkaUnreachableError
@@ -21,6 +22,13 @@ DEFAULT_PORT: Final = 9092
 _REFUSAL_ADVICE: Final = (
     "the token is not accepted; check that brokers trust its issuer and audience, and that its identity may connect"
 )
+
+
+class BrokerRoute(Protocol):
+    """A way to brokers whose addresses can't be reached directly. TLS runs over it, from the client to the broker."""
+
+    async def connect(self, host: str, port: int) -> socket.socket:
+        """A non-blocking connection to the broker that has this address. Raises ``OSError`` if there is none."""
 
 
 @dataclass(frozen=True)
@@ -46,6 +54,7 @@ class ConnectionSettings:
     """Trust and credentials at the controllers' listener, if that has a CA of its own."""
     tokens: TokenProvider | None = field(default=None, repr=False)
     extensions: Extensions = ()
+    route: BrokerRoute | None = field(default=None, repr=False)
 
     @property
     def security_protocol(self) -> str:
@@ -123,6 +132,16 @@ def with_port(server: str) -> str:
         return f"[{server}]:{DEFAULT_PORT}"
     match = ADDRESS.fullmatch(server)
     return server if match is None or match["port"] else f"{server}:{DEFAULT_PORT}"
+
+
+def split_address(server: str) -> tuple[str, int]:
+    """Host and port of an address.
+
+    Raises:
+        KafkaRefusedError: it isn't an address.
+    """
+    host, _, port = with_port(_address(server)).rpartition(":")
+    return host.strip("[]"), int(port)
 
 
 def _address(server: str) -> str:

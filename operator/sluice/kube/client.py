@@ -7,7 +7,8 @@ from __future__ import annotations
 
 import asyncio
 import os
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+from contextlib import asynccontextmanager
 from typing import Any, Final, NamedTuple
 from urllib.parse import quote, urlencode
 
@@ -330,6 +331,28 @@ class Kube:
         """A page that a pod serves over HTTP, by way of the API server."""
         return await self._text("Pod", f"{path_of('v1', 'Pod', namespace, f'{pod}:{port}')}/proxy/{quote(page)}", query)
 
+    @asynccontextmanager
+    async def open_websocket(self, path: str, protocol: str) -> AsyncIterator[aiohttp.ClientWebSocketResponse]:
+        """A WebSocket to a path of the API server. It is outside of the pool, where it would hold up requests."""
+        async with aiohttp.ClientSession(timeout=_TIMEOUT) as session:
+            try:
+                stream = await session.ws_connect(
+                    self._configuration.host + path,
+                    protocols=[protocol],
+                    timeout=aiohttp.ClientWSTimeout(ws_close=0.01),  # nothing depends on the answer to a close
+                    headers=await self._identify(),
+                    ssl=self._rest.ssl_context,
+                    server_hostname=self._configuration.tls_server_name,
+                    proxy=self._rest.proxy,
+                    proxy_headers=self._rest.proxy_headers,
+                )
+            except aiohttp.WSServerHandshakeError as error:
+                raise classify_api_error(error.status, "no WebSocket was opened", f"GET {path}") from error
+            except (aiohttp.ClientError, TimeoutError, OSError) as error:
+                raise self._explain_silence(f"GET {path}", error) from error
+            async with stream:
+                yield stream
+
     async def create_if_absent(self, body: Mapping[str, Any]) -> tuple[Body, bool]:
         """Create the object, or read it if it exists; return the object, and whether this call created it."""
         meta = body["metadata"]
@@ -373,12 +396,8 @@ class Kube:
         accept: str = "application/json",
     ) -> bytes:
         method = "GET" if verb == "LIST" else verb
-        headers = CIMultiDict(self._as)
-        headers.extend({"Accept": accept, "Content-Type": content, "User-Agent": f"sluice/{self._manager}"})
-        # Tokens in files rotate; the configuration's hook reads them again when it is time.
-        token = await self._configuration.get_api_key_with_prefix("BearerToken", alias="authorization")
-        if token:
-            headers["Authorization"] = token
+        headers = await self._identify()
+        headers.extend({"Accept": accept, "Content-Type": content})
         url = self._configuration.host + path + (f"?{urlencode(query)}" if query else "")
         code = 0
         try:
@@ -386,14 +405,25 @@ class Kube:
             code = response.status
             data: bytes = await response.read()
         except (aiohttp.ClientError, TimeoutError, OSError) as error:
-            why = describe_proxy_error(error, self._rest.proxy) or str(error) or type(error).__name__
-            message = f"{verb} {path}: the Kubernetes API server doesn't answer: {why}"
-            raise UnavailableError(0, "Unreachable", message) from error
+            raise self._explain_silence(f"{verb} {path}", error) from error
         finally:
             self._count(verb, kind, str(code))
         if not 200 <= code < 300:
             raise classify_api_error(code, data.decode("utf-8", "replace"), f"{verb} {path}")
         return data
+
+    async def _identify(self) -> CIMultiDict[str]:
+        """The headers that say who asks."""
+        headers = CIMultiDict([*self._as, ("User-Agent", f"sluice/{self._manager}")])
+        # Tokens in files rotate; the configuration's hook reads them again when it is time.
+        token = await self._configuration.get_api_key_with_prefix("BearerToken", alias="authorization")
+        if token:
+            headers["Authorization"] = token
+        return headers
+
+    def _explain_silence(self, asked: str, error: Exception) -> UnavailableError:
+        why = describe_proxy_error(error, self._rest.proxy) or str(error) or type(error).__name__
+        return UnavailableError(0, "Unreachable", f"{asked}: the Kubernetes API server doesn't answer: {why}")
 
 
 def path_of(api_version: str, kind: str, namespace: str | None, name: str | None = None) -> str:

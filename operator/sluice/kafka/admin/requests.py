@@ -18,6 +18,7 @@ from kafka.protocol.api_key import ApiKey
 from kafka.protocol.api_message import ApiMessage
 from kafka.protocol.metadata import ApiVersionsRequest, CoordinatorType, FindCoordinatorRequest
 
+from sluice.kafka.admin.routed import RoutedManager
 from sluice.kafka.connection_attempt import ConnectionAttempt
 from sluice.kafka.connection_diagnosis import diagnose_connection
 from sluice.kafka.errors import (
@@ -361,7 +362,8 @@ class RequestChannel:
             "socket_connection_setup_timeout_ms": 5_000,
         }
         net = NetworkSelector(client_id=CLIENT_ID)
-        manager = KafkaConnectionManager(net, **config)
+        route = settings.route
+        manager = KafkaConnectionManager(net, **config) if route is None else RoutedManager(net, route, **config)
         net.start()
         try:
             await await_kafka_future(manager.bootstrap_async(timeout_ms=BOOTSTRAP_SECONDS * 1000))

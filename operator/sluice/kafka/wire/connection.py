@@ -368,11 +368,20 @@ class Connection:
 
 
 async def connect_socket(host: str, port: int, settings: ConnectionSettings) -> socket.socket:
-    """A connection to the first address of ``host`` that takes it.
+    """A connection to the first address of ``host`` that takes it, or by the settings' route.
 
     Raises:
         OSError: none does.
     """
+    if settings.route is not None:
+        routed = await settings.route.connect(host, port)
+        try:
+            return await _encrypt(routed, host, settings) if settings.tls else routed
+        except (ssl.SSLEOFError, ConnectionError) as error:
+            raise ConnectionError("the broker's pod takes no connection now; it may be restarting") from error
+        finally:
+            if settings.tls:
+                routed.close()  # without effect once TLS has taken it over
     loop = asyncio.get_running_loop()
     last: OSError = OSError(f"{host} has no address")
     for family, kind, protocol, _, address in await loop.getaddrinfo(host, port, type=socket.SOCK_STREAM):

@@ -1,0 +1,75 @@
+"""The way to a cluster's brokers: direct if there is one, otherwise by the API server's port-forward."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final
+
+from sluice.browse.session import NoRouteError
+from sluice.kafka.settings import ConnectionSettings, split_address
+from sluice.kafka.wire.connection import CONNECT_SECONDS, connect_socket
+
+if TYPE_CHECKING:
+    from sluice.api.objects import Key
+    from sluice.kube.client import Kube
+
+_HEAD_START_SECONDS: Final = 0.3
+"""Time that a direct connection has before a port-forward is tried beside it."""
+
+
+@asynccontextmanager
+async def open_route(kube: Kube, cluster: Key, settings: ConnectionSettings) -> AsyncIterator[ConnectionSettings]:
+    """The settings by which the cluster can be reached during the block.
+
+    Raises:
+        NoRouteError: there is no way.
+        KafkaError: brokers refuse the credentials.
+    """
+    from sluice.browse.route_by_pods import PodRoute
+
+    route = PodRoute(kube, cluster, settings)
+    direct = asyncio.create_task(find_direct_obstacle(settings))
+
+    def is_direct() -> bool:
+        return direct.done() and direct.result() is None
+
+    try:
+        await asyncio.wait([direct], timeout=_HEAD_START_SECONDS)
+        if not is_direct():
+            try:
+                await route.survey()
+            except NoRouteError as error:
+                if (obstacle := await direct) is not None:
+                    raise NoRouteError(f"{cluster} can't be reached from here ({obstacle}), and {error}") from error
+        yield settings if is_direct() else replace(settings, route=route)
+    finally:
+        direct.cancel()
+        await route.close()
+
+
+async def find_direct_obstacle(settings: ConnectionSettings) -> str | None:
+    """The reason that no bootstrap server takes a connection; None if one does.
+
+    The handshake belongs to it, since a name inside of Kubernetes may lead to another server from here.
+    """
+
+    async def attempt(server: str) -> str | None:
+        try:
+            async with asyncio.timeout(CONNECT_SECONDS):
+                (await connect_socket(*split_address(server), settings)).close()
+        except (OSError, UnicodeError) as error:
+            return f"{server}: {getattr(error, 'strerror', None) or str(error) or 'no answer'}"
+        return None
+
+    attempts = [asyncio.create_task(attempt(server)) for server in settings.bootstrap_servers]
+    try:
+        for ended in asyncio.as_completed(attempts):
+            if await ended is None:
+                return None
+        return attempts[0].result()
+    finally:
+        for task in attempts:
+            task.cancel()

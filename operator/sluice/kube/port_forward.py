@@ -1,0 +1,83 @@
+"""A connection to a pod's port through the API server, as a socket that only this process has."""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+from contextlib import AsyncExitStack, suppress
+from typing import Final
+
+import aiohttp
+
+from sluice.kube.client import Kube, path_of
+
+_PROTOCOL: Final = "v4.channel.k8s.io"
+"""Each message begins with its channel. The first of a channel has only the port's number."""
+_DATA, _ERROR = 0, 1
+_CHUNK: Final = 256 * 1024
+
+
+async def forward_port(kube: Kube, namespace: str, pod: str, port: int) -> tuple[socket.socket, asyncio.Task[str]]:
+    """Connect to a pod. Return the socket, and the task that carries its bytes until either end closes.
+
+    The task's result is the reason that the far end has closed; it is empty if the socket was closed first.
+
+    Raises:
+        KubeError: the API server refuses or doesn't answer.
+    """
+    async with AsyncExitStack() as stack:
+        path = f"{path_of('v1', 'Pod', namespace, pod)}/portforward?ports={port}"
+        stream = await stack.enter_async_context(kube.open_websocket(path, _PROTOCOL))
+        theirs, ours = socket.socketpair()
+        stack.enter_context(ours)
+        for end in (theirs, ours):
+            end.setblocking(False)
+            end.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 4 * _CHUNK)
+        task = asyncio.create_task(_carry(stack.pop_all(), stream, ours), name=f"port-forward to {pod}")
+    try:
+        await asyncio.sleep(0)  # a task that is cancelled before its start would close nothing
+    except asyncio.CancelledError:
+        theirs.close()
+        raise
+    return theirs, task
+
+
+async def _carry(stack: AsyncExitStack, stream: aiohttp.ClientWebSocketResponse, sock: socket.socket) -> str:
+    async with stack:
+        directions = [asyncio.create_task(_receive(stream, sock)), asyncio.create_task(_send(stream, sock))]
+        try:
+            return await next(asyncio.as_completed(directions))
+        finally:
+            for direction in directions:
+                direction.cancel()
+            await asyncio.wait(directions)
+
+
+async def _receive(stream: aiohttp.ClientWebSocketResponse, sock: socket.socket) -> str:
+    loop, opened = asyncio.get_running_loop(), set[int]()
+    async for message in stream:
+        if message.type is not aiohttp.WSMsgType.BINARY:
+            return f"the connection to the API server broke: {message.data}"
+        if not message.data:
+            continue
+        channel = message.data[0]
+        content = memoryview(message.data)[1 if channel in opened else 3 :]
+        opened.add(channel)
+        if content and channel == _ERROR:
+            return bytes(content).decode(errors="replace")
+        try:
+            await loop.sock_sendall(sock, content)
+        except ConnectionError:
+            return ""
+    return "the pod closed the connection"
+
+
+async def _send(stream: aiohttp.ClientWebSocketResponse, sock: socket.socket) -> str:
+    loop = asyncio.get_running_loop()
+    with suppress(ConnectionError):  # of the socket: it was closed with unread bytes
+        while data := await loop.sock_recv(sock, _CHUNK):
+            try:
+                await stream.send_bytes(bytes([_DATA]) + data)
+            except (aiohttp.ClientError, OSError) as error:
+                return f"the connection to the API server broke: {error}"
+    return ""

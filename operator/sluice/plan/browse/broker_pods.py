@@ -1,0 +1,80 @@
+"""The pods and the port behind a listener's address."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from typing import Any, Final, NamedTuple
+
+Body = Mapping[str, Any]
+
+_INSIDE: Final = re.compile(r"([a-z0-9-]+)-[a-z][a-z0-9]*-bootstrap\.([a-z0-9-]+)\.svc(?:\.[a-z0-9.-]+)?:([0-9]+)")
+
+
+class BrokerPods(NamedTuple):
+    """The names of the brokers' pods by node id, ready ones first, and the port of one listener in them."""
+
+    names: dict[int, str]
+    port: int
+
+
+class InsideListener(NamedTuple):
+    """A listener of type ClusterIP, as its address names it."""
+
+    cluster: str
+    namespace: str
+    port: int
+
+
+def parse_inside_listener(servers: Sequence[str]) -> InsideListener | None:
+    """The listener, if these bootstrap servers are the address of one inside of Kubernetes."""
+    match = _INSIDE.fullmatch(",".join(servers))
+    return InsideListener(match[1], match[2], int(match[3])) if match else None
+
+
+def find_pods_in_status(cluster: Body | None, servers: Sequence[str]) -> BrokerPods:
+    """The pods that a MessagingCluster names, with the port of the listener that has these bootstrap servers.
+
+    Raises:
+        LookupError: there are none; the text has cause and remedy.
+    """
+    from sluice.manifests import names  # it imports the models, which a command with --config alone does without
+
+    if cluster is None:
+        raise LookupError("the MessagingCluster doesn't exist: kubectl get messagingclusters.sluice.dev -A lists them")
+    spec, status = cluster["spec"], cluster.get("status") or {}
+    if "external" in spec:
+        raise LookupError(
+            "an external cluster has no pods for a port-forward. Run the command where its brokers can be reached, or"
+            " use kubectl sluice client USER"
+        )
+    addresses = {listener.get("bootstrapServers"): listener["name"] for listener in status.get("listeners") or ()}
+    ports = {listener["name"]: listener["port"] for listener in spec.get("listeners") or ()}
+    inside = parse_inside_listener(servers)
+    port = ports.get(addresses.get(",".join(servers))) or (inside.port if inside else None)
+    if port is None:
+        raise LookupError(
+            f"no listener of the cluster has that address: set bootstrap.servers to {' or '.join(map(str, addresses))}"
+        )
+    controllers = {pool["name"] for pool in spec.get("nodePools") or () if "broker" not in pool["roles"]}
+    nodes = sorted(status.get("nodes") or (), key=lambda node: not node.get("ready"))
+    return BrokerPods({node["id"]: names.pod(node["name"]) for node in nodes if node["pool"] not in controllers}, port)
+
+
+def find_pods_by_labels(pods: Sequence[Body], cluster: tuple[str, str, str], servers: Sequence[str]) -> BrokerPods:
+    """The same from the pods that have the labels of the cluster's brokers. Only an inside address tells its port.
+
+    Raises:
+        LookupError: the port isn't known.
+    """
+    from sluice.manifests.labels import NODE_ID
+
+    inside = parse_inside_listener(servers)
+    if inside is None or (inside.namespace, inside.cluster) != cluster[1:]:
+        raise LookupError(
+            "only the MessagingCluster tells which pods and port are behind that address. Ask for the right to get it,"
+            " or use a User of a listener of type ClusterIP"
+        )
+    running = sorted(pods, key=lambda pod: "deletionTimestamp" in pod["metadata"])
+    found = {int(pod["metadata"]["labels"][NODE_ID]): pod["metadata"]["name"] for pod in running}
+    return BrokerPods(found, inside.port)
