@@ -1,0 +1,191 @@
+"""A topic's offsets over time: round buckets, their counts, and whether Kafka's lookups by time can be trusted.
+
+A lookup answers with the first offset that is dated at or after a time. So behind a commit marker, or a record dated
+ahead, older records seem as late as it is. Samples of records reveal that, and then take the place of the lookups.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from datetime import timedelta
+from itertools import chain, count, pairwise
+from operator import itemgetter
+from statistics import median_low
+from typing import Any, Final, Literal
+
+from sluice.plan.offset_at_time import RecordTimes
+from sluice.plan.times import FIRST_TIME, format_rfc3339
+
+DAY_MS: Final = 86_400_000
+LAST_MS: Final = 1000 * 365 * DAY_MS
+"""Later timestamps, such as nanoseconds, are drawn at this time: a date can't express them."""
+_SECONDS: Final = (1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10_800, 21_600, 43_200)
+_WIDTHS: Final = (*(1000 * seconds for seconds in _SECONDS), *(DAY_MS * days for days in (1, 2, 4, 7, 14)))
+_STEPS: Final = 32
+"""Points that are spread over the unread offsets between two samples."""
+_JUMP: Final = 20
+"""A step in time between two samples that is this many times the usual one is a jump: no records lie within it."""
+
+CountMethod = Literal["lookup", "unchecked", "read", "sampled"]
+MarkKind = Literal["group", "snapshot", "replay", "write", "rewind"]
+
+
+@dataclass(frozen=True)
+class PartitionCurve:
+    """The (offset, time) ``points`` of a partition, by offset. Each stands for the offsets up to the next, or ``end``."""
+
+    points: Sequence[tuple[int, int]]
+    end: int
+
+    def time_at(self, offset: int) -> int:
+        """The time of the point that stands for an offset."""
+        return self.points[max(0, bisect_right(self.points, offset, key=itemgetter(0)) - 1)][1]
+
+    def offset_at(self, time_ms: int) -> int:
+        """The first offset that is dated at or after a time."""
+        return next((offset for offset, time in self.points if time >= time_ms), self.end)
+
+    def stretches(self) -> Iterator[tuple[int, int, int]]:
+        """Offset, number of offsets, and time of each point."""
+        return ((at, until - at, time) for (at, time), (until, _) in pairwise([*self.points, (self.end, 0)]))
+
+
+Curves = Mapping[int, PartitionCurve]
+
+
+@dataclass(frozen=True)
+class TimelineMark:
+    """A group, snapshot or replay on a timeline. It has no times if it is ``outside`` of the range that is shown."""
+
+    kind: MarkKind
+    name: str
+    detail: str
+    start_ms: int | None
+    end_ms: int | None
+    outside: Literal["before", "after"] | None = None
+
+    def as_json(self) -> dict[str, Any]:
+        """The mark as commands and the dashboard send it."""
+        times = {"start": format_edge(self.start_ms), "end": format_edge(self.end_ms)}
+        return {"kind": self.kind, "name": self.name, "detail": self.detail, **times, "outside": self.outside}
+
+
+@dataclass(frozen=True)
+class TopicTimeline:
+    """The offsets of a topic between ``edges``, of which there is one more than ``counts``, or none without records.
+
+    ``method``: by Kafka's ``lookup``, which samples confirm or which is ``unchecked``; or by the records' own
+    timestamps, all ``read`` or ``sampled``. ``complete``: the counts cover all partitions, and are no guess.
+    """
+
+    topic: str
+    identity: str
+    edges: Sequence[int]
+    counts: Sequence[int]
+    method: CountMethod
+    complete: bool
+    marks: Sequence[TimelineMark]
+    notes: Sequence[str]
+
+    def as_json(self) -> dict[str, Any]:
+        """The timeline as commands and the dashboard send it."""
+        edges = [format_edge(edge) for edge in self.edges]
+        return {
+            "topic": self.topic,
+            "readAs": self.identity,
+            "start": edges[0] if edges else None,
+            "end": edges[-1] if edges else None,
+            "bucketMs": self.edges[1] - self.edges[0] if edges else None,
+            "offsets": sum(self.counts),
+            "buckets": [
+                {"start": start, "end": end, "offsets": offsets}
+                for (start, end), offsets in zip(pairwise(edges), self.counts, strict=True)
+            ],
+            "method": self.method,
+            "complete": self.complete,
+            "marks": [mark.as_json() for mark in self.marks],
+            "notes": list(self.notes),
+        }
+
+
+def format_edge(time_ms: int | None) -> str | None:
+    """Unix milliseconds as RFC 3339."""
+    return None if time_ms is None else format_rfc3339(FIRST_TIME + timedelta(milliseconds=time_ms))
+
+
+def choose_edges(curves: Curves, start_ms: int | None, end_ms: int | None, buckets: int) -> range:
+    """The edges of at most ``buckets`` (two or more) round buckets; an open end of the range is that of the records."""
+    times = [time for curve in curves.values() for _, time in curve.points]
+    if not times and (start_ms is None or end_ms is None):
+        return range(0)
+    start = min(times) if start_ms is None else start_ms
+    end = max(start, *times) + 1 if end_ms is None else end_ms
+    end = max(1, min(end, LAST_MS + 1))
+    start = max(0, min(start, end - 1))
+    widths = chain(_WIDTHS, (30 * DAY_MS * 2**power for power in count()))
+    width = next(width for width in widths if (end - 1) // width - start // width < buckets)
+    return range(start // width * width, end + width, width)
+
+
+def count_offsets(curves: Curves, edges: range) -> list[int]:
+    """The number of offsets in each bucket."""
+    counts = [0] * (len(edges) - 1)
+    for curve in curves.values():
+        for _, offsets, time in curve.stretches():
+            if counts and edges[0] <= time < edges[-1]:
+                counts[(time - edges[0]) // edges.step] += offsets
+    return counts
+
+
+def choose_probes(curves: Curves, edges: range) -> set[tuple[int, int]]:
+    """Partitions and offsets at which to check lookups: evenly within the range and behind it, and in the highest bar."""
+    cells = [(number, *stretch) for number, curve in curves.items() for stretch in curve.stretches()]
+    within = [cell for cell in cells if edges[0] <= cell[3] < edges[-1]]
+    probes = set()
+    for some, wanted in (
+        (within, 7),
+        ([cell for cell in cells if cell[3] >= edges[-1]], 3),
+        (sorted(within, key=itemgetter(2))[-1:], 1),
+    ):
+        total, passed = sum(cell[2] for cell in some), 0
+        goals = [total * (2 * step + 1) // (2 * wanted) for step in range(wanted)]
+        for number, first, offsets, _ in sorted(some, key=itemgetter(3)):
+            probes |= {(number, first + goal - passed) for goal in goals if passed <= goal < passed + offsets}
+            passed += offsets
+    return probes
+
+
+def misplaced_share(curve: PartitionCurve, sample: RecordTimes, edges: range) -> float:
+    """The share of a sample's records that lookups have put more than a bucket too late."""
+    records = _thin(sample, len(sample.offsets) // 100)
+    wrong = sum(time < min(curve.time_at(offset), edges[-1]) - edges.step for offset, time in records)
+    return wrong / len(records) if records else 0.0
+
+
+def join_samples(samples: Sequence[RecordTimes], end: int, every: int) -> PartitionCurve:
+    """A curve through every so-manyth record of samples, with the unread offsets between them spread evenly."""
+    dated = [(sample, records) for sample in samples if (records := _thin(sample, every))]
+    points = [point for _, records in dated for point in records]
+    gaps = [(a[-1], b[0]) for (one, a), (other, b) in pairwise(dated) if one.end < other.start or not one.complete]
+    usual = median_low(abs(t2 - t1) / (o2 - o1) for (o1, t1), (o2, t2) in gaps) if gaps else 0
+    for (o1, t1), (o2, t2) in gaps:
+        if 0 <= t2 - t1 <= _JUMP * usual * (o2 - o1):
+            between = range(o1 + 1, o2, max(1, (o2 - o1) // _STEPS))
+            points += [(at, t1 + (t2 - t1) * (at - o1) // (o2 - o1)) for at in between]
+        elif o2 - o1 > 1:
+            points.append(((o1 + o2) // 2, t2))
+    return make_curve(points, end)
+
+
+def make_curve(points: Iterable[tuple[int, int]], end: int) -> PartitionCurve:
+    """A curve of the points before ``end``, which may come in any order, and more than once."""
+    return PartitionCurve(sorted({offset: min(time, LAST_MS) for offset, time in points if offset < end}.items()), end)
+
+
+def _thin(sample: RecordTimes, every: int) -> list[tuple[int, int]]:
+    """Offset and time of every so-manyth record, and of the last, if they have a timestamp."""
+    size = len(sample.offsets)
+    chosen = [*range(0, size - 1, max(1, every)), size - 1] if size else []
+    return [(sample.offsets[index], sample.times_ms[index]) for index in chosen if sample.times_ms[index] >= 0]

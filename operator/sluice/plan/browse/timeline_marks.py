@@ -1,0 +1,101 @@
+"""Places of groups, snapshots and replays on a topic's timeline.
+
+Objects and the ledger's entries are read as JSON, since importing their models takes longer than a timeline.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Any
+
+from sluice.plan.browse.timeline import Curves, MarkKind, TimelineMark
+from sluice.plan.text import format_count
+
+Json = Mapping[str, Any]
+
+
+@dataclass(frozen=True)
+class MarkPlacer:
+    """Makes the marks of one topic, which has at least one curve."""
+
+    topic: str
+    topic_id: str
+    curves: Curves
+    edges: range
+
+    def place(self, kind: MarkKind, name: str, detail: str, times: Sequence[int]) -> TimelineMark:
+        """A mark from the earliest to the latest of ``times``, cut to the range that is shown."""
+        first, last, start, end = min(times), max(times), self.edges[0], self.edges[-1]
+        if last < start or first >= end:
+            return TimelineMark(kind, name, detail, None, None, "before" if last < start else "after")
+        return TimelineMark(kind, name, detail, max(first, start), min(last, end - 1))
+
+    def mark_positions(self, kind: MarkKind, name: str, positions: Mapping[int, int]) -> Iterator[TimelineMark]:
+        """A mark at the next records of a group or snapshot; at the newest record if none is waiting."""
+        known = [(self.curves[number], at) for number, at in positions.items() if number in self.curves]
+        behind = [(curve, max(at, curve.points[0][0])) for curve, at in known if at < curve.end]
+        if known:
+            lag = sum(curve.end - at for curve, at in behind)
+            detail = f"{format_count(lag, 'offset')} before the end" if lag else "at the end"
+            if missing := len(self.curves) - len(known):
+                detail += f", without a position in {format_count(missing, 'partition')}"
+            times = [curve.time_at(at) for curve, at in behind] or [max(c.time_at(at) for c, at in known)]
+            yield self.place(kind, name, detail, times)
+
+    def mark_copy(self, name: str, state: str, plan: Json, ended: str | None) -> Iterator[TimelineMark]:
+        """Marks of a replay's plan: the range that it copies from the topic, and the time of its writes into it."""
+        parts = [*(plan.get("topics") or ()), *(plan.get("destinations") or ())]
+        sources = {part["source"] for part in parts if part.get("sourceId") == self.topic_id}
+        ranges = [
+            (self.curves[part["partition"]], part)
+            for part in plan.get("partitions") or ()
+            if plan.get("sourceTopicId") == self.topic_id or part.get("topic") in sources
+            if part["partition"] in self.curves and part["start"] < part["end"]
+        ]
+        times = []
+        for curve, part in ranges:
+            since, until = (part.get(field) or plan.get(field) for field in ("fromTime", "toTime"))
+            times.append(_to_ms(since) if since else curve.time_at(part["start"]))
+            times.append(_to_ms(until) - 1 if until else curve.time_at(part["end"] - 1))
+        if times:
+            yield self.place("replay", name, f"{state}, reads this range, planned {plan['plannedAt']}", times)
+        targets = [plan.get("targetTopicId"), plan.get("deadLetterTopicId"), *(part.get("targetId") for part in parts)]
+        if self.topic_id in targets:
+            ran = [_to_ms(time) for time in (plan["plannedAt"], ended) if time]
+            yield self.place("write", name, f"{state}, writes into this topic from {plan['plannedAt']}", ran)
+
+    def mark_rewind(self, name: str, state: str, group: str, moves: Sequence[Sequence[Any]]) -> Iterator[TimelineMark]:
+        """A mark over the (partition, offset before, offset after) ``moves`` of a Rewind."""
+        moved = [(self.curves[number], ends) for number, *ends in moves if number in self.curves and ends[0] != ends[1]]
+        if times := [curve.time_at(at) for curve, ends in moved for at in ends if at is not None]:
+            yield self.place("rewind", name, f"{state}, moves group {group} over this range", times)
+
+    def mark_job(self, job: Json) -> Iterator[TimelineMark]:
+        """Marks of a ReplayJob of the topic's cluster. A dry run has none."""
+        spec, status = job["spec"], job.get("status") or {}
+        name, state = "{namespace}/{name}".format(**job["metadata"]), status.get("phase", "Pending")
+        if status.get("plan") and not spec.get("dryRun"):
+            yield from self.mark_copy(name, state, status["plan"], status.get("completionTime"))
+        elif status.get("rewind") and not spec.get("dryRun"):
+            positions = [at for at in status["rewind"].get("positions") or () if at["topic"] == self.topic]
+            moves = [(at["partition"], at.get("from"), at["to"]) for at in positions]
+            yield from self.mark_rewind(name, state, spec["rewind"]["group"], moves)
+
+    def mark_entry(self, key: str, entry: Json) -> Iterator[TimelineMark]:
+        """Marks of a record of the ledger or of the snapshots' topic."""
+        name = "/".join(key.partition(":")[2].split("/")[:2])
+        if "takenAt" in entry:
+            if entry["topics"].get(self.topic) == self.topic_id:
+                positions = {int(number): at for number, at in entry["positions"].get(self.topic, {}).items()}
+                yield from self.mark_positions("snapshot", key.rpartition("/")[2], positions)
+        elif "plan" in entry:
+            yield from self.mark_copy(name, entry["state"].capitalize(), entry["plan"], entry["at"])
+        elif (plan := entry.get("rewind")) and plan["topics"].get(self.topic) == self.topic_id:
+            moves = plan["moves"].get(self.topic, ())
+            yield from self.mark_rewind(name, entry["state"].capitalize(), plan["group"], moves)
+
+
+def _to_ms(time: str) -> int:
+    return round(datetime.fromisoformat(time).timestamp() * 1000)
