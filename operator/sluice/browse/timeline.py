@@ -132,7 +132,7 @@ class _OffsetCounter:
         return {number: curve for number, curve in curves.items() if curve.points}
 
     async def _sample(self, number: int, offset: int, end: int, step: int = 1) -> RecordTimes:
-        """The records of a few batches at an offset. Markers are passed forwards, or backwards with a ``step`` of -1."""
+        """The records of a few batches at an offset. Markers are passed forwards, or backwards if ``step`` is -1."""
 
         def read(at: tuple[TopicPartition, int], data: bytes | None) -> RecordTimes:
             times = TimeReader(_SAMPLE_RECORDS).read_times(data, at[1], self._topic)

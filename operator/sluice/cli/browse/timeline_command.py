@@ -2,8 +2,42 @@
 
 from __future__ import annotations
 
+from typing import Annotated
+
 import typer
+
+from sluice.cli.browse.options import AccessFlags, AsUser, ConfigFile, OfCluster, Output, TopicName, Watch
+from sluice.cli.options import Context, Namespace, add_commands
+
+_TIME = "a time (2026-11-01T14:00Z), a date, or so long ago (90m, 6h, 7d)"
 
 
 def register(app: typer.Typer) -> None:
     """Add the commands to ``app``."""
+    add_commands(app, timeline)
+
+
+def timeline(
+    topic: TopicName,
+    start: Annotated[
+        str | None, typer.Option("--from", metavar="TIME", help=f"Start: {_TIME}. Default: the oldest record.")
+    ] = None,
+    end: Annotated[
+        str | None, typer.Option("--to", metavar="TIME", help=f"End: {_TIME}. Default: the newest record.")
+    ] = None,
+    watch: Watch = False,
+    output: Output = None,
+    cluster: OfCluster = None,
+    user: AsUser = None,
+    config: ConfigFile = None,
+    namespace: Namespace = None,
+    context: Context = None,
+) -> None:
+    """Draw a topic's records over time, with groups' positions, snapshots and past replays.
+
+    Exit code 3 if partitions are left out, or the bars are estimated or unchecked.
+    """
+    from sluice.cli.browse.timeline import run_timeline
+
+    flags = AccessFlags(cluster, user, config, namespace, context)
+    raise typer.Exit(run_timeline(flags, topic, start, end, output.value if output else None, watch=watch))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Mapping, Sequence
 from itertools import groupby
-from typing import Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from kafka.protocol.consumer import FetchRequest
 
@@ -18,8 +18,10 @@ from sluice.kafka.admin.offsets import (
     group_by_leader,
 )
 from sluice.kafka.errors import KafkaError, ResultsByKey, error_from_code
-from sluice.plan.group.lag import PartitionEnds
 from sluice.plan.kafka_types import TopicPartition
+
+if TYPE_CHECKING:
+    from sluice.plan.group.lag import PartitionEnds
 
 ANSWER_BYTES: Final = 8 * 1024 * 1024
 """Size limit of the batches in one broker's answer. Partitions get their share in the order of the request."""
@@ -98,6 +100,8 @@ def _in_order(places: Sequence[TopicPartition], wanted: Mapping[TopicPartition, 
 def _samples(
     response: Any, wanted: Mapping[TopicPartition, tuple[int, int]]
 ) -> ResultsByKey[TopicPartition, PartitionSample]:
+    from sluice.plan.group.lag import PartitionEnds  # late: it loads all kinds' models, which commands do without
+
     answers: ResultsByKey[TopicPartition, PartitionSample] = ResultsByKey()
     room = ANSWER_BYTES - sum(len(part.records or b"") for topic in response.responses for part in topic.partitions)
     for topic in response.responses:

@@ -34,7 +34,7 @@ MarkKind = Literal["group", "snapshot", "replay", "write", "rewind"]
 
 @dataclass(frozen=True)
 class PartitionCurve:
-    """The (offset, time) ``points`` of a partition, by offset. Each stands for the offsets up to the next, or ``end``."""
+    """The sorted (offset, time) ``points`` of a partition. Each stands for the offsets up to the next, or ``end``."""
 
     points: Sequence[tuple[int, int]]
     end: int
@@ -140,7 +140,7 @@ def count_offsets(curves: Curves, edges: range) -> list[int]:
 
 
 def choose_probes(curves: Curves, edges: range) -> set[tuple[int, int]]:
-    """Partitions and offsets at which to check lookups: evenly within the range and behind it, and in the highest bar."""
+    """Partitions and offsets at which to check lookups: within the range, behind it, and in the longest stretch."""
     cells = [(number, *stretch) for number, curve in curves.items() for stretch in curve.stretches()]
     within = [cell for cell in cells if edges[0] <= cell[3] < edges[-1]]
     probes = set()

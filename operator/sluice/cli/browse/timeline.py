@@ -1,0 +1,110 @@
+"""``topic timeline``: reads a timeline once or again and again, and prints it."""
+
+from __future__ import annotations
+
+import asyncio
+import shlex
+import shutil
+import sys
+from datetime import UTC, datetime
+
+import typer
+
+from sluice.browse.timeline import read_timeline
+from sluice.cli.browse.connect import connect
+from sluice.cli.browse.options import AccessFlags
+from sluice.cli.browse.timeline_drawing import MARGIN, draw_timeline
+from sluice.cli.kubectl_flags import fail
+from sluice.cli.printing import format_output
+from sluice.plan.browse.safe_text import escape_controls
+from sluice.plan.browse.timeline import TopicTimeline, format_edge
+
+_BUCKETS = 100
+"""Most buckets: each costs a lookup in each partition."""
+
+
+def run_timeline(
+    flags: AccessFlags, topic: str, start: str | None, end: str | None, output: str | None, *, watch: bool
+) -> int:
+    """Print the timeline of a topic, and return the exit code."""
+    _parse_range(start, end)
+    return asyncio.run(_show(flags, topic, start, end, output, watch=watch))
+
+
+async def _show(
+    flags: AccessFlags, topic: str, start: str | None, end: str | None, output: str | None, *, watch: bool
+) -> int:
+    async with connect(flags, "Describe", topic) as at:
+
+        async def read() -> tuple[TopicTimeline, str]:
+            width = shutil.get_terminal_size().columns
+            buckets = _BUCKETS if output else min(_BUCKETS, width - MARGIN)
+            found = await read_timeline(at.kube, at.session, at.namespace, at.topic, *_parse_range(start, end), buckets)
+            if output:
+                return found, format_output(found.as_json(), output)
+            return found, draw_timeline(found, width, sys.stdout.encoding)
+
+        def list_remarks(found: TopicTimeline) -> list[str]:
+            remarks = [f"note: {note}" for note in found.notes]
+            remarks += [f"to see these records: {_search_command(flags, topic, found)}"] if any(found.counts) else []
+            return [escape_controls(remark) for remark in remarks]
+
+        async def render() -> str:
+            found, text = await read()
+            return text if output else "\n".join([text, *list_remarks(found)])
+
+        if watch:
+            from sluice.cli.browse.live import keep_live
+
+            await keep_live(render, output=output)
+        found, text = await read()
+    print(text, flush=True)
+    for remark in list_remarks(found):
+        typer.echo(remark, err=True)
+    return 0 if found.complete else 3
+
+
+def _parse_range(start: str | None, end: str | None) -> tuple[int | None, int | None]:
+    """The times of ``--from`` and ``--to`` as of now, in Unix milliseconds."""
+    now = datetime.now(UTC)
+    since, until = _parse_time("--from", start, "Earliest", now), _parse_time("--to", end, "Latest", now)
+    if since is not None and until is not None and since >= until:
+        fail(f"--from {start} isn't earlier than --to {end}: choose an earlier start or a later end", 2)
+    return since, until
+
+
+def _parse_time(flag: str, text: str | None, edge: str, now: datetime) -> int | None:
+    if text is None:
+        return None
+    from sluice.api.duration import milliseconds
+    from sluice.cli.replay.bounds import parse_copy_bound
+
+    try:
+        bound = parse_copy_bound(flag, text, edge, now)
+    except ValueError as error:
+        fail(escape_controls(str(error)), 2)
+    if "ago" in bound:
+        return round(now.timestamp() * 1000) - milliseconds(bound["ago"])
+    if "time" in bound:
+        return round(datetime.fromisoformat(bound["time"]).timestamp() * 1000)
+    if "at" not in bound:
+        fail(
+            f"{flag} {escape_controls(text)} is an offset or a snapshot, and a timeline needs a time: write "
+            "2026-11-01T14:00Z, so long ago (6h), or an epoch time as time:1793541600",
+            2,
+        )
+    return None
+
+
+def _search_command(flags: AccessFlags, topic: str, found: TopicTimeline) -> str:
+    given = {
+        "--from": format_edge(found.edges[0]),
+        "--to": format_edge(found.edges[-1]),
+        "--cluster": flags.cluster,
+        "--user": flags.user,
+        "--config": flags.config,
+        "-n": flags.namespace,
+        "--context": flags.context,
+    }
+    words = [word for flag, value in given.items() if value is not None for word in (flag, str(value))]
+    return shlex.join(["kubectl", "sluice", "topic", "search", topic, *words])
