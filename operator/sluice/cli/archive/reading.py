@@ -24,10 +24,10 @@ from sluice.cli.archive.bucket import BucketWork
 from sluice.cli.archive.terminal import INCOMPLETE, print_note
 from sluice.cli.kubectl_flags import fail
 from sluice.cli.printing import print_table
-from sluice.cli.replay.bounds import EARLIEST, LATEST, names_snapshot, parse_copy_bound
 from sluice.kafka.records.records import Record, headers_of, key_and_value
 from sluice.plan.archive.commits import GapCause, PartitionId
 from sluice.plan.archive.health import GAP_CAUSES
+from sluice.plan.bounds import EARLIEST, LATEST, names_snapshot, parse_copy_bound
 from sluice.plan.text import format_bytes, format_count, join_some
 
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)

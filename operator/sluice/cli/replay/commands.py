@@ -8,6 +8,7 @@ from typing import Annotated
 import typer
 
 from sluice.cli.options import Context, ManifestFormat, Namespace, add_commands, add_group, parse_seconds
+from sluice.cli.replay import selection_options as selects
 
 Job = Annotated[str, typer.Argument(metavar="JOB", help="Name of the ReplayJob.")]
 Start = Annotated[
@@ -172,9 +173,7 @@ def create(
             "--yes", "-y", help="Don't ask before a Rewind skips unread records, or a Redrive sends dead letters again."
         ),
     ] = False,
-    read_to_end: Annotated[
-        bool, typer.Option("--read-to-end", help="If --to is a time: read each partition to its end.")
-    ] = False,
+    read_to_end: selects.ReadToEnd = False,
     skip_expired: Annotated[
         bool,
         typer.Option("--skip-expired", help="Go on with what is left if Kafka has deleted records that are needed."),
@@ -206,19 +205,13 @@ def create(
     bytes_per_second: Annotated[
         int | None, typer.Option(min=1024, help="Most bytes of record batches per second.")
     ] = None,
-    key: Annotated[list[str] | None, typer.Option(help="Only records with this key; can be repeated.")] = None,
-    key_prefix: Annotated[list[str] | None, typer.Option(help="Only keys with this prefix; can be repeated.")] = None,
-    key_regex: Annotated[
-        str | None, typer.Option(help="Only keys in which this regular expression (RE2) matches.")
-    ] = None,
-    key_share: Annotated[str | None, typer.Option(help="Only this percentage of all keys: 10, or 10-20.")] = None,
-    header: Annotated[
-        list[str] | None,
-        typer.Option(help="Only records with this header: NAME, or NAME=VALUE. If repeated, records need all of them."),
-    ] = None,
-    exclude_replayed: Annotated[
-        bool, typer.Option("--exclude-replayed", help="Leave out records that a replay has written, by their headers.")
-    ] = False,
+    key: selects.Key = None,
+    key_prefix: selects.KeyPrefix = None,
+    key_regex: selects.KeyRegex = None,
+    key_share: selects.KeyShare = None,
+    header: selects.Header = None,
+    text: selects.Text = None,
+    exclude_replayed: selects.ExcludeReplayed = False,
     provenance: Annotated[
         bool, typer.Option("--provenance", help="Add headers that say where each record comes from.")
     ] = False,
@@ -235,9 +228,14 @@ def create(
             "--provenance adds), header:NAME, or field:value.ID."
         ),
     ] = None,
-    where: Annotated[
+    where: selects.Where = None,
+    on_error: Annotated[
         str | None,
-        typer.Option(metavar="CEL", help="Only records for which this expression (CEL) is true: value.a > 1."),
+        typer.Option(
+            metavar="WHAT",
+            help="Handle records for which --where can't be evaluated by: Fail, Exclude or Include.",
+            show_default="Fail",
+        ),
     ] = None,
     on_invalid: Annotated[
         str | None,
@@ -285,7 +283,9 @@ def create(
         latest_per_key,
         skip_present,
         on_invalid,
-        where,
+        on_error,
+        where=where,
+        text=text,
     )
     request = ReplayFlags(
         job,

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import re
 import sys
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from typing import Any
@@ -19,7 +19,9 @@ from sluice.api.replay import ReplayJobSpec
 from sluice.cli.kubectl_flags import describe_bad_name, fail, print_failure
 from sluice.cli.kubernetes import current_namespace, get_resource, open_kubernetes, with_kubernetes
 from sluice.cli.printing import format_output
-from sluice.cli.replay.bounds import (
+from sluice.cli.replay.prompts import ask_offset_or_time, has_offset, may_repeat, may_skip
+from sluice.kube.client import Kube
+from sluice.plan.bounds import (
     EARLIEST,
     LATEST,
     WAITING,
@@ -29,26 +31,19 @@ from sluice.cli.replay.bounds import (
     parse_copy_bound,
     parse_rewind_goal,
 )
-from sluice.cli.replay.prompts import ask_offset_or_time, has_offset, may_repeat, may_skip
-from sluice.kube.client import Kube
+from sluice.plan.browse.search_selection import SearchSelection
 from sluice.plan.times import format_rfc3339, guess_time
 
 
 @dataclass(frozen=True)
-class SelectionFlags:
+class SelectionFlags(SearchSelection):
     """Selection and provenance of records, as set by flags."""
 
-    keys: Sequence[str] = ()
-    key_prefixes: Sequence[str] = ()
-    key_regex: str | None = None
-    key_share: str | None = None
-    headers: Sequence[str] = ()
-    exclude_replayed: bool = False
     provenance: bool = False
     latest_per_key: bool = False
     skip_present: str | None = None
     on_invalid: str | None = None
-    where: str | None = None
+    on_error: str | None = None
 
 
 @dataclass(frozen=True)
@@ -361,25 +356,11 @@ def selection_fields(flags: SelectionFlags) -> dict[str, Any]:
     Raises:
         ValueError: a flag can't be read, or two flags conflict.
     """
-    keys: dict[str, Any] = {
-        "exact": list(flags.keys),
-        "prefix": list(flags.key_prefixes),
-        "regex": flags.key_regex,
-        "hashRange": parse_key_share(flags.key_share) if flags.key_share else None,
-    }
-    key = {name: value for name, value in keys.items() if value}
-    if len(key) > 1:
-        raise ValueError("set only one of --key, --key-prefix, --key-regex and --key-share")
-    headers = [
-        {"name": name, **({"exact": [value]} if separator else {})}
-        for name, separator, value in (header.partition("=") for header in flags.headers)
-    ]
-    select = {
-        **({"key": key} if key else {}),
-        **({"headers": headers} if headers else {}),
-        **({"value": {"cel": flags.where}} if flags.where else {}),
-        **({"latestPerKey": True} if flags.latest_per_key else {}),
-    }
+    select = flags.build_select() | ({"latestPerKey": True} if flags.latest_per_key else {})
+    if flags.on_error is not None:
+        if "value" not in select:
+            raise ValueError("--on-error works only with --where: leave it out")
+        select["value"]["onError"] = flags.on_error.capitalize()
     return {
         **({"select": select} if select else {}),
         **({"excludeReplayed": True} if flags.exclude_replayed else {}),
@@ -409,15 +390,3 @@ def parse_on_invalid(text: str | None) -> dict[str, Any]:
         return {}
     what, _, topic = text.partition("=")
     return {"validation": {"onInvalid": what, **({"deadLetterTopic": topic} if topic else {})}}
-
-
-def parse_key_share(text: str) -> Mapping[str, int]:
-    """Parse ``--key-share``, a percentage of all keys or a range of percentages: ``10`` or ``10-20``.
-
-    Raises:
-        ValueError: it is neither.
-    """
-    match = re.fullmatch(r"(?:(\d{1,3})-)?(\d{1,3})", text, re.ASCII)
-    if match is None:
-        raise ValueError(f"--key-share {text} is neither a percentage (10) nor a range of them (10-20)")
-    return {"from": int(match[1] or 0), "to": int(match[2])}

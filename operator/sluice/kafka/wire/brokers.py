@@ -39,6 +39,7 @@ class BrokerConnections:
         self.leaders: dict[TopicPartition, int] = {}
         self.sizes: dict[str, int] = {}
         """Partitions of each topic, with a leader or without."""
+        self.ids: dict[str, str] = {}
 
     @property
     def features(self) -> Mapping[str, int]:
@@ -87,6 +88,7 @@ class BrokerConnections:
                     f"is {format_kafka_id(topic.topic_id)}. To copy the whole range, delete this ReplayJob and apply "
                     "it with another spec.runId"
                 )
+            self.ids[topic.name] = format_kafka_id(topic.topic_id)
             self.sizes[topic.name] = len(topic.partitions)
             for partition in topic.partitions:
                 if partition.leader_id >= 0:

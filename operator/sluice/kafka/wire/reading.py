@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from kafka.protocol.consumer import ListOffsetsRequest
 
+from sluice.concurrent_tasks import run_concurrently
 from sluice.kafka.record_errors import DeniedError
 from sluice.kafka.wire.brokers import BrokerConnections, raise_session_error
 from sluice.kafka.wire.connection import REQUEST_SECONDS, Connection
@@ -28,6 +29,8 @@ from sluice.plan.kafka_types import TopicPartition, kafka_uuid, partitions_by_to
 OFFSET_OUT_OF_RANGE: Final = 1
 EARLIEST: Final = -2
 LATEST: Final = -1
+_NEWEST: Final = -3
+"""The record with the latest timestamp."""
 
 
 @dataclass
@@ -117,6 +120,40 @@ def list_offsets_request(places: Iterable[TopicPartition], time_ms: int, *, stab
         for topic, numbers in partitions_by_topic(places).items()
     ]
     return ListOffsetsRequest(replica_id=-1, isolation_level=int(stable), topics=topics)
+
+
+async def list_offsets(
+    cluster: BrokerConnections, places: Iterable[TopicPartition], time_ms: int, *, stable: bool = True
+) -> dict[TopicPartition, Any]:
+    """Kafka's answers to `list_offsets_request`, from all leaders at once; ``offset`` is -1 where there is none."""
+
+    async def ask(leader: int, led: Sequence[TopicPartition]) -> Any:
+        connection = await cluster.broker(leader, "scan")
+        return await connection.call(list_offsets_request(led, time_ms, stable=stable), 7)
+
+    responses = await run_concurrently(*(ask(*each) for each in cluster.group_by_leader(places).items()))
+    answers = {
+        TopicPartition(topic.name, answer.partition_index): answer
+        for response in responses
+        for topic in response.topics
+        for answer in topic.partitions
+    }
+    for place, answer in answers.items():
+        raise_session_error(answer.error_code, f"looking for an offset of {place}")
+    return answers
+
+
+async def offsets_for_time(
+    cluster: BrokerConnections, places: Iterable[TopicPartition], time_ms: int
+) -> dict[TopicPartition, int]:
+    """The offset before which all records are older, for the partitions that have a record of this time or later.
+
+    It is 0 where Kafka finds none only because it searches a segment whose late records were deleted.
+    """
+    answers = await list_offsets(cluster, places, time_ms, stable=False)
+    found = {place: answer.offset for place, answer in answers.items() if answer.offset >= 0}
+    newest = await list_offsets(cluster, answers.keys() - found.keys(), _NEWEST, stable=False)
+    return found | {place: 0 for place, answer in newest.items() if answer.timestamp >= time_ms}
 
 
 async def _ask(cluster: BrokerConnections, place: TopicPartition, time_ms: int) -> Any:

@@ -47,10 +47,7 @@ class ExpressionMatcher:
             CorruptBatchError: headers that have to be read are damaged.
         """
         matches = np.zeros(len(columns), np.bool_)
-        values: Iterable[ReadValue] = zip(np.flatnonzero(among).tolist(), repeat(None), repeat(NO_VERSION))
-        if self._expression.names & {"value", *NO_VERSION}:
-            values = self._versions.read(columns, among, self._fields)
-        for index, result in evaluate_each(self._expression, columns, values, partition):
+        for index, result in self.judge(columns, among, partition):
             if not isinstance(result, NotEvaluatedError):
                 matches[index] = result
             elif self._on_error is OnError.FAIL:
@@ -64,6 +61,13 @@ class ExpressionMatcher:
             else:
                 matches[index] = self._on_error is OnError.INCLUDE
         return matches
+
+    def judge(self, columns: RecordColumns, among: Mask, partition: int) -> Iterator[tuple[int, Any]]:
+        """As `evaluate_each`, for the records of ``among``."""
+        values: Iterable[ReadValue] = zip(np.flatnonzero(among).tolist(), repeat(None), repeat(NO_VERSION))
+        if self._expression.names & {"value", *NO_VERSION}:
+            values = self._versions.read(columns, among, self._fields)
+        return evaluate_each(self._expression, columns, values, partition)
 
 
 @cache
@@ -124,6 +128,11 @@ def _key(columns: RecordColumns, index: int, exactly: bool) -> str | bytes | Non
     return None if size < 0 else _decode(columns.data[at : at + size], exactly)
 
 
+def _value_text(columns: RecordColumns, index: int, exactly: bool) -> str | bytes:
+    """A value's bytes as they are in Kafka, whatever its schema. That of a tombstone is empty."""
+    return _decode(columns.data[columns.values[index] : columns.count_at[index]], exactly)
+
+
 def _headers(columns: RecordColumns, index: int, exactly: bool) -> dict[str, str | bytes]:
     """A record's headers by name. The last of a name wins, and a null value is empty."""
     data = columns.data
@@ -143,6 +152,7 @@ def _timestamp(columns: RecordColumns, index: int, _: bool) -> datetime:
 
 _PARTS: Final[dict[str, Callable[[RecordColumns, int, bool], Any]]] = {
     "key": _key,
+    "valueText": _value_text,
     "headers": _headers,
     "timestamp": _timestamp,
     "offset": lambda columns, index, _: int(columns.offsets[index]),

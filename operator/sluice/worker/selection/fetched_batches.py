@@ -8,10 +8,10 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import TYPE_CHECKING, Final
 
-from sluice.kafka.records.batch import CONTROL, NONE_PIPED, TRANSACTIONAL, RecordBatch, has_small_batches, split_batches
+from sluice.kafka.records.batch import NONE_PIPED, RecordBatch, has_small_batches, split_batches
+from sluice.kafka.records.committed import walk_batches
 from sluice.kafka.records.compression import choose_codec
 from sluice.kafka.records.leader_epochs import LeaderEpochs
-from sluice.kafka.records.records import control_type
 from sluice.kafka.records.zero_copy import Pipe
 from sluice.worker.pace.original_rhythm import Grain, no_grain
 from sluice.worker.selection.record_rules import NO_RULES, RecordRules
@@ -28,7 +28,6 @@ from sluice.kafka.records.batch import AbortedTransaction
 Follow = Callable[[memoryview, int, Sequence[AbortedTransaction]], Awaitable[int]]
 """Reads the originals that fetched dead letters point to, and returns the offset up to which that is done."""
 
-_ABORT: Final = 0
 _FEW_BATCHES: Final = 8
 """So many are sent as they are before opening and merging them pays."""
 _FEW_RECORDS: Final = 32
@@ -133,7 +132,7 @@ class PartitionSelection:
             self.epochs.note_batches(data, batches[-1].view, self.end)
         merge = _badly_batched(batches)
         group: _Group | None = None
-        for batch, following, has_data in self._in_range(batches, position, aborted):
+        for batch, following, has_data in walk_batches(batches, position, self.end, aborted):
             if not has_data or self._out_of_time(batch):
                 if group is None:
                     yield OutputBatch(NOTHING, 0, following)
@@ -172,8 +171,9 @@ class PartitionSelection:
 
         Those of the producers ``without`` are passed over. Raises as `output_batches`.
         """
+        batches = list(split_batches(data, self.where))
         group: _Group | None = None
-        for batch, following, has_data in self._in_range(list(split_batches(data, self.where)), position, aborted):
+        for batch, following, has_data in walk_batches(batches, position, self.end, aborted):
             if has_data and not self._out_of_time(batch) and batch.producer_id not in without:
                 if group is not None and not group.takes(batch):
                     yield group.batches, group.position, position
@@ -203,28 +203,6 @@ class PartitionSelection:
                 yield from self.opened_in_parts(some, position)
         else:
             yield part
-
-    def _in_range(
-        self, batches: Sequence[RecordBatch], position: int, aborted: Sequence[AbortedTransaction]
-    ) -> Iterator[tuple[RecordBatch, int, bool]]:
-        """Batches that aren't wholly outside of the range, the position after each, and whether it has data to copy."""
-        pending = sorted(aborted, key=lambda transaction: transaction.first_offset, reverse=True)
-        open_aborted: set[int] = set()
-        for batch in batches:
-            following = batch.next_offset
-            if following <= position:
-                continue
-            if batch.base_offset >= self.end:
-                yield batch, self.end, False
-                return
-            while pending and pending[-1].first_offset < following:
-                open_aborted.add(pending.pop().producer_id)
-            has_data = batch.records > 0
-            if batch.attributes & (CONTROL | TRANSACTIONAL):
-                if batch.control and has_data and control_type(batch) == _ABORT:
-                    open_aborted.discard(batch.producer_id)
-                has_data = has_data and not batch.control and batch.producer_id not in open_aborted
-            yield batch, min(following, self.end), has_data
 
     def _out_of_time(self, batch: RecordBatch) -> bool:
         """Whether the header alone shows that no record is in time."""

@@ -10,7 +10,8 @@ import yaml
 from typer.testing import CliRunner
 
 from sluice.cli.main import app
-from sluice.cli.replay.create import ReplayFlags, SelectionFlags, parse_key_share, replay_manifest
+from sluice.cli.replay.create import ReplayFlags, SelectionFlags, replay_manifest
+from sluice.plan.browse.search_selection import parse_key_share
 
 REQUEST = ReplayFlags("february", "demo", "departures", "again", "Earliest", "Latest")
 

@@ -16,7 +16,17 @@ from sluice.plan.replay.planning.cel_operations import (
 )
 from sluice.plan.replay.planning.cel_parser import CelParser
 
-VARIABLES: Final = ("value", "key", "headers", "timestamp", "offset", "partition", "schemaId", "schemaVersion")
+VARIABLES: Final = (
+    "value",
+    "valueText",
+    "key",
+    "headers",
+    "timestamp",
+    "offset",
+    "partition",
+    "schemaId",
+    "schemaVersion",
+)
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,0 +1,261 @@
+"""The one reader of committed records, for search, tail and the page: no markers, and no aborted records."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections import deque
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Collection, Iterable, Sequence
+from contextlib import aclosing, asynccontextmanager
+from datetime import UTC, datetime
+from itertools import islice
+from typing import Final, NamedTuple
+
+from sluice.browse.session import BrowseError, KafkaSession
+from sluice.kafka.errors import KafkaUnreachableError
+from sluice.kafka.record_errors import CorruptBatchError, DeniedError, DoubtError, MissingRightError
+from sluice.kafka.records.batch import RecordBatch, split_batches
+from sluice.kafka.records.committed import walk_batches
+from sluice.kafka.records.records import each_record, headers_of, key_and_value
+from sluice.kafka.wire.brokers import BrokerConnections, raise_session_error
+from sluice.kafka.wire.fetch_produce import WantedPartition
+from sluice.kafka.wire.reading import EARLIEST, LATEST, OFFSET_OUT_OF_RANGE, fetch_partitions, list_offsets, offset_at
+from sluice.plan.browse.raw_record import RawRecord
+from sluice.plan.browse.search_range import PartitionSpan, ResolvedRange, clamp_span
+from sluice.plan.kafka_types import TopicPartition, kafka_uuid
+from sluice.plan.text import format_count, name_items
+
+__all__ = ["BatchesRead", "PartitionSpan", "ResolvedRange", "read_batches", "read_records", "resolve_range"]
+
+PATIENCE_SECONDS: Final = 30.0
+"""Reading is retried for this long without progress: a new leader is elected sooner."""
+_PAUSE_SECONDS: Final = 0.25
+_WAIT_MS: Final = 10_000
+"""Brokers answer at once, unless the batches are in remote storage."""
+_FETCH_BYTES: Final = 4 * 1024 * 1024
+_BYTES_IN_ALL: Final = 24 * 1024 * 1024
+"""Bytes that all brokers together are asked for at a time."""
+_BYTES_AN_OFFSET: Final = 4096
+"""A guess that keeps a broker from sending megabytes for a few offsets."""
+_PARTITIONS_A_FETCH: Final = 200
+_RECORDS_A_STEP: Final = 2000
+
+
+class BatchesRead(NamedTuple):
+    """The batches with committed records in a ``span``. The first and the last may reach beyond it.
+
+    ``deleted``: Kafka deleted the span's offsets before they were read.
+    """
+
+    span: PartitionSpan
+    batches: Sequence[RecordBatch] = ()
+    deleted: bool = False
+
+
+class _Retries:
+    """Connections to a topic's leaders, for a loop that begins again when a leader moves or a broker goes away."""
+
+    def __init__(self, session: KafkaSession, topic: str, topic_id: str = "") -> None:
+        self._session, self._topic, self.topic_id = session, topic, topic_id
+        self._connected = False
+        self.failing_since: float | None = None
+
+    async def connect(self, brokers: BrokerConnections) -> None:
+        """Learn the leaders, and check that the topic is still the same."""
+        await brokers.start()
+        self._connected = True
+        try:
+            await brokers.load([(self._topic, "")])
+        except MissingRightError:
+            raise
+        except DeniedError:
+            gone = "was deleted while it was read" if self.topic_id else "doesn't exist in Kafka"
+            raise BrowseError(f"topic {self._topic} {gone}: kubectl sluice topic list shows the topics") from None
+        if self.topic_id not in ("", brokers.ids[self._topic]):
+            raise BrowseError(f"topic {self._topic} was deleted and created again while it was read: try again")
+        self.topic_id = brokers.ids[self._topic]
+
+    @asynccontextmanager
+    async def attempt(self) -> AsyncIterator[BrokerConnections]:
+        """Connections for one attempt. An error that may pass ends the block, and the others become `BrowseError`."""
+        brokers = BrokerConnections(lambda: self._session.settings, "Kafka")
+        try:
+            yield brokers
+        except (DoubtError, KafkaUnreachableError) as error:
+            self.failing_since = self.failing_since or time.monotonic()
+            if not self._connected or time.monotonic() - self.failing_since > PATIENCE_SECONDS:
+                advice = "kubectl sluice status shows whether the brokers run"
+                raise BrowseError(f"topic {self._topic} can't be read: {error}. {advice}") from error
+            await asyncio.sleep(_PAUSE_SECONDS)
+        except MissingRightError as error:
+            raise BrowseError(
+                f"{self._session.identity} may not read topic {self._topic}: choose a User with an ACL for Read on it"
+            ) from error
+        except (DeniedError, CorruptBatchError) as error:
+            raise BrowseError(str(error)) from error
+        finally:
+            brokers.close()
+
+
+async def resolve_range(
+    session: KafkaSession,
+    topic: str,
+    start: str | None,
+    end: str | None,
+    partitions: Collection[int] | None = None,
+    *,
+    namespace: str | None = None,
+    read_to_end: bool = False,
+) -> ResolvedRange:
+    """The range that a replay with this ``--from`` and ``--to`` would have now. Snapshots are those of ``namespace``."""
+    now, retries = datetime.now(UTC), _Retries(session, topic)
+    while True:
+        async with retries.attempt() as brokers:
+            await retries.connect(brokers)
+            count = brokers.sizes[topic]
+            if missing := sorted(set(partitions or ()) - set(range(count))):
+                has = format_count(count, "partition")
+                raise BrowseError(f"topic {topic} has {has}, from 0 on, so there is no partition {missing[0]}")
+            places = [TopicPartition(topic, number) for number in sorted(set(partitions or range(count)))]
+            earliest = await list_offsets(brokers, places, EARLIEST)
+            latest = await list_offsets(brokers, places, LATEST, stable=False)
+            # Read last, so that it is below the high watermark only if a transaction is open.
+            stable = await list_offsets(brokers, places, LATEST)
+            spans = (clamp_span(p.partition, 0, stable[p].offset, earliest[p].offset, stable[p].offset) for p in places)
+            found = ResolvedRange(retries.topic_id, tuple(spans), read_to_end=read_to_end)
+            if start is not None or end is not None:
+                from sluice.browse.range_bounds import narrow_range  # late: it loads the models of ranges
+
+                found = await narrow_range(session, brokers, topic, found, (start, end), namespace, now)
+            ends = {span.partition: span.end for span in found.spans}
+            if pinned := [str(p.partition) for p in places if ends[p.partition] == stable[p].offset < latest[p].offset]:
+                open_in = f"a transaction is open in {name_items('partition', pinned)}"
+                return found.with_note(f"{open_in}: records from its start on can't be read until it ends")
+            return found
+
+
+async def read_batches(
+    session: KafkaSession, topic: str, ranges: Iterable[PartitionSpan], *, topic_id: str = ""
+) -> AsyncGenerator[BatchesRead, None]:
+    """Read from all brokers at once, each partition in order, until the yielded spans add up to ``ranges``.
+
+    ``ranges`` end at the last stable offset or before it. Close the generator (`aclosing`) to stop early.
+    """
+    left = {span.partition: span for span in ranges if span.start < span.end}
+    retries = _Retries(session, topic, topic_id)
+    while left:
+        async with retries.attempt() as brokers:
+            await retries.connect(brokers)
+            async with aclosing(_fetch_from_leaders(brokers, topic, dict(left))) as parts:
+                async for part in parts:
+                    retries.failing_since = None
+                    number, _, reached = part.span
+                    left[number] = left[number]._replace(start=reached)
+                    if reached >= left[number].end:
+                        del left[number]
+                    yield part
+
+
+async def _fetch_from_leaders(
+    brokers: BrokerConnections, topic: str, left: dict[int, PartitionSpan]
+) -> AsyncGenerator[BatchesRead, None]:
+    """Each broker has one Fetch under way, also while the caller looks at its last answer."""
+    by_leader = brokers.group_by_leader(TopicPartition(topic, number) for number in left)
+    queues = {leader: deque(left[place.partition] for place in places) for leader, places in by_leader.items()}
+    size = min(_FETCH_BYTES, _BYTES_IN_ALL // len(queues))
+
+    def begin(leader: int) -> asyncio.Task[list[BatchesRead]]:
+        return asyncio.create_task(_fetch(brokers, leader, topic, queues[leader], size))
+
+    running = {begin(leader): leader for leader in queues}
+    try:
+        while running:
+            done, _ = await asyncio.wait(running, return_when=asyncio.FIRST_COMPLETED)
+            task = done.pop()
+            leader, parts = running.pop(task), task.result()
+            if queues[leader]:
+                running[begin(leader)] = leader
+            for part in parts:
+                await asyncio.sleep(0)
+                yield part
+    finally:
+        for task in running:
+            task.cancel()
+        await asyncio.gather(*running, return_exceptions=True)
+
+
+async def _fetch(
+    brokers: BrokerConnections, leader: int, topic: str, queue: deque[PartitionSpan], size: int
+) -> list[BatchesRead]:
+    """Fetch for the spans at the head of ``queue``. The rest of those that were served goes to its end."""
+    asked = {span.partition: span for span in (queue.popleft() for _ in range(min(len(queue), _PARTITIONS_A_FETCH)))}
+    wanted = [
+        WantedPartition(n, start, min(size, (end - start) * _BYTES_AN_OFFSET)) for n, start, end in asked.values()
+    ]
+    connection = await brokers.broker(leader, "fetch")
+    answers = await fetch_partitions(connection, [(kafka_uuid(brokers.ids[topic]), wanted)], size, _WAIT_MS)
+    parts = []
+    for answer in answers:
+        place, (number, start, end) = TopicPartition(topic, answer.partition), asked[answer.partition]
+        reached, batches = start, []
+        if answer.error == OFFSET_OUT_OF_RANGE:
+            reached = min(end, await offset_at(brokers, place, EARLIEST) or 0)
+        else:
+            raise_session_error(answer.error, f"fetching {place}")
+            walked = list(walk_batches(split_batches(answer.records, str(place)), start, end, answer.aborted))
+            reached, batches = walked[-1][1] if walked else start, [batch for batch, _, has_data in walked if has_data]
+        if reached > start:
+            parts.append(BatchesRead(PartitionSpan(number, start, reached), batches, bool(answer.error)))
+            del asked[number]
+            queue.extend([PartitionSpan(number, reached, end)] if reached < end else [])
+    if answers and not parts:  # a broker that throttles answers without partitions
+        raise DoubtError(f"broker {leader} has no offset {wanted[0].offset} in partition {wanted[0].partition}")
+    queue.extendleft(reversed(asked.values()))
+    return parts
+
+
+async def read_records(
+    session: KafkaSession,
+    topic: str,
+    ranges: Iterable[PartitionSpan],
+    *,
+    topic_id: str = "",
+    from_ms: int | None = None,
+    to_ms: int | None = None,
+    on_deleted: Callable[[PartitionSpan], None] | None = None,
+) -> AsyncGenerator[list[RawRecord], None]:
+    """As `read_batches`, but lists of records of one partition, with timestamps in ``[from_ms, to_ms)``.
+
+    ``on_deleted`` is told of offsets that Kafka deleted meanwhile. Without it, they are a `BrowseError`.
+    """
+    async with aclosing(read_batches(session, topic, ranges, topic_id=topic_id)) as parts:
+        async for (number, start, end), batches, deleted in parts:
+            if deleted and on_deleted is None:
+                raise BrowseError(
+                    f"Kafka deleted offsets {start} to {end - 1} of {topic}/{number} meanwhile: try again"
+                )
+            if deleted and on_deleted is not None:
+                on_deleted(PartitionSpan(number, start, end))
+            records = (
+                build_record(number, *record)
+                for batch in batches
+                for record in each_record(batch)
+                if start <= record.offset < end
+                and (from_ms is None or record.timestamp >= from_ms)
+                and (to_ms is None or record.timestamp < to_ms)
+            )
+            try:
+                while some := list(islice(records, _RECORDS_A_STEP)):
+                    yield some
+                    await asyncio.sleep(0)
+            except CorruptBatchError as error:
+                raise BrowseError(f"partition {number} of topic {topic} can't be read: {error}") from error
+
+
+def build_record(partition: int, offset: int, timestamp: int, content: memoryview) -> RawRecord:
+    """A record from its key, value and headers as they stand in a batch. Raises `CorruptBatchError`."""
+    try:
+        headers = tuple((name.decode(errors="replace"), value) for name, value in headers_of(content))
+        return RawRecord(partition, offset, None if timestamp == -1 else timestamp, *key_and_value(content), headers)
+    except IndexError:
+        raise CorruptBatchError(f"offset {offset}: the record ends before its headers do") from None

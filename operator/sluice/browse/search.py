@@ -1,0 +1,142 @@
+"""Searches a range of a topic for the records that a replay with the same selection would copy."""
+
+from __future__ import annotations
+
+import asyncio
+import ctypes
+from collections.abc import AsyncGenerator, Iterator, Sequence
+from contextlib import aclosing
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING, Final
+
+from sluice.browse.reading import read_batches
+from sluice.browse.session import BrowseError, KafkaSession
+from sluice.kafka.record_errors import CorruptBatchError
+from sluice.kafka.records.batch import HEADER_BYTES, RecordBatch
+from sluice.kafka.records.compression import decompress
+from sluice.kafka.records.records import varint
+from sluice.plan.browse.raw_record import RawRecord
+from sluice.plan.browse.search_progress import SearchProgress
+from sluice.plan.browse.search_range import ResolvedRange
+from sluice.plan.browse.search_selection import SearchSelection
+
+if TYPE_CHECKING:
+    from sluice.plan.schema.schema import Schema
+
+__all__ = ["SearchProgress", "SearchSelection", "SearchStep", "search_topic"]
+
+Unpacked = tuple[RecordBatch, bytes | memoryview]
+"""A batch, and its records without compression."""
+_RECORDS_TOGETHER: Final = 4096
+_BYTES_TOGETHER: Final = 2 * 1024 * 1024
+_MOST_NEEDLES: Final = 8
+"""Looking for more alternatives than these costs more than parsing."""
+_MEMMEM: Final = ctypes.PyDLL(None).memmem
+_MEMMEM.argtypes = (ctypes.c_void_p, ctypes.c_size_t, ctypes.c_char_p, ctypes.c_size_t)
+_MEMMEM.restype = ctypes.c_void_p
+
+
+@dataclass(frozen=True)
+class SearchStep:
+    """The records that were found since the last step, of one partition and in its order, and the totals so far."""
+
+    records: Sequence[RawRecord]
+    progress: SearchProgress
+
+
+async def search_topic(
+    session: KafkaSession,
+    topic: str,
+    resolved_range: ResolvedRange,
+    selection: SearchSelection,
+    schema: Schema | None = None,
+    limit: int | None = None,
+    *,
+    count_only: bool = False,
+) -> AsyncGenerator[SearchStep, None]:
+    """Yield steps up to one whose progress has ``ended``. Close the generator (`aclosing`) to stop earlier.
+
+    ``schema``: that of the values, for an expression; None: they are JSON. With ``count_only``, steps have no records.
+    """
+    try:
+        selection.check()
+    except ValueError as error:
+        raise BrowseError(str(error)) from error
+    needles, judge, progress = _list_needles(selection), None, SearchProgress(resolved_range.offsets)
+    reading = read_batches(session, topic, resolved_range.spans, topic_id=resolved_range.topic_id)
+    async with aclosing(reading) as parts:
+        async for span, batches, deleted in parts:
+            before = progress.read
+            try:
+                for group in _group_candidates(batches, needles, resolved_range.from_ms):
+                    await asyncio.sleep(0)
+                    if not group:
+                        continue
+                    if judge is None:
+                        from sluice.browse.search_judge import RecordJudge  # late, since it loads numpy
+
+                        judge = RecordJudge(selection, schema, resolved_range)
+                    room = None if limit is None else limit - progress.matches
+                    found = judge.select(group, span, room, count_only=count_only)
+                    progress = replace(
+                        progress,
+                        read=before + found.reached - span.start,
+                        matches=progress.matches + found.matches,
+                        unjudged=progress.unjudged + found.unjudged,
+                        first_unjudged=progress.first_unjudged or found.first_unjudged,
+                    )
+                    if progress.matches == limit and progress.read + progress.deleted < progress.offsets:
+                        yield SearchStep(found.records, replace(progress, ended="Limit"))
+                        return
+                    if found.records:
+                        yield SearchStep(found.records, progress)
+            except CorruptBatchError as error:
+                raise BrowseError(f"partition {span.partition} of topic {topic} can't be read: {error}") from error
+            size = span.end - span.start
+            progress = replace(progress, read=before + size * (not deleted), deleted=progress.deleted + size * deleted)
+            yield SearchStep((), progress)
+    yield SearchStep((), replace(progress, ended="EndOfRange"))
+
+
+def _list_needles(selection: SearchSelection) -> list[list[bytes]]:
+    """For each condition that has them, bytes of which a matching record contains at least one."""
+
+    def with_length(text: str) -> bytes:
+        return varint(len(text.encode())) + text.encode()
+
+    headers = (header.partition("=") for header in selection.headers)
+    needles = [
+        [selection.text.encode()] if selection.text else [],
+        [with_length(key) for key in selection.keys],
+        [prefix.encode() for prefix in selection.key_prefixes],
+        *([with_length(name) + (with_length(value) if equals else b"")] for name, equals, value in headers),
+    ]
+    return [some for some in needles if 0 < len(some) <= _MOST_NEEDLES]
+
+
+def _group_candidates(
+    batches: Sequence[RecordBatch], needles: Sequence[Sequence[bytes]], from_ms: int | None
+) -> Iterator[list[Unpacked]]:
+    """The batches that may have a match, in groups to be parsed together. An empty group only marks a pause."""
+    group: list[Unpacked] = []
+    records = size = 0
+    for batch in batches:
+        if from_ms is not None and batch.max_timestamp < from_ms:
+            continue
+        data = decompress(batch.codec, batch.view[HEADER_BYTES:])
+        size += len(data)
+        if all(_contains_any(data, some) for some in needles):
+            group.append((batch, data))
+            records += batch.records
+        if records >= _RECORDS_TOGETHER or size >= _BYTES_TOGETHER:
+            yield group
+            group, records, size = [], 0, 0
+    yield group
+
+
+def _contains_any(data: bytes | memoryview, needles: Sequence[bytes]) -> bool:
+    """The C library searches a view without a copy, and several times as fast as Python searches bytes."""
+    if not data:
+        return True  # parsing says what is wrong with it
+    begin = data if isinstance(data, bytes) else ctypes.byref(ctypes.c_char.from_buffer(data))
+    return any(_MEMMEM(begin, len(data), needle, len(needle)) for needle in needles)

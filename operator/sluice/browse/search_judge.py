@@ -1,0 +1,110 @@
+"""Judges the records of a search with the matchers of a replay's workers."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from itertools import repeat
+
+import numpy as np
+
+from sluice.api.choices import OnError
+from sluice.browse.reading import build_record
+from sluice.browse.session import BrowseError
+from sluice.kafka.records.batch import RecordBatch
+from sluice.kafka.records.columns import BatchColumns, scan_columns
+from sluice.kafka.records.compression import NONE
+from sluice.plan.browse.raw_record import RawRecord
+from sluice.plan.browse.search_range import PartitionSpan, ResolvedRange
+from sluice.plan.browse.search_selection import SearchSelection
+from sluice.plan.schema.schema import Schema
+from sluice.worker.errors import InvalidRecordError
+from sluice.worker.selection.expression_match import ExpressionMatcher
+from sluice.worker.selection.key_and_header_match import RecordMatcher
+from sluice.worker.selection.record_rules import BytesMatch, ExpressionRule, HeaderRule, RecordRules
+
+
+@dataclass(frozen=True)
+class JudgedRecords:
+    """The outcome for the records before the offset ``reached``."""
+
+    reached: int
+    matches: int
+    records: Sequence[RawRecord]
+    unjudged: int
+    first_unjudged: str | None
+
+
+class RecordJudge:
+    """A compiled selection, with the times of its range."""
+
+    def __init__(self, selection: SearchSelection, schema: Schema | None, times: ResolvedRange) -> None:
+        select = selection.build_select()
+        share = select.get("key", {}).get("hashRange")
+        key = BytesMatch(tuple(selection.keys), tuple(selection.key_prefixes), selection.key_regex)
+        headers = tuple(
+            HeaderRule(header["name"], BytesMatch(tuple(header["exact"])) if "exact" in header else None)
+            for header in select.get("headers", ())
+        )
+        self._matcher = RecordMatcher(
+            RecordRules(
+                key=None if key == BytesMatch() else key,
+                hash_range=(share["from"], share["to"]) if share else None,
+                headers=headers,
+                exclude_replayed=selection.exclude_replayed,
+            )
+        )
+        self._text, self._times = (selection.text or "").encode(), times
+        rule = ExpressionRule(selection.where, False, OnError.EXCLUDE) if selection.where else None
+        try:
+            self._expression = ExpressionMatcher(rule, schema) if rule else None
+        except ValueError as error:
+            raise BrowseError(f"the topic's schema is invalid: {error}; correct spec.schema of its Topic") from error
+
+    def select(
+        self,
+        group: Sequence[tuple[RecordBatch, bytes | memoryview]],
+        span: PartitionSpan,
+        room: int | None,
+        *,
+        count_only: bool,
+    ) -> JudgedRecords:
+        """Judge the records of decompressed batches within ``span``, up to ``room`` matches. Raises as `scan_columns`."""
+        batches = BatchColumns.of([batch for batch, _ in group])
+        payloads = [memoryview(data) for _, data in group]
+        columns = scan_columns(replace(batches, codec=NONE, payloads=payloads), f"partition {span.partition}")
+        wanted = (columns.offsets >= span.start) & (columns.offsets < span.end)
+        if self._times.from_ms is not None:
+            wanted &= columns.timestamps >= self._times.from_ms
+        if self._times.to_ms is not None:
+            wanted &= columns.timestamps < self._times.to_ms
+        if self._text:
+            rows = np.flatnonzero(wanted)
+            bounds = columns.values[rows].tolist(), columns.count_at[rows].tolist()
+            wanted[rows] = np.fromiter(map(columns.data.find, repeat(self._text), *bounds), np.int64, len(rows)) >= 0
+        wanted = self._matcher.select(columns, wanted)
+        errors = []
+        try:
+            for row, result in (
+                self._expression.judge(columns, wanted.copy(), span.partition) if self._expression else ()
+            ):
+                if result is not True:
+                    wanted[row] = False
+                    if result is not False:
+                        errors.append((int(columns.offsets[row]), str(result)))
+        except InvalidRecordError as error:
+            raise BrowseError(f"{str(error).partition('. The replay')[0]}. Use a simpler expression") from error
+        rows = np.flatnonzero(wanted)[:room]
+        is_cut = room is not None and room < np.count_nonzero(wanted)
+        reached = int(columns.offsets[rows[-1]]) + 1 if is_cut else min(batches.next_offset, span.end)
+        errors = [error for error in errors if error[0] < reached]
+        first = next((f"offset {offset} of partition {span.partition}: {why}" for offset, why in errors), None)
+        data, shown = memoryview(columns.data), rows[:0] if count_only else rows
+        parts = (
+            column[shown].tolist() for column in (columns.offsets, columns.timestamps, columns.content, columns.ends)
+        )
+        records = [
+            build_record(span.partition, offset, time, data[begin:end])
+            for offset, time, begin, end in zip(*parts, strict=True)
+        ]
+        return JudgedRecords(reached, len(rows), records, len(errors), first)

@@ -1,0 +1,147 @@
+"""Start and end of a replay, and goal of a Rewind, as people type them: offsets, times, durations, names."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from datetime import UTC, datetime, timedelta
+from typing import Any, Final
+
+from sluice.api.duration import DURATION, UNITS, convert_to_days, explain_ambiguity, milliseconds
+from sluice.plan.group.snapshot import snapshot_cause
+from sluice.plan.times import format_rfc3339, guess_time
+
+SNAPSHOT: Final = "snapshot:"
+"""Prefix of a snapshot's name, which could otherwise look like any other bound."""
+OFFSET: Final = "offset:"
+"""Prefix of an offset that looks like an epoch time."""
+TIME: Final = "time:"
+"""Prefix of an epoch time, which would otherwise be taken for an offset."""
+
+EARLIEST: Final = "Earliest"
+LATEST: Final = "Latest"
+WAITING: Final = "Waiting"
+
+_DATE: Final = re.compile(r"\d{4}-\d{2}-\d{2}", re.ASCII)
+_WITH_UNIT: Final = re.compile(r"([0-9.]+ ?[A-Za-z]+)+")
+
+
+def parse_bare_number(text: str | None) -> int | None:
+    """The number that the text consists of, or None. It may be meant as an offset or as an epoch time."""
+    return int(text) if text and text.isascii() and text.isdigit() else None
+
+
+def names_snapshot(text: str) -> bool:
+    """Whether the text begins with ``snapshot:``, or is a name as ``group snapshots`` lists them."""
+    return text.startswith(SNAPSHOT) or snapshot_cause(text) is not None
+
+
+def parse_copy_bound(flag: str, text: str, named: str, now: datetime) -> Mapping[str, Any]:
+    """Parse ``--from`` or ``--to`` of a copy; ``named`` is the keyword that this end allows, such as ``Earliest``.
+
+    Raises:
+        ValueError: the text is no offset, time, keyword, age (``6h``) or snapshot.
+    """
+    if names_snapshot(text):
+        return _snapshot(flag, text, now, None)
+    if _is_duration(flag, text):
+        return {"ago": convert_to_days(text)}
+    return parse_range_bound(flag, text, (named,))
+
+
+def parse_rewind_goal(text: str, now: datetime, group: str) -> Mapping[str, Any]:
+    """Parse ``--to`` of a Rewind: the group's new position. A duration is counted back from ``now``.
+
+    Raises:
+        ValueError: the text is no offset, time, keyword, age (``6h``), shift (``-100``) or snapshot.
+    """
+    if text[:1] in ("+", "-") and parse_bare_number(text[1:]) is not None:
+        return {"shift": int(text)}
+    if names_snapshot(text):
+        return _snapshot("--to", text, now, group)
+    if _is_duration("--to", text):
+        return {"time": format_rfc3339(_before(now, text))}
+    return parse_range_bound("--to", text, (EARLIEST, LATEST))
+
+
+def parse_range_bound(flag: str, text: str, named: Sequence[str]) -> Mapping[str, Any]:
+    """Parse one end of a range: an offset, a time, or one of the keywords ``named`` (``Earliest``, ``Latest``).
+
+    Raises:
+        ValueError: it is none of these.
+    """
+    if (name := text.capitalize()) in named:
+        return {"at": name}
+    if (offset := parse_bare_number(text.removeprefix(OFFSET))) is not None:
+        return {"offset": offset}
+    time = _time(flag, text.removeprefix(TIME))
+    if time is None:
+        raise ValueError(
+            f"{flag} {text} is neither an offset, nor {' nor '.join(named)}, nor a time (2026-11-01T00:00:00Z, or"
+            " 2026-11-01 for 00:00 UTC), nor so long ago (90m, 6h, 7d), nor snapshot:NAME, nor snapshot:GROUP@TIME"
+            + (f". {UNITS}" if _WITH_UNIT.fullmatch(text) else "")
+        )
+    return {"time": format_rfc3339(time)}
+
+
+def describe_bound_time(flag: str, text: str | None, found: Mapping[str, Any]) -> str | None:
+    """A note with the exact time that a bound such as ``6h`` or a bare date stands for; None if none is needed."""
+    if text is not None and (at := found.get("snapshotAt")) is not None:
+        when = text.rpartition("@")[2]
+        return describe_bound_time(flag, when, at) and f"{flag} {text} is the last snapshot at or before {at['time']}"
+    time = found.get("time")
+    if text is None or time is None or (_DATE.match(text) and len(text) > len("2026-11-01")):
+        return None
+    return f"{flag} {text} is {time}"
+
+
+def _snapshot(flag: str, text: str, now: datetime, rewound: str | None) -> Mapping[str, Any]:
+    """A snapshot by name, or by group and time; the ``rewound`` group needn't be named again."""
+    group, separator, when = text.removeprefix(SNAPSHOT).rpartition("@")
+    if not separator:
+        return {"snapshot": when}
+    time = _before(now, when) if _is_duration(flag, when) else _time(flag, when)
+    if time is None:
+        raise ValueError(
+            f"{flag} {text} has no time after @: write a date with time and zone (2026-11-01T14:00Z), or so long ago"
+            " (90m, 6h)"
+        )
+    if rewound is None and not group:
+        raise ValueError(f"{flag} {text} names no group: write {SNAPSHOT}GROUP@{when}")
+    if rewound is not None and group not in ("", rewound):
+        raise ValueError(f"{flag} {text} names another group than --rewind {rewound}: write {SNAPSHOT}@{when}")
+    return {"snapshotAt": {**({"group": group} if rewound is None else {}), "time": format_rfc3339(time)}}
+
+
+def _is_duration(flag: str, text: str) -> bool:
+    """Whether the text is a duration.
+
+    Raises:
+        ValueError: the duration is ambiguous.
+    """
+    if not re.match(DURATION, text):
+        return False
+    if remedy := explain_ambiguity(text):
+        raise ValueError(f"{flag}: {remedy}")
+    return True
+
+
+def _time(flag: str, text: str) -> datetime | None:
+    if (epoch := parse_bare_number(text)) is not None:
+        return guess_time(epoch)
+    try:
+        time = datetime.fromisoformat(text.upper())
+    except ValueError:
+        return None
+    if _DATE.fullmatch(text):
+        return time.replace(tzinfo=UTC)
+    if time.tzinfo is None:
+        raise ValueError(f"{flag} {text} doesn't say its time zone: add Z for UTC, or an offset such as +01:00")
+    return time
+
+
+def _before(now: datetime, text: str) -> datetime:
+    try:
+        return (now.astimezone(UTC) - timedelta(milliseconds=milliseconds(text))).replace(microsecond=0)
+    except OverflowError:
+        raise ValueError(f"{text} is before the earliest possible time: use {EARLIEST}") from None

@@ -1,0 +1,91 @@
+"""How far a search has come, and the flags of the replay that copies what it has found."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Any, Literal
+
+from sluice.plan.browse.search_range import ResolvedRange
+from sluice.plan.browse.search_selection import SearchSelection
+from sluice.plan.text import format_count
+
+
+@dataclass(frozen=True)
+class SearchProgress:
+    """Totals since a search began.
+
+    Attributes:
+        offsets: in the range. Of these, ``read`` were read, and ``deleted`` expired before the search got to them.
+        unjudged: records for which the expression can't be evaluated; ``first_unjudged`` names one, and the cause.
+        ended: None while the search runs.
+    """
+
+    offsets: int
+    read: int = 0
+    matches: int = 0
+    deleted: int = 0
+    unjudged: int = 0
+    first_unjudged: str | None = None
+    ended: Literal["EndOfRange", "Limit"] | None = None
+
+    @property
+    def complete(self) -> bool:
+        """Whether every record of the range was judged."""
+        return self.ended == "EndOfRange" and not self.deleted and not self.unjudged
+
+    def describe(self) -> str:
+        """The number of matches, and how much of the range was read."""
+        share = self.read * 100 // self.offsets if self.offsets else 100
+        read = f"read {self.read:,} of {format_count(self.offsets, 'offset')} in the range ({share}%)"
+        return f"found {format_count(self.matches, 'record')}; {read if self.offsets else 'the range is empty'}"
+
+    def list_gaps(self) -> list[str]:
+        """The reasons that the range may have more matches."""
+        gaps = []
+        if self.ended == "Limit":
+            gaps.append("the search stopped at its limit, and the range may have more matches")
+        if self.deleted:
+            gaps.append(f"Kafka deleted {format_count(self.deleted, 'offset')} of the range during the search")
+        if self.unjudged:
+            gaps.append(
+                f"the expression can't be evaluated for {format_count(self.unjudged, 'record')}, such as"
+                f" {self.first_unjudged}. Such records are left out"
+            )
+        return gaps
+
+    def as_json(self) -> dict[str, Any]:
+        """The totals, for programs."""
+        return {
+            "matches": self.matches,
+            "offsetsInRange": self.offsets,
+            "offsetsRead": self.read,
+            "offsetsDeleted": self.deleted,
+            "unjudged": self.unjudged,
+            "ended": self.ended,
+            "complete": self.complete,
+            "gaps": self.list_gaps(),
+        }
+
+
+def excludes_on_error(selection: SearchSelection, progress: SearchProgress) -> bool:
+    """Whether the replay of a search needs ``onError: Exclude``, or would fail at a record that the search left out.
+
+    A search doesn't decode values that lack its text, so it can't tell whether a worker could.
+    """
+    return bool(progress.unjudged or (selection.where and selection.text))
+
+
+def list_replay_flags(resolved: ResolvedRange, selection: SearchSelection, progress: SearchProgress) -> list[str]:
+    """The words of ``replay create`` for the range and the selection of a search."""
+    pairs = [("--from", resolved.start), ("--to", resolved.end), *selection.list_flags()]
+    pairs.append(("--on-error", "Exclude" if excludes_on_error(selection, progress) else None))
+    switches = {
+        "--exclude-replayed": selection.exclude_replayed,
+        "--read-to-end": resolved.read_to_end,
+        "--skip-expired": resolved.expired and (resolved.start or "").startswith("snapshot:"),
+    }
+    words = []
+    for flag, value in pairs:
+        if value is not None:
+            words += [f"{flag}={value}"] if value.startswith("-") else [flag, value]
+    return words + [flag for flag, is_set in switches.items() if is_set]

@@ -1,0 +1,114 @@
+"""The selection of records that a search and a replay share: its flags, and the ReplayJob's fields for them."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import KW_ONLY, dataclass
+from typing import Any
+
+from sluice.plan.replay.planning.regex import compile_regex
+
+
+@dataclass(frozen=True)
+class SearchSelection:
+    """Conditions as people type them; a record has to meet all. ``headers`` are ``NAME`` or ``NAME=VALUE``."""
+
+    keys: Sequence[str] = ()
+    key_prefixes: Sequence[str] = ()
+    key_regex: str | None = None
+    key_share: str | None = None
+    headers: Sequence[str] = ()
+    exclude_replayed: bool = False
+    _: KW_ONLY
+    where: str | None = None
+    text: str | None = None
+
+    @property
+    def cel(self) -> str | None:
+        """The one expression for ``text`` and ``where``."""
+        if not self.text:
+            return self.where or None
+        contains = f"valueText.contains({json.dumps(self.text, ensure_ascii=False)})"
+        ends_comment = "\n" if "//" in (self.where or "") else ""
+        return f"{contains} && ({self.where}{ends_comment})" if self.where else contains
+
+    def list_flags(self) -> list[tuple[str, str]]:
+        """The flags with a value that stand for this selection."""
+        repeated = {"--key": self.keys, "--key-prefix": self.key_prefixes, "--header": self.headers}
+        once = {
+            "--key-regex": self.key_regex,
+            "--key-share": self.key_share,
+            "--text": self.text,
+            "--where": self.where,
+        }
+        flags = [(flag, value) for flag, values in repeated.items() for value in values]
+        return flags + [(flag, value) for flag, value in once.items() if value is not None]
+
+    def build_select(self) -> dict[str, Any]:
+        """The ReplayJob's ``spec.select``; empty if all records are selected.
+
+        Raises:
+            ValueError: a flag can't be read, or two flags conflict.
+        """
+        if self.text is not None and (not self.text or re.search("[\ud800-\udfff\ufffd]", self.text)):
+            raise ValueError("--text is empty, or isn't UTF-8: set the characters that values have to contain")
+        if self.text and self.where:
+            _check_cel(self.where)  # by itself, since `a) || (b` would be valid in parentheses
+        keys: dict[str, Any] = {
+            "exact": list(self.keys),
+            "prefix": list(self.key_prefixes),
+            "regex": self.key_regex,
+            "hashRange": parse_key_share(self.key_share) if self.key_share else None,
+        }
+        key = {name: value for name, value in keys.items() if value}
+        if len(key) > 1:
+            raise ValueError("set only one of --key, --key-prefix, --key-regex and --key-share")
+        headers = [
+            {"name": name, **({"exact": [value]} if separator else {})}
+            for name, separator, value in (header.partition("=") for header in self.headers)
+        ]
+        select = {"key": key, "headers": headers, "value": self.cel and {"cel": self.cel}}
+        return {name: part for name, part in select.items() if part}
+
+    def check(self) -> None:
+        """Raise `ValueError` for a mistake that the API server or the operator would refuse in a replay."""
+        for flag, value in self.list_flags():
+            if re.search("[\ud800-\udfff]", value):
+                raise ValueError(f"{flag} isn't UTF-8: a selection compares text")
+            if (not value and flag != "--key") or (flag == "--header" and value.startswith("=")):
+                raise ValueError(f"{flag} {'has no name' if value else 'is empty'}: set it, or leave the flag out")
+        share = self.build_select().get("key", {}).get("hashRange")
+        if share and not share["from"] < share["to"] <= 100:
+            raise ValueError(f"--key-share {self.key_share} is empty, or above 100: set a share such as 10 or 10-20")
+        if self.where:
+            _check_cel(self.where)
+        if self.key_regex:
+            try:
+                compile_regex(self.key_regex)
+            except ValueError as error:
+                raise ValueError(f"--key-regex isn't a valid regular expression (RE2): {error}; correct it") from None
+
+
+def _check_cel(where: str) -> None:
+    from sluice.plan.replay.planning.expressions import compile_cel
+
+    try:
+        mistake = compile_cel(where).mistake
+    except ValueError as error:
+        mistake = str(error)
+    if mistake:
+        raise ValueError(f"--where isn't a valid CEL expression: {mistake}; correct it")
+
+
+def parse_key_share(text: str) -> Mapping[str, int]:
+    """Parse ``--key-share``, a percentage of all keys or a range of percentages: ``10`` or ``10-20``.
+
+    Raises:
+        ValueError: it is neither.
+    """
+    match = re.fullmatch(r"(?:(\d{1,3})-)?(\d{1,3})", text, re.ASCII)
+    if match is None:
+        raise ValueError(f"--key-share {text} is neither a percentage (10) nor a range of them (10-20)")
+    return {"from": int(match[1] or 0), "to": int(match[2])}
