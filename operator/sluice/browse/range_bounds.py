@@ -48,7 +48,8 @@ async def narrow_range(
     known = await _find_snapshots(session, chosen, namespace, now)
     partitions = tuple(PartitionDescription(number, None, -1, (), ()) for number in range(brokers.sizes[topic]))
     if refusal := planned.explain_refused_range(chosen, TopicDescription(topic, whole.topic_id, partitions), known):
-        raise BrowseError(refusal)
+        cause, _, remedy = refusal.rpartition(": ")
+        raise BrowseError(f"{cause}: set a time or an offset instead" if "spec." in remedy else refusal)
     asked = {place: planned.resolve_range(chosen, place, now, known) for place in kept}
     since, until = next((each.from_time, each.to_time) for each in asked.values())
     if (since and until and since > until) or first.get("offset", 0) > last.get("offset", first.get("offset", 0)):

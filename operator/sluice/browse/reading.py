@@ -107,7 +107,7 @@ async def resolve_range(
     namespace: str | None = None,
     read_to_end: bool = False,
 ) -> ResolvedRange:
-    """The range that a replay with this ``--from`` and ``--to`` would have now. Snapshots are those of ``namespace``."""
+    """The range that a replay with this ``--from`` and ``--to`` would have now; snapshots are of ``namespace``."""
     now, retries = datetime.now(UTC), _Retries(session, topic)
     while True:
         async with retries.attempt() as brokers:

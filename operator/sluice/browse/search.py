@@ -13,7 +13,7 @@ from sluice.browse.reading import read_batches
 from sluice.browse.session import BrowseError, KafkaSession
 from sluice.kafka.record_errors import CorruptBatchError
 from sluice.kafka.records.batch import HEADER_BYTES, RecordBatch
-from sluice.kafka.records.compression import decompress
+from sluice.kafka.records.compression import inspect_decompressed
 from sluice.kafka.records.records import varint
 from sluice.plan.browse.raw_record import RawRecord
 from sluice.plan.browse.search_progress import SearchProgress
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 __all__ = ["SearchProgress", "SearchSelection", "SearchStep", "search_topic"]
 
-Unpacked = tuple[RecordBatch, bytes | memoryview]
+Unpacked = tuple[RecordBatch, bytes]
 """A batch, and its records without compression."""
 _RECORDS_TOGETHER: Final = 4096
 _BYTES_TOGETHER: Final = 2 * 1024 * 1024
@@ -120,12 +120,16 @@ def _group_candidates(
     """The batches that may have a match, in groups to be parsed together. An empty group only marks a pause."""
     group: list[Unpacked] = []
     records = size = 0
+
+    def keep_candidate(data: bytes | memoryview) -> tuple[int, bytes | None]:
+        return len(data), bytes(data) if all(_contains_any(data, some) for some in needles) else None
+
     for batch in batches:
         if from_ms is not None and batch.max_timestamp < from_ms:
             continue
-        data = decompress(batch.codec, batch.view[HEADER_BYTES:])
-        size += len(data)
-        if all(_contains_any(data, some) for some in needles):
+        length, data = inspect_decompressed(batch.codec, batch.view[HEADER_BYTES:], keep_candidate)
+        size += length
+        if data is not None:
             group.append((batch, data))
             records += batch.records
         if records >= _RECORDS_TOGETHER or size >= _BYTES_TOGETHER:

@@ -63,13 +63,13 @@ class RecordJudge:
 
     def select(
         self,
-        group: Sequence[tuple[RecordBatch, bytes | memoryview]],
+        group: Sequence[tuple[RecordBatch, bytes]],
         span: PartitionSpan,
         room: int | None,
         *,
         count_only: bool,
     ) -> JudgedRecords:
-        """Judge the records of decompressed batches within ``span``, up to ``room`` matches. Raises as `scan_columns`."""
+        """Judge the records of these batches within ``span``, up to ``room`` matches. Raises as `scan_columns`."""
         batches = BatchColumns.of([batch for batch, _ in group])
         payloads = [memoryview(data) for _, data in group]
         columns = scan_columns(replace(batches, codec=NONE, payloads=payloads), f"partition {span.partition}")

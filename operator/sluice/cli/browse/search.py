@@ -1,0 +1,148 @@
+"""``topic search``: records on standard output; progress, notes and the replay's command on standard error."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import shlex
+import sys
+import time
+from contextlib import aclosing
+from dataclasses import dataclass
+from typing import Final
+
+import typer
+
+from sluice.browse.reading import resolve_range
+from sluice.browse.schemas import find_topic_schemas
+from sluice.browse.search import search_topic
+from sluice.cli.browse.connect import Connected, connect
+from sluice.cli.browse.options import AccessFlags
+from sluice.cli.browse.record_output import RecordPrinter
+from sluice.cli.kubectl_flags import fail
+from sluice.plan.browse.decoding import RecordDecoder
+from sluice.plan.browse.safe_text import escape_controls
+from sluice.plan.browse.search_progress import SearchProgress, list_replay_flags
+from sluice.plan.browse.search_range import ResolvedRange
+from sluice.plan.browse.search_selection import SearchSelection
+
+_BAR_WIDTH: Final = 20
+_REDRAW_SECONDS: Final = 0.1
+
+
+@dataclass(frozen=True)
+class SearchRequest:
+    """The argument and flags of ``topic search``."""
+
+    topic: str
+    start: str | None
+    end: str | None
+    read_to_end: bool
+    selection: SearchSelection
+    limit: int | None
+    count: bool
+    output: str | None
+
+
+class SearchBar:
+    """A progress bar in the last line of a terminal; nothing elsewhere."""
+
+    def __init__(self) -> None:
+        self._due = 0.0 if sys.stderr.isatty() else float("inf")
+        self._width = 0
+
+    def draw(self, progress: SearchProgress) -> None:
+        """Draw the bar, unless it was drawn a moment ago."""
+        if time.monotonic() >= self._due:
+            self._due = time.monotonic() + _REDRAW_SECONDS
+            filled = "#" * (progress.read * _BAR_WIDTH // max(1, progress.offsets))
+            columns = os.get_terminal_size(sys.stderr.fileno()).columns or 80
+            line = f"[{filled:.<{_BAR_WIDTH}}] {progress.describe()}"[: columns - 1]
+            typer.echo(f"\r{line:<{self._width}}", err=True, nl=False)
+            self._width = len(line)
+
+    def clear(self) -> None:
+        """Make room for other lines."""
+        if self._width:
+            typer.echo(f"\r{'':<{self._width}}\r", err=True, nl=False)
+            self._width = 0
+
+
+def run_search(request: SearchRequest, flags: AccessFlags) -> int:
+    """Search, and return the exit code."""
+    try:
+        request.selection.check()
+    except ValueError as error:
+        fail(str(error), 2)
+    return asyncio.run(_search(request, flags))
+
+
+async def _search(request: SearchRequest, flags: AccessFlags) -> int:
+    async with connect(flags, "Read", request.topic) as connected:
+        session, topic = connected.session, connected.topic
+        found = await resolve_range(
+            session, topic, request.start, request.end, namespace=connected.namespace, read_to_end=request.read_to_end
+        )
+        schemas = await find_topic_schemas(connected.kube, connected.place)
+        _note(*schemas.notes)
+        decoder, printer, bar = RecordDecoder(schemas), RecordPrinter(request.output), SearchBar()
+        progress = SearchProgress(found.offsets)
+        steps = search_topic(
+            session, topic, found, request.selection, schemas.value, request.limit, count_only=request.count
+        )
+        try:
+            async with aclosing(steps):
+                async for step in steps:
+                    progress = step.progress
+                    if step.records:
+                        if sys.stdout.isatty():
+                            bar.clear()
+                        printer.print(map(decoder.decode, step.records))
+                    bar.draw(progress)
+        except BaseException as error:
+            bar.clear()
+            if not isinstance(error, BrokenPipeError):
+                _note(f"stopped early: {progress.describe()}")
+            raise
+        bar.clear()
+    command, advice = _build_replay(connected, flags, found, request.selection, progress)
+    if request.count and request.output:
+        from sluice.cli.printing import format_output
+
+        totals = {"topic": topic, **progress.as_json(), "range": found.as_json(), "replayCommand": command}
+        typer.echo(format_output(totals, request.output))
+    elif request.count:
+        typer.echo(progress.matches)
+    _note(*found.notes, *progress.list_gaps(), *([advice, f"  {command}"] if progress.matches else []))
+    _note(progress.describe())
+    return 3 if not progress.complete else 0 if progress.matches else 1
+
+
+def _build_replay(
+    connected: Connected, flags: AccessFlags, found: ResolvedRange, selection: SearchSelection, progress: SearchProgress
+) -> tuple[str, str]:
+    """The command that replays what was found, and the sentence that introduces it."""
+    cluster, named = connected.session.cluster, "CLUSTER"
+    if cluster is not None:
+        named = cluster.name if cluster.namespace == connected.namespace else f"{cluster.namespace}/{cluster.name}"
+    words = ["kubectl", "sluice", "replay", "create", "NAME", "--cluster", named, "--source", connected.topic]
+    words += ["--target", "TARGET", *list_replay_flags(found, selection, progress)]
+    words += ["-n", connected.namespace] if connected.kube or flags.namespace else []
+    words += ["--context", flags.context] if flags.context else []
+    which = "all matches of the range" if progress.ended == "Limit" else "these records"
+    which += ", and newer matches that Kafka has by then" if found.grows else ""
+    blanks = "NAME and TARGET" if cluster else "NAME, CLUSTER and TARGET"
+    return " ".join(map(_quote, words)), f"to replay {which}, fill in {blanks}:"
+
+
+def _quote(word: str) -> str:
+    """Quote for a shell. Characters that a terminal would act on are written as escapes of their bytes."""
+    if word.isprintable():
+        return shlex.quote(word)
+    escaped = (c if c.isprintable() and c not in "\\'" else "".join(f"\\{b:03o}" for b in c.encode()) for c in word)
+    return f"$'{''.join(escaped)}'"
+
+
+def _note(*lines: str) -> None:
+    for line in lines:
+        typer.echo(escape_controls(line), err=True)
