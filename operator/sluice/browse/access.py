@@ -130,7 +130,9 @@ async def _find_usable(
     """The usable Users, best first, and the reasons that others with the right ACLs aren't."""
     try:
         users = await kube.list(API_VERSION, "User", namespace)
-    except ForbiddenError:
+    except ForbiddenError as error:
+        if error.code == 401:
+            raise
         return [], ["you may not list the Users there"]
     usable, obstacles = [], []
     for body in rank_users((user for user in users if cluster in clusters_of(user)), need):

@@ -6,7 +6,7 @@ import json
 from collections.abc import Callable
 from typing import Final
 
-from sluice.kafka.settings import ConnectionSettings
+from sluice.kafka.settings import ConnectionSettings, split_address, with_port
 from sluice.kafka.tokens import OAUTHBEARER
 
 AWS_MECHANISM: Final = "AWS_MSK_IAM"
@@ -26,15 +26,18 @@ def parse_connection(text: str, *, read_file: Callable[[str], str] | None = None
 
     Raises:
         ValueError: the configuration can't be used; the message says why.
+        KafkaRefusedError: an address isn't one.
         OSError: a file that it names can't be read.
     """
     try:
         config = {_ALIASES.get(key, key): value for key, value in json.loads(text).items()}
-        servers = tuple(server.strip() for server in config["bootstrap.servers"].split(","))
+        servers = tuple(with_port(server.strip()) for server in config["bootstrap.servers"].split(","))
     except (ValueError, KeyError, TypeError, AttributeError) as error:
         raise ValueError(
             "the configuration isn't JSON with bootstrap.servers, as a User's librdkafka.json is"
         ) from error
+    for server in servers:
+        split_address(server)
     protocol, mechanism = str(config.get("security.protocol", "plaintext")).upper(), config.get("sasl.mechanism")
     if protocol not in _PROTOCOLS:
         raise ValueError(f"security.protocol is {protocol}: set one of {', '.join(_PROTOCOLS)}")

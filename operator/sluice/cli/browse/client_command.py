@@ -2,8 +2,46 @@
 
 from __future__ import annotations
 
+from typing import Annotated
+
 import typer
+
+from sluice.cli.options import Context, Namespace, add_commands, parse_seconds
 
 
 def register(app: typer.Typer) -> None:
     """Add the commands to ``app``."""
+    add_commands(app, client)
+
+
+def client(
+    user: Annotated[str, typer.Argument(metavar="USER", help="The User whose credentials the scripts get.")],
+    command: Annotated[
+        list[str] | None, typer.Argument(metavar="[-- COMMAND...]", help="One command, instead of a shell.")
+    ] = None,
+    image: Annotated[
+        str | None, typer.Option("--image", metavar="IMAGE", help="A broker image of Sluice. Default: the cluster's.")
+    ] = None,
+    lifetime: Annotated[
+        int,
+        typer.Option(parser=parse_seconds, metavar="DURATION", help="When Kubernetes deletes the pod at the latest."),
+    ] = 4 * 3600,
+    timeout: Annotated[
+        int,
+        typer.Option(parser=parse_seconds, metavar="DURATION", help="How long to wait for the pod: 2m, or seconds."),
+    ] = 120,
+    namespace: Namespace = None,
+    context: Context = None,
+) -> None:
+    """Open a shell in which Kafka's own scripts work as a User.
+
+    The shell runs in a new pod, which is deleted afterwards. The scripts need no flags to connect, as in: kubectl
+    sluice client billing -- kafka-topics.sh --list
+    """
+    from sluice.cli.browse.client_pod import ClientRequest, run_client
+    from sluice.cli.kubernetes import with_kubernetes
+
+    if lifetime < 1:
+        raise typer.BadParameter("The pod would end at once. Set a duration such as 1h.", param_hint="--lifetime")
+    request = ClientRequest(user, command or [], image, lifetime, timeout, context)
+    raise typer.Exit(with_kubernetes(run_client)(request, namespace, context))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass
@@ -12,15 +13,18 @@ from typing import TYPE_CHECKING
 import typer
 
 from sluice.browse.client_config import TOKEN_MECHANISMS, parse_connection
+from sluice.browse.route import find_direct_obstacle, open_route
 from sluice.browse.session import BrowseError, KafkaSession
 from sluice.cli.browse.options import AccessFlags
 from sluice.cli.kubectl_flags import fail
 from sluice.cli.text_files import decode_text
 from sluice.kafka.errors import KafkaError
 from sluice.kafka.settings import ConnectionSettings
+from sluice.plan.browse.broker_pods import parse_inside_listener
 from sluice.plan.browse.user_choice import KafkaAction, KafkaNeed
 
 if TYPE_CHECKING:
+    from sluice.api.objects import Key
     from sluice.browse.places import TopicPlace
     from sluice.kube.client import Kube
 
@@ -54,7 +58,7 @@ async def connect(flags: AccessFlags, action: KafkaAction | str, topic: str | No
     try:
         async with AsyncExitStack() as stack:
             if flags.config is not None and flags.cluster is None:
-                session = await stack.enter_async_context(open_config_session(flags.config))
+                session = await stack.enter_async_context(open_config_session(flags.config, flags.context))
                 connected = Connected(None, flags.namespace or "default", session, None, topic or "")
             else:
                 connected = await _connect_by_kubernetes(stack, flags, KafkaAction(action), topic)
@@ -76,8 +80,7 @@ async def _connect_by_kubernetes(
     place = None if topic is None else await locate_topic(kube, namespace, topic, flags.cluster)
     cluster = place.cluster if place else await locate_cluster(kube, namespace, flags.cluster)
     if flags.config is not None:
-        session = await stack.enter_async_context(open_config_session(flags.config))
-        session.cluster = cluster
+        session = await stack.enter_async_context(open_config_session(flags.config, flags.context, cluster))
     else:
         need = KafkaNeed(action, place.name if place else None)
         session = await stack.enter_async_context(open_session(kube, namespace, cluster, need, flags.user))
@@ -87,16 +90,20 @@ async def _connect_by_kubernetes(
 
 
 @asynccontextmanager
-async def open_config_session(path: Path) -> AsyncIterator[KafkaSession]:
+async def open_config_session(
+    path: Path, context: str | None = None, cluster: Key | None = None
+) -> AsyncIterator[KafkaSession]:
     """A session with the credentials in a file of librdkafka's configuration.
 
+    Kubernetes is asked only for a port-forward: to ``cluster``, or to the one whose inside address leads nowhere.
+
     Raises:
-        BrowseError: the file can't be used.
+        BrowseError: the file can't be used, or the brokers can't be reached.
     """
     async with AsyncExitStack() as stack:
         try:
             text = _read_text(path)
-            settings: ConnectionSettings = parse_connection(text, read_file=_read_text)
+            settings = parse_connection(text, read_file=_read_text)
             if settings.sasl_mechanism in TOKEN_MECHANISMS:
                 from sluice.cli.token_config import with_tokens
 
@@ -105,9 +112,26 @@ async def open_config_session(path: Path) -> AsyncIterator[KafkaSession]:
             raise BrowseError(f"{error.filename or path} can't be read: {error.strerror or error}") from error
         except ValueError as error:
             raise BrowseError(f"{path} can't be used: {error}") from error
-        session = KafkaSession(settings, f"the user in {path}")
+        if (cluster := cluster or await _find_unreachable_cluster(settings)) is not None:
+            from sluice.cli.kubernetes import open_kubernetes
+
+            kube = await stack.enter_async_context(open_kubernetes(context))
+            settings = await stack.enter_async_context(open_route(kube, cluster, settings))
+        session = KafkaSession(settings, f"the user in {path}", cluster)
         stack.push_async_callback(session.close)
         yield session
+
+
+async def _find_unreachable_cluster(settings: ConnectionSettings) -> Key | None:
+    """The cluster that an inside address names, if it has no route from here. A pod needs no other way."""
+    inside = parse_inside_listener(settings.bootstrap_servers)
+    in_pod = "KUBERNETES_SERVICE_HOST" in os.environ and "KUBECONFIG" not in os.environ
+    if inside is None or in_pod or not settings.tls or (obstacle := await find_direct_obstacle(settings)) is None:
+        return None
+    from sluice.api.objects import Key
+
+    typer.echo(f"there is no route ({obstacle}), so the command tries a port-forward", err=True)
+    return Key("MessagingCluster", inside.namespace, inside.cluster)
 
 
 def _read_text(path: Path | str) -> str:

@@ -9,8 +9,8 @@ from __future__ import annotations
 import asyncio
 import json
 import sys
-from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
-from contextlib import aclosing
+from collections.abc import AsyncGenerator, AsyncIterator, Iterable, Mapping, Sequence
+from contextlib import aclosing, asynccontextmanager
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
@@ -23,19 +23,18 @@ from rich.text import Text
 from sluice.api.base import API_VERSION
 from sluice.api.objects import ReplayJob, parse
 from sluice.api.replay import Mode, ReplayPhase
-from sluice.browse.client_config import CONFIG_KEY, TOKEN_MECHANISMS, parse_connection
+from sluice.browse.access import open_session_as, read_credentials
+from sluice.browse.places import parse_key
+from sluice.browse.session import BrowseError, KafkaSession
+from sluice.cli.browse.connect import open_config_session
 from sluice.cli.kubectl_flags import fail, print_failure
 from sluice.cli.kubernetes import current_namespace, get_resource, open_kubernetes
 from sluice.cli.printing import format_documents, format_output, print_table
 from sluice.cli.replay.plan_output import describe_after_phase, print_lines
-from sluice.cli.text_files import decode_text
-from sluice.cli.token_config import with_tokens
 from sluice.journal.audit import TOPIC, AuditLog
-from sluice.kafka.admin.client import KafkaAdmin
-from sluice.kafka.errors import KafkaError, KafkaUnreachableError
+from sluice.kafka.errors import KafkaError
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError
-from sluice.manifests.metadata import decode_secret
 from sluice.plan.approval import REQUESTED_BY
 from sluice.plan.replay.control import read_control_record
 from sluice.plan.replay.planning.redrive import describe_targets
@@ -46,10 +45,6 @@ Fact = Mapping[str, Any]
 
 _PAGE: Final = 500
 """Rows printed at a time: a table is laid out as a whole."""
-_FROM_OUTSIDE: Final = (
-    f". From outside of the cluster, save {CONFIG_KEY} of the User's Secret, set its bootstrap.servers to a listener"
-    " that can be reached from here, and name the file with --config instead of --user"
-)
 
 
 @dataclass(frozen=True)
@@ -88,18 +83,21 @@ def run_audit(
     return 0 if number else 1
 
 
-async def _print(facts: AsyncIterator[Fact], output: str | None) -> int:
+async def _print(facts: AsyncGenerator[Fact, None], output: str | None) -> int:
     """Print audit entries as they arrive, a table in pages; return their number."""
     number, page = 0, list[Fact]()
-    async for fact in facts:
-        number += 1
-        if output is not None:
-            sys.stdout.write(json.dumps(fact, sort_keys=True) + "\n" if output == "json" else format_documents([fact]))
-            continue
-        page.append(fact)
-        if len(page) == _PAGE:
-            print_table(facts_table(page))
-            page = []
+    async with aclosing(facts):  # a closed pipe must end the connections in this task
+        async for fact in facts:
+            number += 1
+            if output is not None:
+                sys.stdout.write(
+                    json.dumps(fact, sort_keys=True) + "\n" if output == "json" else format_documents([fact])
+                )
+                continue
+            page.append(fact)
+            if len(page) == _PAGE:
+                print_table(facts_table(page))
+                page = []
     if page:
         print_table(facts_table(page))
     return number
@@ -228,56 +226,38 @@ async def _report(name: str, identity: AuditIdentity, namespace: str, context: s
 
 async def _stream_facts(
     identity: AuditIdentity, job: str | None, namespace: str | None, context: str | None
-) -> AsyncIterator[Fact]:
+) -> AsyncGenerator[Fact, None]:
     try:
-        if identity.config is not None:
-            text = decode_text(identity.config.read_bytes())
-        else:
-            text = await _config_of(identity.user or "", namespace, context)
-        settings = parse_connection(
-            text, read_file=(lambda path: decode_text(Path(path).read_bytes())) if identity.config else None
-        )
-        if identity.config is None and settings.sasl_mechanism in TOKEN_MECHANISMS:
-            # Whoever writes that Secret mustn't choose which file or identity of this machine is sent where.
-            raise ValueError(
-                f"User {identity.user} logs in by token: save {CONFIG_KEY} of its Secret, add"
-                " sasl.oauthbearer.token.endpoint.url, and name the file with --config instead of --user"
-            )
-        async with with_tokens(settings, json.loads(text)) as login:
-            admin = KafkaAdmin(login)
-            try:
-                async with aclosing(AuditLog(admin, lambda: None).stream(job)) as facts:
-                    async for fact in facts:
-                        yield fact
-            finally:
-                await admin.close()
-    except (KafkaError, ValueError, OSError) as error:
+        async with (
+            _open_session(identity, namespace, context) as session,
+            aclosing(AuditLog(session.admin, lambda: None).stream(job)) as facts,
+        ):
+            async for fact in facts:
+                yield fact
+    except (BrowseError, KafkaError, ValueError, OSError) as error:
         fail(explain_unreadable_audit(identity, error))
 
 
+@asynccontextmanager
+async def _open_session(
+    identity: AuditIdentity, namespace: str | None, context: str | None
+) -> AsyncIterator[KafkaSession]:
+    if identity.config is not None:
+        async with open_config_session(identity.config, context) as session:
+            yield session
+        return
+    home = namespace or ("" if "/" in str(identity.user) else current_namespace(context))
+    user = parse_key("User", identity.user or "", home)
+    async with open_kubernetes(context) as kube, open_session_as(kube, await read_credentials(kube, user)) as session:
+        yield session
+
+
 def explain_unreadable_audit(identity: AuditIdentity, error: Exception) -> str:
-    """The reason that the audit log can't be read, with advice if only pods may be able to reach the User's address."""
+    """The reason that the audit log can't be read."""
     if isinstance(error, KafkaError) and error.code == "TOPIC_AUTHORIZATION_FAILED":
         user = f"User {identity.user}" if identity.config is None else f"the user in {identity.config}"
         return f"the audit log can't be read: {user} lacks the right. Give it an ACL for Read on topic {TOPIC}"
-    outside = identity.config is None and isinstance(error, KafkaUnreachableError)
-    return f"the audit log can't be read: {error}{_FROM_OUTSIDE if outside else ''}"
-
-
-async def _config_of(user: str, namespace: str | None, context: str | None) -> str:
-    """The librdkafka configuration in the Secret of a User.
-
-    Raises:
-        ValueError: the User has no such Secret yet.
-    """
-    home, _, name = user.rpartition("/")
-    home = home or namespace or current_namespace(context)
-    async with open_kubernetes(context) as kube:
-        kafka_user = await get_resource(kube, "User", home, name)
-        data = decode_secret(await kube.get("v1", "Secret", home, kafka_user.status.secret_name or name))
-    if CONFIG_KEY not in data:
-        raise ValueError(f"User {home}/{name} has no Secret with {CONFIG_KEY} yet")
-    return data[CONFIG_KEY]
+    return f"the audit log can't be read: {error}"
 
 
 async def _events(kube: Kube, job: ReplayJob) -> list[dict[str, Any]]:

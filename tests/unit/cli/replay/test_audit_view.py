@@ -21,7 +21,7 @@ from sluice.cli.replay.audit_and_report import (
     timeline,
 )
 from sluice.cli.text_files import decode_text
-from sluice.kafka.errors import KafkaError, KafkaUnreachableError
+from sluice.kafka.errors import KafkaError
 
 ENDED = {"fact": "Completed", "at": "3", "message": "all is there", "records": 1200, "bytes": 5}
 
@@ -177,14 +177,6 @@ def test_a_setting_that_the_command_cannot_follow_is_named(
 ) -> None:
     (tmp_path / "kafka.json").write_text(json.dumps({"bootstrap.servers": "127.0.0.1:1", **config}), encoding)
     assert said in CliRunner().invoke(app, ["audit", "--config", str(tmp_path / "kafka.json")]).output
-
-
-def test_who_cannot_reach_the_listener_of_a_user_is_told_of_another_way() -> None:
-    error = KafkaUnreachableError("kafka.shop.svc:9093: Name or service not known")
-    assert "with --config instead of --user" in explain_unreadable_audit(AuditIdentity("auditor", None), error)
-    assert explain_unreadable_audit(AuditIdentity(None, Path("auditor.json")), error).endswith(
-        "Name or service not known"
-    )
 
 
 def test_a_reader_without_the_right_is_named_with_the_missing_acl() -> None:
