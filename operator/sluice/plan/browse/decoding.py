@@ -134,8 +134,8 @@ class RecordDecoder:
             record.partition,
             record.offset,
             record.timestamp,
-            _decode_part(record.key, self._keys, named.get(KEY_HEADER), guess_json=False),
-            _decode_part(record.value, self._values, named.get(VALUE_HEADER), guess_json=True),
+            decode_part(record.key, self._keys, named.get(KEY_HEADER), guess_json=False),
+            decode_part(record.value, self._values, named.get(VALUE_HEADER), guess_json=True),
             tuple((name, decode_plainly(value)) for name, value in record.headers),
             read_failure(record.headers),
         )
@@ -159,9 +159,10 @@ def decode_plainly(raw: bytes | None, *, guess_json: bool = False) -> DecodedPar
     return DecodedPart(DataForm.HEX, raw.hex(), raw)
 
 
-def _decode_part(
+def decode_part(
     raw: bytes | None, finder: VersionFinder | None, header: bytes | None, *, guess_json: bool
 ) -> DecodedPart:
+    """Decode a key or value by its schema, if it has one. ``header``: the value of the header that may have its id."""
     if raw is None or finder is None:
         return decode_plainly(raw, guess_json=guess_json)
     frame: Frame | None = None
@@ -183,7 +184,7 @@ def _decode_part(
 
 
 def export_value(value: Any, levels: int = _DEEPEST) -> Any:
-    """A decoded value in JSON's types. Times, bytes (in hex), and numbers that a double would round become strings.
+    """A decoded value in JSON's types. Times, bytes (Base64) and numbers that a double rounds become strings.
 
     Raises:
         MisfitError: it is nested too deeply.
@@ -205,4 +206,4 @@ def export_value(value: Any, levels: int = _DEEPEST) -> Any:
             return f"{Decimal(value // timedelta(microseconds=1)).scaleb(-6).normalize():f}s"
         case ExactValue():
             return value.text
-    return f"0x{bytes(value).hex()}"
+    return b64encode(value).decode()

@@ -73,9 +73,9 @@ class AvroSchema:
         """A function that writes ``writer``'s payloads in this schema, or raises MisfitError."""
         return self.resolve(writer).convert
 
-    def encode(self, value: Any) -> bytes:
+    def encode(self, value: Any, encoder: type[AvroEncoder] = AvroEncoder) -> bytes:
         """The payload of an expression's result, in the shape that readers return. Raises MisfitError."""
-        return AvroEncoder().encode(self._type, value, "")
+        return encoder().encode(self._type, value, "")
 
     def compare(self, writer: AvroSchema) -> list[SchemaDifference]:
         """The differences that keep this schema from reading all of ``writer``'s values, and then notes."""
