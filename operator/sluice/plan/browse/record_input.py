@@ -164,6 +164,8 @@ def _parse_fields(line: str) -> dict[str, Any]:
     for name in ("partition", "timestamp"):
         if (number := fields.get(name)) is not None and not (type(number) is int and 0 <= number < 2**63):
             raise ValueError(f"{name} has to be a whole number, and at least 0")
+    if fields.get("time") is not None and fields.get("timestamp") is None:
+        raise ValueError("time only shows timestamp: set that in Unix milliseconds, or remove both for the present")
     headers = fields.get("headers") or []
     if not isinstance(headers, list) or not all(isinstance(h, dict) and isinstance(h.get("name"), str) for h in headers):
         raise ValueError('headers has to be a list such as [{"name": "a", "value": "b"}]')

@@ -1,0 +1,186 @@
+"""Write records to a topic: idempotent, in the order of each partition, and acknowledged by all replicas in sync."""
+
+from __future__ import annotations
+
+import asyncio
+import random
+import time
+import zlib
+from collections import defaultdict, deque
+from contextlib import AsyncExitStack
+from dataclasses import dataclass, field
+from functools import reduce
+from itertools import chain
+from typing import Final
+
+from kafka.partitioner.default import murmur2
+from kafka.protocol.producer import InitProducerIdRequest
+from kafka.record.default_records import DefaultRecordBatchBuilder
+
+from sluice.api.choices import Partitioner
+from sluice.browse.session import BrowseError, KafkaSession
+from sluice.kafka.errors import KafkaError, KafkaRefusedError, check_error_code
+from sluice.kafka.record_errors import DeniedError, DoubtError
+from sluice.kafka.wire.brokers import BrokerConnections
+from sluice.kafka.wire.single_requests import produce_batch
+from sluice.plan.browse.record_input import InputLineError, NewRecord
+from sluice.plan.kafka_types import TopicDescription, TopicPartition
+from sluice.plan.text import format_count
+
+PATIENCE_SECONDS: Final = 60.0
+"""A batch is sent again for this long."""
+_PAUSE_SECONDS: Final = 0.25
+_BATCH_BYTES: Final = 512 * 1024
+_TOO_LARGE: Final = ("MESSAGE_TOO_LARGE", "MESSAGE_SIZE_TOO_LARGE", "RECORD_LIST_TOO_LARGE")
+_REMEDIES: Final = {
+    **dict.fromkeys(_TOO_LARGE, "Shorten the record, or raise max.message.bytes of the topic"),
+    "INVALID_RECORD": "A compacted topic needs keys: set --key or --key-separator",
+    "INVALID_TIMESTAMP": "Remove time and timestamp from the line",
+}
+"""Refusals of one record, which leave its whole batch unwritten."""
+_LOST_ORDER: Final = ("OUT_OF_ORDER_SEQUENCE_NUMBER", "UNKNOWN_PRODUCER_ID", "INVALID_PRODUCER_EPOCH")
+
+
+def hash_key(key: bytes, partitioner: Partitioner) -> int:
+    """The number whose remainder by the topic's partitions is the key's partition."""
+    if partitioner is Partitioner.CRC32:
+        return zlib.crc32(key)
+    if partitioner is Partitioner.FNV1A:
+        hashed = reduce(lambda so_far, byte: (so_far ^ byte) * 0x01000193 & 0xFFFFFFFF, key, 0x811C9DC5)
+        return min(hashed, 2**32 - hashed)
+    return int(murmur2(key)) & 0x7FFFFFFF
+
+
+@dataclass
+class _PartitionQueue:
+    """The batches that wait for one partition. ``in_doubt``: the first was sent, and may have been written."""
+
+    batches: deque[list[NewRecord]] = field(default_factory=deque)
+    last_bytes: int = 0
+    sequence: int = 0
+    in_doubt: bool = False
+
+
+class RecordProducer:
+    """Writes to one topic. Records without a key all go to one partition, so that they keep their order.
+
+    Attributes:
+        acknowledged: records that Kafka has.
+        misplaced: records that were given another partition than that of their key.
+    """
+
+    def __init__(self, session: KafkaSession, topic: TopicDescription, partitioner: Partitioner) -> None:
+        self._session, self._topic, self._partitioner = session, topic, partitioner
+        self._count = len(topic.partitions)
+        self._keyless = random.randrange(self._count)
+        self._queues: dict[int, _PartitionQueue] = defaultdict(_PartitionQueue)
+        self._connections = AsyncExitStack()
+        self._brokers: BrokerConnections | None = None
+        self._identity: tuple[int, int] | None = None
+        self.acknowledged = self.misplaced = 0
+
+    @property
+    def in_doubt(self) -> int:
+        """Records that were sent without an answer."""
+        return sum(len(queue.batches[0]) for queue in self._queues.values() if queue.in_doubt)
+
+    @property
+    def first_waiting_line(self) -> int | None:
+        """The first line that was added, and isn't acknowledged."""
+        return min((queue.batches[0][0].line for queue in self._queues.values() if queue.batches), default=None)
+
+    def add(self, record: NewRecord) -> None:
+        """Queue a record for `flush`. Raises InputLineError if it has no partition."""
+        queue = self._queues[self._choose_partition(record)]
+        size = 20 + sum(len(part or b"") for part in chain((record.key, record.value), *record.headers))
+        if not queue.batches or queue.last_bytes + size > _BATCH_BYTES:
+            queue.batches.append([])
+            queue.last_bytes = 0
+        queue.last_bytes += size
+        queue.batches[-1].append(record)
+
+    def _choose_partition(self, record: NewRecord) -> int:
+        is_custom = self._partitioner is Partitioner.CUSTOM
+        by_key = None if record.key is None or is_custom else hash_key(record.key, self._partitioner) % self._count
+        if record.partition is None:
+            if is_custom and record.key is not None:
+                raise InputLineError(record.line, "the Topic's partitioner is Custom: set --partition for this key")
+            return self._keyless if by_key is None else by_key
+        if record.partition >= self._count:
+            has = f"topic {self._topic.name} has {format_count(self._count, 'partition')}, from 0 on"
+            raise InputLineError(record.line, f"{has}: choose another than {record.partition}, or set none")
+        self.misplaced += by_key not in (None, record.partition)
+        return record.partition
+
+    async def flush(self) -> None:
+        """Write all that is queued. It follows leaders that move.
+
+        Raises:
+            InputLineError: Kafka refuses a record.
+            BrowseError, KafkaError: Kafka refuses the user, has lost the topic, or stays away.
+        """
+        progress, since = self.acknowledged, time.monotonic()
+        while waiting := [number for number, queue in self._queues.items() if queue.batches]:
+            try:
+                brokers = self._brokers or await self._connect()
+                sent = await asyncio.gather(*(self._send(brokers, n) for n in waiting), return_exceptions=True)
+                for error in sorted(filter(None, sent), key=lambda one: not isinstance(one, InputLineError)):
+                    raise error
+            except DeniedError as error:
+                raise BrowseError(f"topic {self._topic.name} was deleted, or may no longer be written to") from error
+            except (KafkaError, DoubtError) as error:
+                if progress != self.acknowledged:
+                    progress, since = self.acknowledged, time.monotonic()
+                if isinstance(error, KafkaRefusedError):
+                    raise
+                if time.monotonic() - since > PATIENCE_SECONDS or getattr(error, "code", None) in _LOST_ORDER:
+                    raise BrowseError(f"{error} (kubectl sluice status shows whether the brokers run)") from error
+                await self.close()
+                await asyncio.sleep(_PAUSE_SECONDS)
+
+    async def _connect(self) -> BrokerConnections:
+        brokers = await self._connections.enter_async_context(self._session.open_brokers())
+        await brokers.load([(self._topic.name, self._topic.id)])
+        if self._identity is None:
+            leader = brokers.leader(TopicPartition(self._topic.name, next(iter(self._queues))))
+            request = InitProducerIdRequest(
+                transactional_id=None, transaction_timeout_ms=0, producer_id=-1, producer_epoch=-1
+            )
+            answer = await (await brokers.broker(leader, "records")).call(request, 4)
+            if answer.error_code == 31:  # Kafka's answer to a user who may write to no topic
+                raise BrowseError(f"{self._session.identity} may not write: choose a User with an ACL for Write")
+            check_error_code(answer.error_code, "asking for a producer id")
+            self._identity = answer.producer_id, answer.producer_epoch
+        self._brokers = brokers
+        return brokers
+
+    async def _send(self, brokers: BrokerConnections, number: int) -> None:
+        queue, place = self._queues[number], TopicPartition(self._topic.name, number)
+        records, was_in_doubt = queue.batches[0], queue.in_doubt
+        builder = DefaultRecordBatchBuilder(2, 0, False, *self._identity or (), queue.sequence, 2**31)
+        for offset, record in enumerate(records):
+            builder.append(offset, record.timestamp, record.key, record.value, record.headers)
+
+        def begin_sending() -> None:
+            queue.in_doubt = True
+
+        try:
+            await produce_batch(brokers, place, self._topic.id, memoryview(builder.build()), begin_sending)
+        except KafkaError as error:
+            if error.code in (*_REMEDIES, "TOPIC_AUTHORIZATION_FAILED", "NOT_ENOUGH_REPLICAS"):
+                queue.in_doubt = was_in_doubt
+            if error.code in _REMEDIES and not was_in_doubt and len(records) > 1:
+                queue.batches[0] = records[len(records) // 2 :]
+                queue.batches.appendleft(records[: len(records) // 2])
+                return
+            if error.code in _REMEDIES:
+                raise InputLineError(records[0].line, f"{error.message} {_REMEDIES[error.code]}") from error
+            raise
+        queue.batches.popleft()
+        queue.sequence, queue.in_doubt = (queue.sequence + len(records)) % 2**31, False
+        self.acknowledged += len(records)
+
+    async def close(self) -> None:
+        """End the connections."""
+        self._brokers = None
+        await self._connections.aclose()

@@ -1,0 +1,124 @@
+"""The last records of a topic, and those that follow."""
+
+from __future__ import annotations
+
+import asyncio
+import heapq
+import time
+from collections import defaultdict, deque
+from collections.abc import AsyncGenerator, Callable, Collection, Iterable, Mapping
+from contextlib import aclosing, suppress
+from typing import Final
+
+from sluice.browse.reading import PartitionSpan, ResolvedRange, read_records, resolve_range
+from sluice.browse.session import BrowseError, KafkaSession
+from sluice.kafka.errors import KafkaError, KafkaUnreachableError
+from sluice.kafka.record_errors import DoubtError, ReplayError
+from sluice.kafka.wire.reading import LATEST, list_offsets
+from sluice.plan.browse.raw_record import RawRecord
+from sluice.plan.kafka_types import TopicPartition
+
+Warn = Callable[[str], None]
+"""Takes a sentence about records that are missing."""
+QUIET_SECONDS: Final = 10.0
+"""An open transaction is reported when no record has come for this long."""
+_POLL_SECONDS: Final = 0.25
+_RECORDS_AT_ONCE: Final = 20_000
+
+
+async def last_records(
+    session: KafkaSession, topic: str, count: int, within: ResolvedRange, warn: Warn
+) -> list[RawRecord]:
+    """Of the last ``count`` records of each partition, the ``count`` latest. Each partition's keep their order."""
+    kept: list[RawRecord] = []
+    together = max(1, _RECORDS_AT_ONCE // max(1, count))
+    for first in range(0, len(within.spans) if count else 0, together):
+        left = {span.partition: span for span in within.spans[first : first + together]}
+        missing, width = dict.fromkeys(left, count), count + 1
+        # Markers, aborted and compacted records have offsets too, so the window grows until it has enough.
+        while left := {n: span for n, span in left.items() if missing[n] and span.start < span.end}:
+            windows = [span._replace(start=max(span.start, span.end - width)) for span in left.values()]
+            found = {number: deque[RawRecord](maxlen=missing[number]) for number in left}
+            async with aclosing(read_range(session, topic, within, windows, warn)) as parts:
+                async for records in parts:
+                    found[records[0].partition].extend(records)
+            for number, start, _ in windows:
+                left[number] = left[number]._replace(end=start)
+                missing[number] -= len(found[number])
+                kept += found[number]
+            kept, width = heapq.nlargest(count, kept, key=_order_by_time), width * 4
+    by_partition = defaultdict(list)
+    for record in sorted(kept, key=lambda one: one.offset):
+        by_partition[record.partition].append(record)
+    return list(heapq.merge(*by_partition.values(), key=_order_by_time))
+
+
+def _order_by_time(record: RawRecord) -> tuple[int, int, int]:
+    return -1 if record.timestamp is None else record.timestamp, record.offset, record.partition
+
+
+def read_range(
+    session: KafkaSession, topic: str, within: ResolvedRange, spans: Iterable[PartitionSpan], warn: Warn
+) -> AsyncGenerator[list[RawRecord], None]:
+    """The records of ``spans`` that belong to the range, with a warning of those that Kafka deletes meanwhile."""
+
+    def report(gone: PartitionSpan) -> None:
+        warn(f"Kafka deleted offsets {gone.start} to {gone.end - 1} of partition {gone.partition} before they were read")
+
+    return read_records(session, topic, spans, topic_id=within.topic_id, from_ms=within.from_ms, on_deleted=report)
+
+
+async def follow_records(
+    session: KafkaSession,
+    topic: str,
+    after: ResolvedRange,
+    partitions: Collection[int] | None,
+    warn: Warn,
+) -> AsyncGenerator[list[RawRecord], None]:
+    """The records that are committed after a range, also in new partitions. It waits for brokers that are away.
+
+    Raises:
+        BrowseError: the topic is deleted, or may no longer be read.
+    """
+    positions, said = {span.partition: span.end for span in after.spans}, set(after.notes)
+    while True:
+        await _wait_for_change(session, topic, positions, partitions)
+        try:
+            now = await resolve_range(session, topic, None, None, partitions)
+            if now.topic_id != after.topic_id:
+                raise BrowseError(f"topic {topic} was deleted and created again: follow it again")
+            for number, _, end in now.spans:
+                if end < positions.setdefault(number, 0):
+                    warn(f"partition {number} has lost its records from offset {end} on, and continues there")
+                    positions[number] = end
+            spans = [PartitionSpan(n, positions[n], end) for n, _, end in now.spans if positions[n] < end]
+            async with aclosing(read_range(session, topic, after, spans, warn)) as parts:
+                async for records in parts:
+                    positions[records[-1].partition] = records[-1].offset + 1
+                    yield records
+            positions |= {span.partition: span.end for span in spans}
+            problems = set() if spans else set(now.notes)
+        except BrowseError as error:
+            if not isinstance(error.__cause__, DoubtError | KafkaUnreachableError):
+                raise
+            problems = {"Kafka doesn't answer. Reading continues at the same offsets when it does"}
+        for problem in problems - said:
+            warn(problem)
+        said = problems
+
+
+async def _wait_for_change(
+    session: KafkaSession, topic: str, positions: Mapping[int, int], partitions: Collection[int] | None
+) -> None:
+    """Return when the ends differ from ``positions``, after `QUIET_SECONDS`, or at an error, which reading explains."""
+    deadline = time.monotonic() + QUIET_SECONDS
+    await asyncio.sleep(_POLL_SECONDS)
+    with suppress(KafkaError, DoubtError, ReplayError):
+        async with session.open_brokers() as brokers:
+            await brokers.load([(topic, "")])
+            places = [TopicPartition(topic, number) for number in partitions or range(brokers.sizes[topic])]
+            while time.monotonic() < deadline:
+                ends = await list_offsets(brokers, places, LATEST)
+                if {place.partition: end.offset for place, end in ends.items()} != positions:
+                    return
+                await asyncio.sleep(_POLL_SECONDS)
