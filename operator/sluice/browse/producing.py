@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-import random
+import secrets
 import time
 import zlib
 from collections import defaultdict, deque
@@ -72,7 +72,7 @@ class RecordProducer:
     def __init__(self, session: KafkaSession, topic: TopicDescription, partitioner: Partitioner) -> None:
         self._session, self._topic, self._partitioner = session, topic, partitioner
         self._count = len(topic.partitions)
-        self._keyless = random.randrange(self._count)
+        self._keyless = secrets.randbelow(self._count)
         self._queues: dict[int, _PartitionQueue] = defaultdict(_PartitionQueue)
         self._connections = AsyncExitStack()
         self._brokers: BrokerConnections | None = None

@@ -63,7 +63,9 @@ def read_range(
     """The records of ``spans`` that belong to the range, with a warning of those that Kafka deletes meanwhile."""
 
     def report(gone: PartitionSpan) -> None:
-        warn(f"Kafka deleted offsets {gone.start} to {gone.end - 1} of partition {gone.partition} before they were read")
+        warn(
+            f"Kafka deleted offsets {gone.start} to {gone.end - 1} of partition {gone.partition} before they were read"
+        )
 
     return read_records(session, topic, spans, topic_id=within.topic_id, from_ms=within.from_ms, on_deleted=report)
 

@@ -107,4 +107,6 @@ def produce(
         fail("--header has to be NAME=VALUE", _USAGE)
     headers = tuple((name, os.fsencode(value)) for name, _, value in pairs)
     given = InputFlags(is_json, key, key_separator and key_separator.replace(r"\t", "\t"), headers, partition)
-    raise typer.Exit(asyncio.run(run_produce(AccessFlags(cluster, user, config, namespace, context), topic, file, given)))
+    raise typer.Exit(
+        asyncio.run(run_produce(AccessFlags(cluster, user, config, namespace, context), topic, file, given))
+    )

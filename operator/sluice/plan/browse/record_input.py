@@ -93,7 +93,9 @@ class RecordParser:
 
     def __init__(self, flags: InputFlags, schemas: RecordSchemas, *, framed_keys: bool = False) -> None:
         self._flags, self._framed_keys = flags, framed_keys
-        self._finders = {name: VersionFinder(one) for name, one in (("key", schemas.key), ("value", schemas.value)) if one}
+        self._finders = {
+            name: VersionFinder(one) for name, one in (("key", schemas.key), ("value", schemas.value)) if one
+        }
         self.uncompared = False
 
     def parse(self, number: int, line: str) -> NewRecord:
@@ -167,7 +169,9 @@ def _parse_fields(line: str) -> dict[str, Any]:
     if fields.get("time") is not None and fields.get("timestamp") is None:
         raise ValueError("time only shows timestamp: set that in Unix milliseconds, or remove both for the present")
     headers = fields.get("headers") or []
-    if not isinstance(headers, list) or not all(isinstance(h, dict) and isinstance(h.get("name"), str) for h in headers):
+    if not isinstance(headers, list) or not all(
+        isinstance(h, dict) and isinstance(h.get("name"), str) for h in headers
+    ):
         raise ValueError('headers has to be a list such as [{"name": "a", "value": "b"}]')
     return fields
 
