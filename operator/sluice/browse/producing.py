@@ -66,6 +66,7 @@ class RecordProducer:
 
     Attributes:
         acknowledged: records that Kafka has.
+        last_line: the highest line among them.
         misplaced: records that were given another partition than that of their key.
     """
 
@@ -77,7 +78,7 @@ class RecordProducer:
         self._connections = AsyncExitStack()
         self._brokers: BrokerConnections | None = None
         self._identity: tuple[int, int] | None = None
-        self.acknowledged = self.misplaced = 0
+        self.acknowledged = self.last_line = self.misplaced = 0
 
     @property
     def in_doubt(self) -> int:
@@ -179,6 +180,7 @@ class RecordProducer:
         queue.batches.popleft()
         queue.sequence, queue.in_doubt = (queue.sequence + len(records)) % 2**31, False
         self.acknowledged += len(records)
+        self.last_line = max(self.last_line, records[-1].line)
 
     async def close(self) -> None:
         """End the connections."""

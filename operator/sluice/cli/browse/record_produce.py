@@ -122,8 +122,9 @@ def _summarise(topic: str, parser: RecordParser, producer: RecordProducer) -> li
     if producer.misplaced:
         lines.append(f"{format_count(producer.misplaced, 'record', 'were')} given another partition than their key has")
     total = f"Kafka acknowledged {format_count(producer.acknowledged, 'record')} in topic {topic}"
-    if (line := producer.first_waiting_line) is not None:
-        total += f": all before line {line:,}, and perhaps later ones in other partitions"
+    if (line := producer.first_waiting_line) is not None and producer.acknowledged:
+        later = f", and some up to line {producer.last_line:,} in other partitions" if producer.last_line > line else ""
+        total += f": all before line {line:,}{later}"
     if producer.in_doubt:
         total += f". {format_count(producer.in_doubt, 'more record', 'were')} sent, and may have been written"
     return [*lines, total]
