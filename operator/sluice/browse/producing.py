@@ -136,7 +136,7 @@ class RecordProducer:
                     raise
                 if time.monotonic() - since > PATIENCE_SECONDS or getattr(error, "code", None) in _LOST_ORDER:
                     raise BrowseError(f"{error} (kubectl sluice status shows whether the brokers run)") from error
-                await self.close()
+                await self.aclose()
                 await asyncio.sleep(_PAUSE_SECONDS)
 
     async def _connect(self) -> BrokerConnections:
@@ -182,7 +182,7 @@ class RecordProducer:
         self.acknowledged += len(records)
         self.last_line = max(self.last_line, records[-1].line)
 
-    async def close(self) -> None:
+    async def aclose(self) -> None:
         """End the connections."""
         self._brokers = None
         await self._connections.aclose()

@@ -51,7 +51,7 @@ async def run_produce(flags: AccessFlags, topic: str, file: Path | None, given: 
             finally:
                 for note in (*notes, *_summarise(to.topic, parser, producer)):
                     print_note(note)
-                await producer.close()
+                await producer.aclose()
     return 0
 
 
