@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import os
 import signal
 import socket
 import sys
@@ -55,9 +56,9 @@ def start(config, tmp_path):
     (file := tmp_path / "client.json").write_text(json.dumps(config))
 
     @asynccontextmanager
-    async def start_command(*words):
+    async def start_command(*words, stdout=PIPE):
         command = sys.executable, "-m", "tests.integration.support.sluice_command", "topic", *words, "--config", file
-        process = await asyncio.create_subprocess_exec(*command, stdin=PIPE, stdout=PIPE, stderr=PIPE)
+        process = await asyncio.create_subprocess_exec(*command, stdin=PIPE, stdout=stdout, stderr=PIPE)
         try:
             yield process
         finally:
@@ -214,3 +215,13 @@ async def test_following_says_once_that_kafka_is_away_and_goes_on(config, sessio
             session.settings = settings
             assert [one.value for one in await coming] == [b"meanwhile"]
     assert said == ["Kafka doesn't answer. Reading continues at the same offsets when it does"]
+
+
+async def test_a_closed_pipe_ends_tail_quietly(config, create_topic, start):
+    topic = await create_topic(1)
+    write(Producer(config), topic, (0, 1, "unread"))
+    closed, pipe = os.pipe()
+    os.close(closed)
+    async with start("tail", topic, stdout=pipe) as process:
+        os.close(pipe)
+        assert await process.stderr.read() == b""

@@ -17,7 +17,7 @@ from sluice.plan.schema.json_schema import parse_exactly
 from sluice.plan.schema.versions import VersionFinder
 
 Headers = tuple[tuple[str, bytes | None], ...]
-_LONGEST_LINE: Final = 64 * 2**20
+_LONGEST_LINE: Final = 32 * 2**20
 _FIELDS: Final = {"partition", "offset", "time", "timestamp", "headers", "deadLetter"} | {
     name + end for name in ("key", "value") for end in ("", "Form", "Base64", "SchemaId", "SchemaVersion", "Note")
 }
@@ -70,7 +70,7 @@ class LineSplitter:
             self._count += 1
             yield self._count, line.removesuffix("\r")
         if len(self._rest) > _LONGEST_LINE:
-            raise InputLineError(self._count + 1, "it is longer than 64Mi: put each record into a line of its own")
+            raise InputLineError(self._count + 1, "it is longer than 32Mi: put each record into a line of its own")
 
 
 @dataclass(frozen=True)

@@ -1,0 +1,45 @@
+"""``topic produce`` writes nothing to a topic whose promises it can't keep."""
+
+from __future__ import annotations
+
+from contextlib import asynccontextmanager
+from types import SimpleNamespace
+
+import pytest
+
+from sluice.api.topic import TopicSpec, TopicStatus
+from sluice.browse.session import BrowseError
+from sluice.cli.browse import record_produce
+from sluice.cli.browse.connect import Connected
+from sluice.plan.browse.record_input import InputFlags
+
+AVRO = {"format": "Avro", "definition": '"long"'}
+
+
+@pytest.mark.parametrize(
+    ("spec", "status", "problem"),
+    [
+        ({"delivery": "ExactlyOnce"}, {}, "demands transactions"),
+        ({"schema": AVRO}, {"schema": {"hash": "another"}}, "hasn't accepted its schema's definition"),
+        ({"schema": {"format": "Avro", "framing": "Confluent", "registry": "Follow"}}, {}, "values can't be checked"),
+    ],
+)
+async def test_a_topic_is_refused_before_kafka_is_asked(monkeypatch, tmp_path, spec, status, problem):
+    topic = SimpleNamespace(
+        key="Topic shop/orders",
+        spec=TopicSpec.model_validate({"clusterRef": {"name": "demo"}, **spec}),
+        status=TopicStatus.model_validate(status),
+    )
+
+    async def get_nothing(*_):
+        return None
+
+    @asynccontextmanager
+    async def connect(*_):
+        place = SimpleNamespace(cluster=("MessagingCluster", "shop", "demo"), name="orders", resource=topic)
+        yield Connected(SimpleNamespace(get=get_nothing), "shop", None, place, "orders")
+
+    monkeypatch.setattr(record_produce, "connect", connect)
+    (file := tmp_path / "lines").write_text("1\n")
+    with pytest.raises(BrowseError, match=problem):
+        await record_produce.run_produce(None, "orders", file, InputFlags())
