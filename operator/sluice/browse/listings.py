@@ -44,7 +44,7 @@ async def list_topics(
 ) -> TopicListing:
     """All topics of a cluster, internal ones too."""
     sources = ListingSources(kube, session, namespace, cluster)
-    rows, _ = await _read_topics(sources, await sources.list_objects("Topic"), None)
+    rows, _ = await _read_topics(sources, await sources.list_objects("Topic", needed=True), None)
     return sources.sign(TopicListing(rows))
 
 
@@ -57,7 +57,7 @@ async def describe_topic(
         BrowseError: it has no Topic, and Kafka doesn't show it.
     """
     sources = ListingSources(kube, session, namespace, cluster)
-    body = (await sources.list_objects("Topic")).get(name)
+    body = (await sources.list_objects("Topic", needed=True)).get(name)
     (row,), partitions = await _read_topics(sources, {name: body}, [name])
     if body is None and not row.in_kafka:
         cause = "Kafka has no such topic" if row.in_kafka is False else sources.notes[-1]
@@ -67,7 +67,8 @@ async def describe_topic(
         with sources.optional("the topic's settings"):
             values = (await sources.session.admin.describe_topic_configs({name: None})).get(name, {})
             settings = tuple(SettingRow(key, value.value, value.overridden) for key, value in sorted(values.items()))
-    groups, access = await read_group_rows(sources, name), await _read_access(sources, name)
+    groups = tuple(group for group in await read_group_rows(sources, name) if not group.internal)
+    access = await _read_access(sources, name)
     return sources.sign(TopicDetails(row, partitions.get(name), settings, summarise_schema(body), groups, access))
 
 

@@ -29,13 +29,11 @@ MOST_BATCHES: Final = 200
 
 async def read_group_rows(sources: ListingSources, topic: str | None = None) -> tuple[GroupRow, ...]:
     """All groups, or those of one topic, by their ids."""
-    bodies = await sources.list_objects("ConsumerGroup")
-    names = {name for name, body in bodies.items() if topic is None or topic in body["spec"]["topics"]}
-    facts = GroupFacts()
+    bodies = await sources.list_objects("ConsumerGroup", needed=topic is None)
+    names, facts = set(bodies), GroupFacts()
     if (session := sources.session) is not None:
         with sources.surviving_kafka():
-            listed = await session.admin.list_groups()
-            wanted = {name: bodies.get(name) for name in names | (listed.keys() - bodies.keys())}
+            wanted = dict.fromkeys(await session.admin.list_groups()) | bodies
             facts = await read_group_facts(sources, session.admin, wanted, only=topic)
             names = set(wanted)
     now = datetime.now(UTC)
@@ -62,9 +60,10 @@ async def read_group_facts(
         only: leave out the groups that don't consume this topic.
         ages: also read the time of each partition's next record.
     """
-    facts = await _read_positions(sources, admin, groups)
+    facts, errors = await _read_positions(admin, groups)
     consumed = {name: list_group_topics(name, body, facts) for name, body in groups.items()}
     groups = {name: body for name, body in groups.items() if only is None or only in consumed[name]}
+    sources.note_errors("the offsets", "group", {name: error for name, error in errors.items() if name in groups})
     names = {topic for name, body in groups.items() for topic in (*consumed[name], name_letter_topic(body)) if topic}
     described = await admin.each_topic(sorted(names))
     sources.note_errors("the partitions", "topic", described.errors)
@@ -78,7 +77,7 @@ async def read_group_facts(
     return facts
 
 
-async def _read_positions(sources: ListingSources, admin: KafkaAdmin, groups: Collection[str]) -> GroupFacts:
+async def _read_positions(admin: KafkaAdmin, groups: Collection[str]) -> tuple[GroupFacts, dict[str, KafkaError]]:
     facts, unknown = GroupFacts(), list(groups)
     errors: dict[str, KafkaError] = {}
     for protocol in (CLASSIC, CONSUMER, SHARE):
@@ -95,8 +94,7 @@ async def _read_positions(sources: ListingSources, admin: KafkaAdmin, groups: Co
     for name, offsets in shares.found.items():
         facts.committed[name] = {place: offset.start for place, offset in offsets.items()}
         facts.share_lags[name] = {place: offset.lag for place, offset in offsets.items()}
-    sources.note_errors("the offsets", "group", errors | commits.errors | shares.errors)
-    return facts
+    return facts, errors | commits.errors | shares.errors
 
 
 async def _read_batches(

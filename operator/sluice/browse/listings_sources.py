@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Body, Key, clusters_of, ready_condition
@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from sluice.kube.client import Kube
 
 View = TypeVar("View", bound=SourcedView)
+OBJECTS_ALONE: Final = ", so this shows the objects alone"
 
 
 class ListingSources:
@@ -35,10 +36,13 @@ class ListingSources:
         self.notes: list[str] = []
         self._complete = session is not None
         if session is None:
-            self.notes.append("Kafka wasn't asked, so this shows the objects alone")
+            self.notes.append(f"Kafka wasn't asked{OBJECTS_ALONE}")
 
-    async def list_objects(self, kind: str) -> dict[str, Body]:
-        """The cluster's objects of a kind, by their names in Kafka. Of two with one name, the ready one counts."""
+    async def list_objects(self, kind: str, *, needed: bool = False) -> dict[str, Body]:
+        """The cluster's objects of a kind, by their names in Kafka. Of two with one name, the ready one counts.
+
+        ``needed``: without a session, nothing could be shown without them, so a refusal is raised.
+        """
         if self._kube is None or self._cluster is None:
             return {}
         bodies: list[Any] = []
@@ -46,8 +50,8 @@ class ListingSources:
             try:
                 bodies = await self._kube.list(API_VERSION, kind, scope)
                 break
-            except ForbiddenError:
-                if scope is not None and self.session is None:
+            except ForbiddenError as error:
+                if error.code == 401 or (scope is not None and self.session is None and needed):
                     raise
                 self.notes.append(f"you may not list the {kind}s of {lack}, so these objects are missing")
         own = (body for body in bodies if next(clusters_of(body), None) == self._cluster)
@@ -62,7 +66,7 @@ class ListingSources:
         except KafkaError as error:
             if self._kube is None:
                 raise
-            self.note_gap(f"Kafka didn't answer, so this shows the objects alone: {self._explain(error)}")
+            self.note_gap(f"Kafka didn't answer{OBJECTS_ALONE}: {self._explain(error)}")
             self.session = None
 
     @contextmanager
@@ -88,7 +92,7 @@ class ListingSources:
     def _explain(self, error: KafkaError) -> str:
         if self.session is not None and _is_denied(error):
             return f"{self.session.identity} lacks the right ({error.code}). Name another User with --user"
-        return error.message
+        return error.message if self.session is None else self.session.describe_error(error)
 
     async def read_ends(
         self, admin: KafkaAdmin, topics: Mapping[str, TopicDescription]

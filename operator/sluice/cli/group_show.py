@@ -1,32 +1,48 @@
-"""``sluice group show``: the operator measures a group's lag on request, so that a kubeconfig is enough."""
+"""``sluice group show``: the operator measures a ConsumerGroup's lag on request, so that a kubeconfig is enough.
+
+A group without an object is looked up in Kafka, with a User's credentials.
+"""
 
 from __future__ import annotations
 
 import asyncio
 import secrets
 import time
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Final
 
 import typer
-from rich.table import Table
-from rich.text import Text
 
 from sluice.api.base import API_VERSION, ConditionType
+from sluice.api.group import ConsumerGroupStatus
+from sluice.api.group_dead_letters import DeadLettersReport
 from sluice.api.group_lag import REPORT_ANNOTATION, LagReport, MembershipStatus
-from sluice.api.objects import ConsumerGroup
+from sluice.api.objects import ConsumerGroup, Key, cluster_key, parse
 from sluice.api.reasons import Reason
+from sluice.browse.listings import describe_group
+from sluice.browse.session import BrowseError
+from sluice.cli.browse.listing_session import Target, run_listing
+from sluice.cli.browse.live import keep_live
+from sluice.cli.browse.options import AccessFlags
+from sluice.cli.kubectl_flags import describe_bad_name, fail
 from sluice.cli.kubernetes import annotate_resource, get_resource, with_kubernetes
-from sluice.cli.printing import format_duration, format_output, print_table
+from sluice.cli.printing import format_duration, format_fields, format_line, format_output, format_rows, join_sections
 from sluice.kube.client import Kube
-from sluice.kube.errors import ForbiddenError
+from sluice.kube.errors import ForbiddenError, NotFoundError
+from sluice.plan.browse.group_views import GroupDetails
+from sluice.plan.browse.safe_text import escape_controls
 from sluice.plan.group.error_budget import compute_budget, describe_budget, update_breaches
 from sluice.plan.group.lag import condition_of, unknown_since
 from sluice.plan.group.start_positions import group_id
 from sluice.plan.text import format_count
 
+WATCH_SECONDS: Final = 5.0
+"""Pause between the measurements of ``-w``, each of which the operator writes to the object."""
 ANSWER_SECONDS: Final = 30.0
+_MISSING: Final = "the lag of each partition is missing"
 _POLL_SECONDS: Final = 0.2
 _RECOVERY_SECONDS: Final = 1.0
 """Time to wait for a report although Ready says that the cluster is down: it may have recovered since."""
@@ -38,53 +54,127 @@ _NO_CLUSTER: Final = (
 )
 
 
-def run_show(name: str, output: str | None, namespace: str | None, context: str | None) -> int:
-    """Print a consumer group's lag and members; return exit code 1 if the lag couldn't be measured."""
-    group, missing = _request_report(name, namespace, context)
-    report = None if missing else group.status.lag_report
-    if output is not None:
-        print(format_output(group.status.model_copy(update={"lag_report": report}).manifest(), output))
-    else:
-        print("\n".join(map(_printable, group_summary_lines(group, report, datetime.now(UTC)))))
-        for table in group_tables(group, report):
-            print()
-            print_table(table)
-    if missing:
-        typer.echo(f"the lag of each partition is missing: {missing}", err=True)
-    return 1 if missing else 0
+def run_show(name: str, flags: AccessFlags, output: str | None = None, *, watch: bool = False) -> int:
+    """Print a consumer group's lag and members; return exit code 1 if the operator couldn't measure the lag."""
+    if flags.config is None or flags.cluster is not None:
+        shown = _show_object(name, flags, output, watch, flags.namespace, flags.context)
+        if isinstance(shown, int):
+            return shown
+        name, flags = shown
+
+    async def read(target: Target) -> GroupDetails:
+        if target.session is None:
+            raise BrowseError(f"group {name} has no ConsumerGroup that could be shown instead")
+        return await describe_group(target.session, name)
+
+    return run_listing(flags, None, read, _format_details, output, watch=watch)
 
 
 @with_kubernetes
-async def _request_report(kube: Kube, name: str, namespace: str) -> tuple[ConsumerGroup, str | None]:
-    """Ask the operator to measure the lag; return the ConsumerGroup, and the reason if it has no new report."""
-    group: ConsumerGroup = await get_resource(kube, "ConsumerGroup", namespace, name)
+async def _show_object(
+    kube: Kube, name: str, flags: AccessFlags, output: str | None, watch: bool, namespace: str
+) -> int | tuple[str, AccessFlags]:
+    """Show a ConsumerGroup, and return the exit code. If Kafka has to be asked, return the group's id and flags."""
+    group = await _find_group(kube, namespace, name)
+    if group is None:
+        return name, flags
+    cluster = cluster_key(group.spec.cluster_ref, namespace)
+    place = f"{cluster.namespace}/{cluster.name}"
+    if flags.cluster not in (None, cluster.name, place):
+        return name, flags
+    if flags.user is not None or flags.config is not None:
+        return group_id(group), replace(flags, cluster=place)
+
+    async def render() -> str:
+        measured, missing = await request_report(kube, await _read_group(kube, group.key))
+        lack = "" if missing is None or output else format_line("", f"{_MISSING}: {missing}")
+        return join_sections(_format_group(measured, output, measured=missing is None), lack)
+
+    try:
+        if watch:
+            await keep_live(render, output=output, seconds=WATCH_SECONDS)
+        measured, missing = await request_report(kube, group)
+    except BrowseError as error:
+        fail(str(error))
+    print(_format_group(measured, output, measured=missing is None))
+    if missing:
+        typer.echo(f"{_MISSING}: {missing}", err=True)
+    return 1 if missing else 0
+
+
+async def _find_group(kube: Kube, namespace: str, name: str) -> ConsumerGroup | None:
+    """The namespace's ConsumerGroup with this name, or else with this group id."""
+    with suppress(ForbiddenError):  # then only Kafka can tell
+        if describe_bad_name("ConsumerGroup", name) or not await kube.get(
+            API_VERSION, "ConsumerGroup", namespace, name
+        ):
+            bodies = await kube.list(API_VERSION, "ConsumerGroup", namespace)
+            owner = next((body["metadata"]["name"] for body in bodies if body["spec"].get("groupId") == name), None)
+            if owner is None:
+                return None
+            typer.echo(f"{escape_controls(name)} is the groupId of ConsumerGroup {owner}", err=True)
+            name = owner
+        return await get_resource(kube, "ConsumerGroup", namespace, name)
+    return None
+
+
+async def _read_group(kube: Kube, key: Key) -> ConsumerGroup:
+    if (body := await kube.get(API_VERSION, *key)) is None:
+        raise BrowseError(f"{key} has been deleted")
+    return parse(body, to_act=False, to_stop=True)
+
+
+def _format_group(group: ConsumerGroup, output: str | None, *, measured: bool) -> str:
+    status = group.status if measured else group.status.model_copy(update={"lag_report": None})
+    if output is not None:
+        return format_output(status.manifest(), output)
+    lines = group_summary_lines(group, status.lag_report, datetime.now(UTC))
+    return join_sections("\n".join(format_line(line[:15], line[15:]) for line in lines), *_format_tables(status))
+
+
+def _format_details(group: GroupDetails) -> str:
+    fields = [("Group", group.group_id + _describe_members(group.membership)), ("Lag", _describe_lag(group.lag_report))]
+    status = ConsumerGroupStatus(membership=group.membership, lag_report=group.lag_report)
+    return join_sections(format_fields(fields), *_format_tables(status, with_stuck=False))
+
+
+async def request_report(
+    kube: Kube, group: ConsumerGroup, seconds: float = ANSWER_SECONDS
+) -> tuple[ConsumerGroup, str | None]:
+    """Ask the operator to measure the lag; return the ConsumerGroup, and the reason if it has no new report.
+
+    Raises:
+        BrowseError: the ConsumerGroup was deleted meanwhile.
+    """
     if group.paused:
         return group, "the ConsumerGroup is paused"
     try:
         await annotate_resource(kube, group, {REPORT_ANNOTATION: secrets.token_hex(4)})
     except ForbiddenError:
         return group, (
-            "you need the right to patch the ConsumerGroup, because this command asks the operator by an annotation"
+            "you need the right to patch the ConsumerGroup, because this command asks the operator by an annotation."
+            " kubectl sluice group list asks Kafka instead, and so does group show with --user"
         )
     try:
-        return await _await_report(kube, group)
+        return await _await_report(kube, group, seconds)
     finally:
         patch = {"metadata": {"annotations": {REPORT_ANNOTATION: None}}}
-        await kube.patch(API_VERSION, group.key.kind, namespace, name, patch)
+        with suppress(NotFoundError):  # the annotation has gone with the object
+            await kube.patch(API_VERSION, *group.key, patch)
 
 
-async def _await_report(kube: Kube, before: ConsumerGroup) -> tuple[ConsumerGroup, str | None]:
+async def _await_report(kube: Kube, before: ConsumerGroup, seconds: float) -> tuple[ConsumerGroup, str | None]:
     began = time.monotonic()
     while True:
-        group: ConsumerGroup = await get_resource(kube, before.key.kind, before.namespace, before.name)
+        group = await _read_group(kube, before.key)
         if group.status.lag_report not in (None, before.status.lag_report):
             return group, None
         waited = time.monotonic() - began
         if waited >= _RECOVERY_SECONDS and (cause := _explain_no_cluster(group)) is not None:
             return group, cause
-        if waited > ANSWER_SECONDS:
+        if waited > seconds:
             return group, (
-                f"the operator didn't answer within {ANSWER_SECONDS:g} s. The condition Ready says whether it can read"
+                f"the operator didn't answer within {seconds:g} s. The condition Ready says whether it can read"
                 " the group; if it can, the operator may not be running, or be an earlier release"
             )
         if REPORT_ANNOTATION not in group.annotations:  # another user's ``group show`` has removed it
@@ -97,7 +187,7 @@ def _explain_no_cluster(group: ConsumerGroup) -> str | None:
     ready = condition_of(group, ConditionType.READY)
     if ready is None or ready.reason not in _NO_CLUSTER or ready.observed_generation not in (None, group.generation):
         return None
-    return _printable(ready.message or ready.reason)
+    return escape_controls(ready.message or ready.reason)
 
 
 def group_summary_lines(group: ConsumerGroup, report: LagReport | None, now: datetime) -> Iterator[str]:
@@ -121,16 +211,17 @@ def group_summary_lines(group: ConsumerGroup, report: LagReport | None, now: dat
     yield from dead_letter_lines(group, measured=report is not None)
 
 
-def group_tables(group: ConsumerGroup, report: LagReport | None) -> Iterator[Table]:
-    """The tables of ``group show``: conditions, partitions and members. Empty tables are left out."""
-    status = group.status
-    if status.conditions:
-        rows = ((entry.type, entry.status, entry.message or entry.reason) for entry in status.conditions)
-        yield _table(("CONDITION", "STATUS", "MESSAGE"), rows)
-    if report is not None and report.partitions:
-        stuck = {(part.topic, part.partition): (report.time - part.since).total_seconds() for part in status.stuck}
-        yield _table(
-            ("PARTITION", "COMMITTED", "END", "RECORDS", "AGE", "MEMBER", "STUCK"),
+def _format_tables(status: ConsumerGroupStatus, *, with_stuck: bool = True) -> Iterator[str]:
+    """The tables of ``group show``: conditions, partitions and members. Only the operator finds stuck partitions."""
+    conditions = ((entry.type, entry.status, entry.message or entry.reason) for entry in status.conditions)
+    yield format_rows(("CONDITION", "STATUS", "MESSAGE"), conditions)
+    if (report := status.lag_report) is not None:
+        stuck = {
+            (part.topic, part.partition): format_duration(int((report.time - part.since).total_seconds()))
+            for part in status.stuck
+        }
+        yield format_rows(
+            ("PARTITION", "COMMITTED", "END", "RECORDS", "AGE", "MEMBER", "STUCK" if with_stuck else ""),
             (
                 (
                     f"{part.topic}-{part.partition}",
@@ -139,19 +230,16 @@ def group_tables(group: ConsumerGroup, report: LagReport | None) -> Iterator[Tab
                     part.records,
                     None if part.seconds is None else format_duration(part.seconds),
                     "none" if part.client_id is None else part.client_id,
-                    format_duration(int(stuck[part.topic, part.partition]))
-                    if (part.topic, part.partition) in stuck
-                    else "",
+                    stuck.get((part.topic, part.partition), ""),
                 )
                 for part in report.partitions
             ),
         )
-    if status.membership is not None and status.membership.members:
-        members = (
-            (peer.client_id, peer.host, peer.instance_id or "", "; ".join(map(": ".join, peer.partitions.items())))
-            for peer in status.membership.members
-        )
-        yield _table(("MEMBER", "HOST", "INSTANCE", "PARTITIONS"), members)
+    members = (
+        (peer.client_id, peer.host, peer.instance_id or "", "; ".join(map(": ".join, peer.partitions.items())))
+        for peer in (status.membership.members if status.membership else ())
+    )
+    yield format_rows(("MEMBER", "HOST", "INSTANCE", "PARTITIONS"), members)
 
 
 def _describe_members(membership: MembershipStatus | None) -> str:
@@ -181,18 +269,10 @@ def _describe_lag(report: LagReport) -> str:
     return text
 
 
-def _table(headers: Sequence[str], rows: Iterable[Sequence[object]]) -> Table:
-    table = Table(*headers, box=None, pad_edge=False)
-    for column in table.columns:
-        column.overflow = "fold"
-    for row in rows:
-        table.add_row(*(Text("unknown" if cell is None else _printable(str(cell))) for cell in row))
-    return table
-
-
-def _printable(text: str) -> str:
-    """Escape terminal control characters in text that Kafka clients have chosen."""
-    return "".join(char if char.isprintable() else repr(char)[1:-1] for char in text)
+def find_letters_report(group: ConsumerGroup) -> DeadLettersReport | None:
+    """The numbers of a group's dead letters, if the operator has measured them together with its lag."""
+    lag, letters = group.status.lag_report, group.status.dead_letters
+    return letters.report if lag and letters and letters.report and letters.report.request == lag.request else None
 
 
 def dead_letter_lines(group: ConsumerGroup, *, measured: bool) -> Iterator[str]:
@@ -200,8 +280,8 @@ def dead_letter_lines(group: ConsumerGroup, *, measured: bool) -> Iterator[str]:
     letters, status = group.spec.dead_letters, group.status.dead_letters
     if letters is None:
         return
-    report = status.report if status is not None and measured else None
-    if report is None or group.status.lag_report is None or report.request != group.status.lag_report.request:
+    report = find_letters_report(group) if measured else None
+    if report is None:
         oldest = f"; the oldest is from {status.oldest}" if status is not None and status.oldest else ""
         yield f"Dead letters:  an unknown number in {letters.topic}{oldest}"
     else:

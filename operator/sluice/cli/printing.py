@@ -4,10 +4,15 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterable
+import shutil
+import sys
+import textwrap
+from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
 import yaml
+
+from sluice.plan.browse.safe_text import escape_controls
 
 if TYPE_CHECKING:
     from rich.console import Console, RenderableType
@@ -67,6 +72,44 @@ def format_plain(shown: RenderableType) -> str:
     console.width = _UNLIMITED
     lines = console.render_lines(shown, pad=False)
     return "\n".join("".join(segment.text for segment in line).rstrip() for line in lines)
+
+
+def format_rows(headers: Sequence[str], rows: Iterable[Sequence[object]]) -> str:
+    """A table of harmless text, in which None is ``unknown``; empty without rows. It is quick for thousands of rows.
+
+    In a pipe each row is one line. In a terminal, a last cell that doesn't fit goes into lines beneath its row.
+    """
+    cells = [["unknown" if cell is None else escape_controls(str(cell)) for cell in row] for row in rows]
+    widths = [max(map(len, column)) for column in zip(headers, *cells, strict=True)]
+    lines = []
+    for row in [headers, *cells] if cells else ():
+        line = "  ".join(map(str.ljust, row, widths)).rstrip()
+        if len(line) > _measure_width() and row[-1]:
+            beneath = "" if row is headers else "\n" + format_line("    ", row[-1])
+            line = line.removesuffix(row[-1].rstrip()).rstrip() + beneath
+        lines.append(line)
+    return "\n".join(lines)
+
+
+def format_line(label: str, text: str) -> str:
+    """Harmless text behind a label. In a terminal it wraps, with an indent of the label's width."""
+    room = max(20, _measure_width() - len(label))
+    lines = textwrap.wrap(escape_controls(text), room, break_long_words=False, break_on_hyphens=False)
+    return label + f"\n{' ' * len(label)}".join(lines)
+
+
+def format_fields(fields: Iterable[tuple[str, str | None]]) -> str:
+    """A line for each name with its text; those without a text are left out."""
+    return "\n".join(format_line(f"{name and name + ':':<15}", text) for name, text in fields if text)
+
+
+def join_sections(*sections: str) -> str:
+    """The sections that aren't empty, with blank lines between them."""
+    return "\n\n".join(filter(None, sections))
+
+
+def _measure_width() -> int:
+    return shutil.get_terminal_size().columns if sys.stdout.isatty() else _UNLIMITED
 
 
 def format_duration(seconds: int) -> str:

@@ -15,6 +15,7 @@ from confluent_kafka import Consumer, Producer
 from e2e.support.waiting import PATIENCE
 from sluice.api.group_lag import REPORT_ANNOTATION
 from sluice.api.objects import Key
+from sluice.cli.browse.options import AccessFlags
 from sluice.cli.group_show import run_show
 from sluice.plan.kafka_types import TopicPartition
 from tests.integration.support.groups import commit, produce, topic
@@ -127,7 +128,8 @@ def consume(kafka: KafkaCluster, name: str, client: str, protocol: str, stop: th
 
 async def shown(here: World, key: Key) -> int:
     """Run ``kubectl sluice group show`` while the operator works; its exit code."""
-    command = asyncio.create_task(asyncio.to_thread(run_show, key.name, None, here.namespace, None))
+    flags = AccessFlags(None, None, None, here.namespace, None)
+    command = asyncio.create_task(asyncio.to_thread(run_show, key.name, flags))
 
     async def ended() -> bool:
         await here.reconcile(key)

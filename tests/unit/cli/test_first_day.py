@@ -6,7 +6,7 @@ import pytest
 import yaml
 
 from sluice.api.objects import Key
-from sluice.cli.status import status_table
+from sluice.cli.status import format_objects
 from tests.simulation.simulation import Simulation
 from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF, ExternalCluster
 
@@ -110,5 +110,5 @@ def test_status_shows_the_trouble_of_an_object_that_is_ready(conditions, reasons
     ]
     status = {"conditions": [{"type": "Ready", "status": "True", "reason": "Ready"}, *own]}
     body = {"kind": "ConsumerGroup", "metadata": {"name": "billing", "namespace": "shop"}, "status": status}
-    *_, reason, message = status_table([body], with_namespace=False).columns
-    assert list(zip(reason.cells, message.cells, strict=True)) == [(one, "why" if own else "") for one in reasons]
+    rows = format_objects([body], with_namespace=False).splitlines()[1:]
+    assert [row.split()[3:] for row in rows] == [[one, "why"] if own else [one] for one in reasons]

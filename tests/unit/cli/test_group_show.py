@@ -12,7 +12,9 @@ import pytest
 
 from sluice.api.group_lag import REPORT_ANNOTATION, LagReport, PartitionLag
 from sluice.cli import group_show
+from sluice.cli.browse.options import AccessFlags
 
+FLAGS = AccessFlags(None, None, None, "ns", None)
 THEN = "2026-12-01T00:00:00Z"
 CAUSE = "MessagingCluster ns/demo isn't ready: none of its nodes is ready yet"
 
@@ -48,7 +50,7 @@ def test_the_cause_comes_at_once_if_the_cluster_isnt_ready(
     reason: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     api = Api(monkeypatch, reason)
-    assert group_show.run_show("g", None, "ns", None) == 1
+    assert group_show.run_show("g", FLAGS) == 1
     assert api.now < 1.5
     assert capsys.readouterr().err == f"the lag of each partition is missing: {CAUSE}\n"
     assert api.patch.call_args.args[-1] == {"metadata": {"annotations": {REPORT_ANNOTATION: None}}}
@@ -63,7 +65,7 @@ def test_an_answer_that_can_come_is_awaited(
     reason: str, generation: int, answer_at: float, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     Api(monkeypatch, reason, generation).answer_at = answer_at
-    assert group_show.run_show("g", None, "ns", None) == 0
+    assert group_show.run_show("g", FLAGS) == 0
 
 
 @pytest.mark.parametrize(

@@ -1,7 +1,5 @@
 """``kubectl sluice status`` of this release, in a Kubernetes whose Sluice has no Archives yet."""
 
-from contextlib import nullcontext
-
 from sluice.cli import status
 from sluice.kube.errors import NotFoundError
 
@@ -13,6 +11,5 @@ class OlderApiServer:
         return [{"kind": kind}] if kind == "Topic" else []
 
 
-async def test_it_shows_the_other_kinds(monkeypatch):
-    monkeypatch.setattr(status, "open_kubernetes", lambda _: nullcontext(OlderApiServer()))
-    assert await status._objects("shop", None) == [{"kind": "Topic"}]
+async def test_it_shows_the_other_kinds():
+    assert await status._list_objects(OlderApiServer(), "shop") == [{"kind": "Topic"}]

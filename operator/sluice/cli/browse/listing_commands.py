@@ -6,12 +6,11 @@ from typing import Annotated
 
 import typer
 
+from sluice.cli.browse.options import AccessFlags, AsUser, ConfigFile, OfCluster, Output, TopicName, Watch
 from sluice.cli.options import Context, Everywhere, ManifestFormat, Namespace, add_commands
 
-GroupName = Annotated[str, typer.Argument(metavar="GROUP", help="Name of the ConsumerGroup.")]
-StatusOutput = Annotated[
-    ManifestFormat | None, typer.Option("--output", "-o", help="Print the status in a machine-readable format.")
-]
+GroupName = Annotated[str, typer.Argument(metavar="GROUP", help="Name of the ConsumerGroup, or the group's id.")]
+WithInternal = Annotated[bool, typer.Option("--all", help="Also list those of Kafka and Sluice themselves.")]
 
 
 def register_status(app: typer.Typer) -> None:
@@ -21,15 +20,17 @@ def register_status(app: typer.Typer) -> None:
 
 def register_topics(topics: typer.Typer) -> None:
     """Add the commands of the group ``topic``."""
+    add_commands(topics, list=list_topics, show=show_topic)
 
 
 def register_groups(groups: typer.Typer) -> None:
     """Add the commands of the group ``group``."""
-    add_commands(groups, show)
+    add_commands(groups, list=list_groups, show=show_group)
 
 
 def register_users(users: typer.Typer) -> None:
     """Add the commands of the group ``user``."""
+    add_commands(users, list=list_users, show=show_user)
 
 
 def status(
@@ -37,21 +38,122 @@ def status(
         ManifestFormat | None,
         typer.Option("--output", "-o", help="Print the objects in a machine-readable format, as kubectl get does."),
     ] = None,
+    watch: Watch = False,
     namespace: Namespace = None,
     everywhere: Everywhere = False,
     context: Context = None,
 ) -> None:
-    """Show every object of Sluice, whether it is ready, and what trouble it has.
+    """Show each cluster, every object with its trouble, and the groups' lag and dead letters.
 
-    Exit code 1 if one isn't ready, or the namespace doesn't exist. Finished replays and erasures don't count.
+    Exit code 1 if an object isn't ready, or the namespace doesn't exist. Finished replays and erasures don't count.
     """
     from sluice.cli.status import run_status
 
-    raise typer.Exit(run_status(namespace, everywhere, context, output.value if output else None))
+    raise typer.Exit(run_status(namespace, everywhere, context, output and output.value, watch=watch))
 
 
-def show(name: GroupName, output: StatusOutput = None, namespace: Namespace = None, context: Context = None) -> None:
-    """Show a group's lag in each partition, its objective, members and stuck partitions."""
+def list_topics(
+    internal: WithInternal = False,
+    cluster: OfCluster = None,
+    user: AsUser = None,
+    config: ConfigFile = None,
+    output: Output = None,
+    watch: Watch = False,
+    namespace: Namespace = None,
+    context: Context = None,
+) -> None:
+    """List a cluster's topics with their offsets and sizes, with or without a Topic.
+
+    Exit code 3 if Kafka's part is missing, or some of it.
+    """
+    from sluice.cli.browse.listing_output import run_topic_list
+
+    flags = AccessFlags(cluster, user, config, namespace, context)
+    raise typer.Exit(run_topic_list(flags, output and output.value, watch=watch, internal=internal))
+
+
+def show_topic(
+    topic: TopicName,
+    defaults: Annotated[bool, typer.Option("--all", help="Also show the settings that are brokers' defaults.")] = False,
+    cluster: OfCluster = None,
+    user: AsUser = None,
+    config: ConfigFile = None,
+    output: Output = None,
+    watch: Watch = False,
+    namespace: Namespace = None,
+    context: Context = None,
+) -> None:
+    """Show a topic's partitions, settings, schema and groups, and who may read and write it.
+
+    Exit code 3 if Kafka's part is missing, or some of it.
+    """
+    from sluice.cli.browse.listing_output import run_topic_show
+
+    flags = AccessFlags(cluster, user, config, namespace, context)
+    raise typer.Exit(run_topic_show(topic, flags, output and output.value, watch=watch, defaults=defaults))
+
+
+def list_groups(
+    internal: WithInternal = False,
+    cluster: OfCluster = None,
+    user: AsUser = None,
+    config: ConfigFile = None,
+    output: Output = None,
+    watch: Watch = False,
+    namespace: Namespace = None,
+    context: Context = None,
+) -> None:
+    """List a cluster's groups with their lag and dead letters, with or without a ConsumerGroup.
+
+    Exit code 3 if Kafka's part is missing, or some of it.
+    """
+    from sluice.cli.browse.listing_output import run_group_list
+
+    flags = AccessFlags(cluster, user, config, namespace, context)
+    raise typer.Exit(run_group_list(flags, output and output.value, watch=watch, internal=internal))
+
+
+def show_group(
+    name: GroupName,
+    cluster: OfCluster = None,
+    user: AsUser = None,
+    config: ConfigFile = None,
+    output: Output = None,
+    watch: Watch = False,
+    namespace: Namespace = None,
+    context: Context = None,
+) -> None:
+    """Show a group's lag in each partition, its objective, members and stuck partitions.
+
+    The operator measures a ConsumerGroup. Kafka is asked about other groups, and with --user or --config.
+    """
     from sluice.cli.group_show import run_show
 
-    raise typer.Exit(run_show(name, output.value if output else None, namespace, context))
+    flags = AccessFlags(cluster, user, config, namespace, context)
+    raise typer.Exit(run_show(name, flags, output and output.value, watch=watch))
+
+
+def list_users(
+    output: Output = None,
+    watch: Watch = False,
+    namespace: Namespace = None,
+    everywhere: Everywhere = False,
+    context: Context = None,
+) -> None:
+    """List Users with their logins and present limits."""
+    from sluice.cli.browse.listing_users import show_users
+
+    show_users(None, everywhere, output and output.value, watch, namespace, context)
+
+
+def show_user(
+    name: Annotated[str, typer.Argument(metavar="USER", help="Name of the User.")],
+    output: Output = None,
+    watch: Watch = False,
+    namespace: Namespace = None,
+    context: Context = None,
+) -> None:
+    """Show a User's logins with their age and use, its rights and its present limits. It reads no Secret."""
+    from sluice.cli.browse.listing_users import show_users
+
+    show_users(name, False, output and output.value, watch, namespace, context)

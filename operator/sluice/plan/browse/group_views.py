@@ -38,6 +38,8 @@ class GroupRow(JsonView):
 
     name: str
     object: ObjectSummary | None
+    internal: bool
+    """Whether Sluice keeps positions of its own in it, such as a replay's. Its lag means nothing then."""
     state: str | None
     protocol: str | None
     members: int | None
@@ -86,12 +88,10 @@ class GroupFacts:
 
 
 def list_group_topics(name: str, body: Body | None, facts: GroupFacts) -> list[str]:
-    """The topics that a group's ConsumerGroup names; without one, those with its offsets or assignments."""
-    if body is not None:
-        return sorted(body["spec"]["topics"])
+    """The topics of a group's members, and those that its ConsumerGroup names; without one, those with offsets."""
     members = facts.memberships[name].members if name in facts.memberships else ()
-    places = [*facts.committed.get(name, ()), *(place for member in members for place in member.partitions)]
-    return sorted({place.topic for place in places})
+    named = body["spec"]["topics"] if body else [place.topic for place in facts.committed.get(name, ())]
+    return sorted({*named, *(place.topic for member in members for place in member.partitions)})
 
 
 def find_letter_positions(body: Body | None, facts: GroupFacts) -> dict[TopicPartition, int]:
@@ -145,6 +145,7 @@ def summarise_group(name: str, body: Body | None, facts: GroupFacts, now: dateti
     return GroupRow(
         name,
         None if body is None else summarise_object(body, now),
+        body is None and name.startswith("sluice-"),
         state,
         protocol,
         members,

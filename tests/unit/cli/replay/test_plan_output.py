@@ -12,7 +12,7 @@ from sluice.api.objects import ReplayJob, parse, ready_condition
 from sluice.api.replay_estimate import ReplayEstimate
 from sluice.cli import status
 from sluice.cli.replay import plan_output
-from sluice.cli.status import status_table
+from sluice.cli.status import format_objects
 
 PLAN = {
     "hash": "abc",
@@ -101,7 +101,7 @@ def test_a_plan_names_the_offset_from_which_nothing_is_read() -> None:
 def test_an_object_that_nobody_has_looked_at_is_not_called_ready() -> None:
     fresh = {"kind": "Topic", "metadata": {"name": "orders", "namespace": "n"}}
     assert ready_condition(fresh) == {}
-    assert list(status_table([fresh], with_namespace=False).columns[2].cells) == ["Unknown"]
+    assert format_objects([fresh], with_namespace=False).splitlines()[1].split()[2] == "Unknown"
 
 
 def test_the_overview_shows_messages_as_they_are(

@@ -1,0 +1,166 @@
+"""``topic list``, ``topic show`` and ``group list`` as text for people."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import replace
+
+from sluice.browse.listings import describe_topic, list_groups, list_topics
+from sluice.cli.browse.listing_session import Target, run_listing
+from sluice.cli.browse.options import AccessFlags
+from sluice.cli.printing import format_fields, format_rows, join_sections
+from sluice.plan.browse.group_views import GroupListing, GroupRow, TopicLag
+from sluice.plan.browse.object_views import ObjectSummary
+from sluice.plan.browse.topic_views import TopicDetails, TopicListing, TopicRow
+from sluice.plan.text import format_bytes, format_count
+
+
+def run_topic_list(flags: AccessFlags, output: str | None, *, watch: bool, internal: bool) -> int:
+    """Print a cluster's topics, and return the exit code."""
+
+    async def read(target: Target) -> TopicListing:
+        listing = await list_topics(target.kube, target.session, target.namespace, target.cluster)
+        shown = tuple(row for row in listing.topics if internal or not row.internal)
+        return replace(listing, topics=shown, notes=listing.notes + _note_hidden(len(listing.topics), shown, "topic"))
+
+    def draw(listing: TopicListing) -> str:
+        rows = (
+            (t.name, t.partitions, t.replicas, _number(t.offsets), _size(t.bytes), _name(t.object), _list_faults(t))
+            for t in listing.topics
+        )
+        return format_rows(("TOPIC", "PARTITIONS", "REPLICAS", "OFFSETS", "SIZE", "OBJECT", "TROUBLE"), rows)
+
+    return run_listing(flags, None, read, draw, output, watch=watch)
+
+
+def run_group_list(flags: AccessFlags, output: str | None, *, watch: bool, internal: bool) -> int:
+    """Print a cluster's groups, and return the exit code."""
+
+    async def read(target: Target) -> GroupListing:
+        listing = await list_groups(target.kube, target.session, target.namespace, target.cluster)
+        shown = tuple(row for row in listing.groups if internal or not row.internal)
+        return replace(listing, groups=shown, notes=listing.notes + _note_hidden(len(listing.groups), shown, "group"))
+
+    return run_listing(flags, None, read, lambda listing: _format_groups(listing.groups), output, watch=watch)
+
+
+def run_topic_show(topic: str, flags: AccessFlags, output: str | None, *, watch: bool, defaults: bool) -> int:
+    """Print all about a topic, and return the exit code."""
+    return run_listing(
+        flags,
+        topic,
+        lambda target: describe_topic(*target),
+        lambda details: _format_topic(details, defaults=defaults),
+        output,
+        watch=watch,
+    )
+
+
+def _format_topic(details: TopicDetails, *, defaults: bool) -> str:
+    topic, schema = details.topic, details.schema
+    about = {"subject": schema.subject, "version": schema.version, "id": schema.id} if schema else {}
+    fields = [
+        ("Topic", topic.name),
+        ("Cluster", details.cluster),
+        ("Object", _name(topic.object)),
+        ("Partitions", _number(topic.partitions)),
+        ("Replicas", _number(topic.replicas)),
+        ("Offsets", _number(topic.offsets) or "unknown"),
+        ("Size", _size(topic.bytes) or "unknown"),
+        ("Schema", schema and ", ".join([schema.format, *(f"{k} {v}" for k, v in about.items() if v is not None)])),
+        ("Trouble", _list_faults(replace(topic, object=None))),
+        *(("Trouble", f"{one.reason}: {one.message}") for one in (topic.object.troubles if topic.object else ())),
+    ]
+    partitions = (
+        (
+            p.partition,
+            "none" if p.leader is None else p.leader,
+            _join(p.replicas),
+            _join(p.in_sync),
+            p.start,
+            p.end,
+            _size(p.bytes),
+        )
+        for p in details.partitions or ()
+    )
+    settings = (
+        (one.name, "topic" if one.own else "default", one.value)
+        for one in details.settings or ()
+        if one.own or defaults or one.name in ("cleanup.policy", "retention.ms", "min.insync.replicas")
+    )
+    access = ((one.principal, one.user or "none", _hosts(one.read), _hosts(one.write)) for one in details.access)
+    return join_sections(
+        format_fields(fields),
+        format_rows(("PARTITION", "LEADER", "REPLICAS", "IN SYNC", "START", "END", "SIZE"), partitions),
+        format_rows(("SETTING", "SOURCE", "VALUE"), settings),
+        _format_groups(details.groups, topic.name) or "No group is known to read it.",
+        format_rows(("PRINCIPAL", "USER", "READ", "WRITE"), access)
+        or "No ACL is known that lets a user read or write it.",
+    )
+
+
+def _format_groups(groups: Iterable[GroupRow], topic: str | None = None) -> str:
+    """The table of groups, with their whole lag, or with that in one topic."""
+    rows = (
+        (
+            group.name,
+            group.state,
+            group.members,
+            _lag(next((one for one in group.topics if one.topic == topic), group)) if group.topics else None,
+            _number(group.dead_letters.waiting) if group.dead_letters else "-",
+            _name(group.object),
+            ", ".join(_list_reasons(group.object)),
+        )
+        for group in groups
+    )
+    return format_rows(("GROUP", "STATE", "MEMBERS", "LAG", "DEAD LETTERS", "OBJECT", "TROUBLE"), rows)
+
+
+def _note_hidden(count: int, shown: tuple[object, ...], noun: str) -> tuple[str, ...]:
+    hidden = f"{format_count(count - len(shown), f'internal {noun}', 'are')} left out: --all lists everything"
+    return (*([hidden] if count > len(shown) else []), *([] if shown else [f"no {noun} was found"]))
+
+
+def _list_faults(topic: TopicRow) -> str:
+    faults = {
+        "not in Kafka": topic.in_kafka is False,
+        f"{topic.offline} without a leader": topic.offline,
+        f"{topic.under_replicated} under-replicated": topic.under_replicated,
+    }
+    return ", ".join([*filter(faults.get, faults), *_list_reasons(topic.object)])
+
+
+def _list_reasons(owner: ObjectSummary | None) -> list[str]:
+    return [trouble.reason for trouble in owner.troubles] if owner else []
+
+
+def format_lag(total: int | None, known: int) -> str | None:
+    """A lag as a number. If that of some partitions is unknown, it is at least the ``known`` rest."""
+    return f">={known:,}" if total is None and known else _number(total)
+
+
+def _lag(of: GroupRow | TopicLag) -> str | None:
+    return format_lag(of.lag, of.known_lag)
+
+
+def _hosts(hosts: tuple[str, ...]) -> str:
+    named = ", ".join(host.removeprefix("!") for host in hosts if host != "*")
+    return (
+        "no" if not hosts else "yes" if not named else f"yes, except from {named}" if "*" in hosts else f"from {named}"
+    )
+
+
+def _name(owner: ObjectSummary | None) -> str:
+    return "-" if owner is None else f"{owner.namespace}/{owner.name}"
+
+
+def _number(number: int | None) -> str | None:
+    return None if number is None else f"{number:,}"
+
+
+def _size(size: int | None) -> str | None:
+    return None if size is None else format_bytes(size)
+
+
+def _join(brokers: tuple[int, ...]) -> str:
+    return ",".join(map(str, brokers))

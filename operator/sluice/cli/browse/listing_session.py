@@ -1,0 +1,128 @@
+"""Runs a listing, once or with ``-w``: with a User's session if there is one, and otherwise on the objects alone."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from contextlib import AsyncExitStack
+from dataclasses import replace
+from typing import NamedTuple
+
+import typer
+
+from sluice.api.objects import Key
+from sluice.browse.access import KafkaAction, KafkaNeed, locate_cluster, locate_topic, open_session
+from sluice.browse.listings_sources import OBJECTS_ALONE, View
+from sluice.browse.session import BrowseError, KafkaSession, NoRouteError, NoUserError
+from sluice.cli.browse.connect import open_config_session
+from sluice.cli.browse.live import keep_live
+from sluice.cli.browse.options import AccessFlags
+from sluice.cli.kubectl_flags import fail
+from sluice.cli.kubernetes import current_namespace, open_kubernetes
+from sluice.cli.printing import format_line, format_output, join_sections
+from sluice.kafka.errors import KafkaError
+from sluice.kube.client import Kube
+from sluice.plan.browse.safe_text import escape_controls
+
+
+class Target(NamedTuple):
+    """The arguments of the functions of `sluice.browse.listings`."""
+
+    kube: Kube | None
+    session: KafkaSession | None
+    namespace: str
+    cluster: Key | None
+    topic: str
+
+
+def run_listing(
+    flags: AccessFlags,
+    topic: str | None,
+    read: Callable[[Target], Awaitable[View]],
+    draw: Callable[[View], str],
+    output: str | None,
+    *,
+    watch: bool,
+) -> int:
+    """Print what ``read`` returns, and its notes on standard error. Return the exit code: 3 if it is incomplete."""
+    if flags.user is not None and flags.config is not None:
+        fail("--user and --config both name credentials: leave out one of the two", 2)
+
+    async def show() -> int:
+        async with AsyncExitStack() as stack:
+            target = await _locate(stack, flags, topic)
+            reader = _ListingReader(await stack.enter_async_context(AsyncExitStack()), flags, target)
+
+            async def render() -> str:
+                view = await reader.read(read)
+                notes = "\n".join(format_line("note: ", note) for note in view.notes)
+                return format_output(view.as_json(), output) if output else join_sections(draw(view), notes)
+
+            if watch:
+                await keep_live(render, output=output)
+            view = await reader.read(read)
+            if text := format_output(view.as_json(), output) if output else draw(view):
+                print(text, flush=True)
+            for note in view.notes:
+                typer.echo(format_line("note: ", note), err=True)
+            return 0 if view.complete else 3
+
+    try:
+        return asyncio.run(show())
+    except BrowseError as error:
+        fail(escape_controls(str(error)))
+
+
+async def _locate(stack: AsyncExitStack, flags: AccessFlags, topic: str | None) -> Target:
+    if flags.config is not None and flags.cluster is None:
+        return Target(None, None, "", None, topic or "")
+    namespace = flags.namespace or current_namespace(flags.context)
+    kube = await stack.enter_async_context(open_kubernetes(flags.context))
+    if topic is None:
+        return Target(kube, None, namespace, await locate_cluster(kube, namespace, flags.cluster), "")
+    place = await locate_topic(kube, namespace, topic, flags.cluster)
+    return Target(kube, None, namespace, place.cluster, place.name)
+
+
+class _ListingReader:
+    """Keeps a session while it works. After a failure it opens another, since credentials and pods are replaced."""
+
+    def __init__(self, sessions: AsyncExitStack, flags: AccessFlags, target: Target) -> None:
+        self._sessions, self._flags, self._target = sessions, flags, target
+        self._session: KafkaSession | None = None
+        self._has_seen_kafka = False
+
+    async def read(self, read: Callable[[Target], Awaitable[View]]) -> View:
+        """Read once. If Kafka has answered before and doesn't now, raise `BrowseError`: its last figures say more."""
+        causes = await self._connect() if self._session is None else []
+        session, self._session = self._session, None
+        try:
+            view = await read(self._target._replace(session=session))
+        except BrowseError as error:
+            raise BrowseError(". ".join([str(error), *(cause[0].upper() + cause[1:] for cause in causes)])) from error
+        except KafkaError as error:
+            raise BrowseError(session.describe_error(error) if session else error.message) from error
+        view = replace(view, notes=(*view.notes, *causes))
+        if view.seen_by is not None:
+            self._session, self._has_seen_kafka = session, True
+        elif self._has_seen_kafka:
+            raise BrowseError("; ".join(causes or view.notes).replace(OBJECTS_ALONE, ""))
+        return view
+
+    async def _connect(self) -> list[str]:
+        """Open a session, or return the reason that there is none."""
+        await self._sessions.aclose()
+        (kube, _, namespace, cluster, topic), flags = self._target, self._flags
+        if flags.config is not None:
+            self._session = await self._sessions.enter_async_context(open_config_session(flags.config))
+            self._session.cluster = cluster
+        elif kube is not None and cluster is not None:
+            need = KafkaNeed(KafkaAction.DESCRIBE, topic or None)
+            try:
+                opening = open_session(kube, namespace, cluster, need, flags.user)
+                self._session = await self._sessions.enter_async_context(opening)
+            except (NoUserError, NoRouteError) as error:
+                if flags.user is not None and isinstance(error, NoUserError):
+                    raise
+                return [str(error)]
+        return []

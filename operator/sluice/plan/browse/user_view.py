@@ -1,0 +1,58 @@
+"""A User's logins, rights and limits, from its object alone. No part of its Secret is among them."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import datetime
+
+from sluice.api.keys import FormerLogin, Login
+from sluice.api.objects import Body, User, cluster_key, parse
+from sluice.api.restarts import Restart
+from sluice.api.tokens import UserTokens
+from sluice.api.user import Acl, Quotas
+from sluice.plan.browse.object_views import JsonView, ObjectSummary, summarise_object
+from sluice.plan.user.changes import principal, user_name
+
+
+@dataclass(frozen=True)
+class UserDetails(JsonView):
+    """A User. ``quotas`` are its own; while groups slow it, it may only write ``slowed_bytes_per_second``."""
+
+    object: ObjectSummary
+    cluster: str
+    principal: str
+    authentication: str
+    secret_name: str | None
+    certificate_expires: datetime | None
+    login: Login | None
+    former_logins: tuple[FormerLogin, ...]
+    tokens: UserTokens | None
+    workloads: tuple[Restart, ...]
+    acls: tuple[Acl, ...]
+    quotas: Quotas
+    slowed_bytes_per_second: int | None
+
+
+def detail_user(body: Body, now: datetime) -> UserDetails:
+    """All about a User.
+
+    Raises:
+        InvalidSpecError: this release can't read its spec.
+    """
+    user: User = parse(body, to_act=False)
+    spec, status, cluster = user.spec, user.status, cluster_key(user.spec.cluster_ref, user.namespace)
+    return UserDetails(
+        summarise_object(body, now),
+        f"{cluster.namespace}/{cluster.name}",
+        principal(user_name(user)),
+        spec.authentication.value,
+        status.secret_name,
+        status.certificate_not_after,
+        status.login,
+        tuple(status.former_logins),
+        status.tokens,
+        tuple(status.restarts),
+        tuple(spec.acls),
+        spec.quotas or Quotas(),
+        None if status.slowed is None else status.slowed.bytes_per_second,
+    )
