@@ -64,7 +64,10 @@ def run_show(name: str, flags: AccessFlags, output: str | None = None, *, watch:
 
     async def read(target: Target) -> GroupDetails:
         if target.session is None:
-            raise BrowseError(f"group {name} has no ConsumerGroup that could be shown instead")
+            raise BrowseError(
+                f"you can see no ConsumerGroup {target.namespace}/{name}, and Kafka can't be asked. Name another"
+                " namespace with -n, or have kubectl sluice import CLUSTER write an object for the group"
+            )
         return await describe_group(target.session, name)
 
     return run_listing(flags, None, read, _format_details, output, watch=watch)

@@ -41,7 +41,7 @@ _Dumper.add_representer(str, _represent_text)
 def format_output(value: Any, output: str) -> str:
     """A value as ``json`` or ``yaml``, without a newline at the end."""
     if output == "json":
-        return json.dumps(value, indent=2, ensure_ascii=False)
+        return "\n".join(map(escape_controls, json.dumps(value, indent=2, ensure_ascii=False).split("\n")))
     return yaml.dump(value, Dumper=_Dumper, sort_keys=False, allow_unicode=True).rstrip("\n")
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from contextlib import nullcontext
 from typing import Any
 
 import pytest
@@ -113,7 +114,8 @@ def test_the_overview_shows_messages_as_they_are(
             {"kind": "Topic", "metadata": {"name": "orders", "namespace": "n"}, "status": {"conditions": [message]}}
         ]
 
-    monkeypatch.setattr(status, "_objects", objects)
+    monkeypatch.setattr(status, "open_kubernetes", nullcontext)
+    monkeypatch.setattr(status, "_list_objects", objects)
     assert status.run_status("n", False, None) == 1
     assert "[/b] :bank:" in capsys.readouterr().out
 
@@ -183,7 +185,8 @@ def test_objects_are_printed_for_programs_as_kubectl_does(
     async def objects(*_: object) -> list[dict[str, Any]]:
         return [{"kind": "Topic", "metadata": {"name": "orders", "managedFields": []}}]
 
-    monkeypatch.setattr(status, "_objects", objects)
+    monkeypatch.setattr(status, "open_kubernetes", nullcontext)
+    monkeypatch.setattr(status, "_list_objects", objects)
     assert status.run_status("n", False, None, "yaml") == 1, "it isn't ready"
     shown = yaml.safe_load(capsys.readouterr().out)
     assert shown == {"apiVersion": "v1", "kind": "List", "items": [{"kind": "Topic", "metadata": {"name": "orders"}}]}

@@ -1,0 +1,142 @@
+"""Listings against a broker with ACLs: they agree with what other clients did, and say what rights hide."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from pathlib import Path
+from typing import Any
+
+import pytest
+from typer.testing import CliRunner
+
+from sluice.browse import listings
+from sluice.browse.access import KafkaAction, KafkaNeed, open_session
+from sluice.browse.session import BrowseError, KafkaSession
+from sluice.cli.main import app
+from sluice.kafka.settings import ConnectionSettings
+from sluice.plan.kafka_types import TopicPartition
+from tests.integration.support.groups import commit, member, produce, topic
+from tests.integration.support.waiting import eventually
+from tests.integration.support.world import World
+from tests.support.kafka import KafkaCluster
+
+THEN_MS = 1_357_002_000_000
+
+
+def allow(resource: str, name: str, *operations: str) -> dict[str, Any]:
+    return {"resource": resource, "name": name, "pattern": "Prefixed", "operations": list(operations)}
+
+
+@asynccontextmanager
+async def session_with(here: World, *acls: dict[str, Any]) -> AsyncIterator[KafkaSession]:
+    await here.settle(await here.apply("User", "viewer", {"userName": here.namespace, "acls": list(acls)}))
+    need = KafkaNeed(KafkaAction.DESCRIBE)
+    async with open_session(here.kube, here.namespace, here.cluster, need, "viewer") as session:
+        yield session
+
+
+async def test_topics_and_groups_are_listed_with_or_without_an_object(here: World, guarded: KafkaCluster) -> None:
+    own = here.namespace
+    orders, bare, letters = f"{own}.orders", f"{own}.bare", f"{own}.letters"
+    await here.settle(await here.apply("Topic", "orders", {"topicName": orders, "partitions": 2, "replicas": 1}))
+    await here.apply("Topic", "late", {"topicName": f"{own}.late"})
+    await topic(here, bare, 1)
+    await topic(here, letters, 1)
+    await asyncio.to_thread(produce, guarded, orders, 30, THEN_MS)
+    await asyncio.to_thread(produce, guarded, letters, 2, THEN_MS)
+    await asyncio.to_thread(produce, guarded, bare, 4, THEN_MS, **{"transactional.id": own})
+    await commit(here, f"{own}.billing", {TopicPartition(orders, 0): 10})
+    await commit(here, f"{own}.done", {TopicPartition(bare, 0): 4})
+    spec = {"groupId": f"{own}.billing", "topics": [orders], "deadLetters": {"topic": letters}}
+    await here.apply("ConsumerGroup", "billing", spec)
+
+    async def has_marker() -> bool:
+        return list((await here.admin.latest_offsets([TopicPartition(bare, 0)])).values()) == [5]
+
+    await eventually(has_marker)
+    rights = allow("Topic", f"{own}.", "Read", "DescribeConfigs"), allow("Group", f"{own}.", "Describe")
+    async with session_with(here, *rights, {"resource": "Cluster", "operations": ["Describe"]}) as session:
+        where = here.kube, session, own, here.cluster
+        topics = {row.name: row for row in (await listings.list_topics(*where)).topics}
+        assert {name: (row.offsets, row.in_kafka, row.object is not None) for name, row in topics.items()} == {
+            orders: (30, True, True),
+            bare: (5, True, False),
+            letters: (2, True, False),
+            f"{own}.late": (None, False, True),
+        }
+        assert topics[orders].bytes
+
+        groups = {row.name: row.as_json() for row in (await listings.list_groups(*where)).groups}
+        billing, done = groups[f"{own}.billing"], groups[f"{own}.done"]
+        assert (billing["lag"], billing["deadLetters"]["waiting"], billing["object"]["name"]) == (20, 2, "billing")
+        assert (done["lag"], done["object"]) == (0, None), "only a commit marker follows"
+
+        details = await listings.describe_topic(*where, bare)
+        assert details.complete, details.notes
+        assert [(one.name, one.value) for one in details.settings or () if one.own] == [("retention.ms", "-1")]
+        assert [group.name for group in details.groups] == [f"{own}.done"]
+        assert [(one.read, one.write) for one in details.access if one.user == f"{own}/viewer"] == [(("*",), ())]
+        with pytest.raises(BrowseError, match="Kafka has no such topic"):
+            await listings.describe_topic(*where, f"{own}.nope")
+        with pytest.raises(BrowseError, match="Kafka has no group"):
+            await listings.describe_group(session, f"{own}.nope")
+
+
+async def test_what_rights_hide_is_unknown_and_not_missing(here: World, guarded: KafkaCluster) -> None:
+    own = here.namespace
+    await topic(here, f"{own}.open", 1)
+    await here.settle(await here.apply("Topic", "closed", {"topicName": f"{own}.closed", "replicas": 1}))
+    await here.apply("ConsumerGroup", "billing", {"groupId": own, "topics": [f"{own}.open"]})
+    async with session_with(here, allow("Topic", f"{own}.open", "Describe")) as session:
+        where = here.kube, session, own, here.cluster
+        topics = await listings.list_topics(*where)
+        assert [(row.in_kafka, row.offsets, row.bytes) for row in topics.topics] == [
+            (None, None, None),
+            (True, 0, None),
+        ]
+        assert not topics.complete
+        assert any(f"{own}.closed: User {own}/viewer lacks the right" in note for note in topics.notes)
+
+        details = await listings.describe_topic(*where, f"{own}.open")
+        assert (details.settings, [group.lag for group in details.groups]) == (None, [None])
+        with pytest.raises(BrowseError, match="lacks the right"):
+            await listings.describe_group(session, own)
+
+
+async def test_a_kafka_that_cant_be_asked_leaves_the_objects(here: World, guarded: KafkaCluster) -> None:
+    await here.apply("Topic", "orders", {})
+    settings = ConnectionSettings((guarded.bootstrap_of("TLS"),))
+    session = KafkaSession(settings, "User shop/app")
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("sluice.kafka.admin.requests.BOOTSTRAP_SECONDS", 0.5)
+        try:
+            topics = await listings.list_topics(here.kube, session, here.namespace, here.cluster)
+        finally:
+            await session.close()
+    assert ([row.name for row in topics.topics], topics.seen_by, topics.complete) == (["orders"], None, False)
+
+
+async def test_a_file_of_credentials_shows_a_group_whose_clients_chose_odd_names(
+    here: World, guarded: KafkaCluster, tmp_path: Path
+) -> None:
+    name, group = f"{here.namespace}.orders", f"{here.namespace} Billing\x1b[2J"
+    await topic(here, name, 1)
+    await asyncio.to_thread(produce, guarded, name, 30, THEN_MS)
+    await commit(here, group, {TopicPartition(name, 0): 12})
+    config = tmp_path / "client.json"
+    config.write_text(json.dumps({"bootstrap.servers": guarded.bootstrap}))
+
+    def show() -> list[Any]:
+        with member(guarded, group, name, **{"client.id": "app\x1b[31m"}):
+            lines = (["group", "show", group], ["group", "show", group, "-o", "json"], ["topic", "show", name])
+            return [CliRunner().invoke(app, [*words, "--config", str(config)]) for words in lines]
+
+    text, data, of_topic = await asyncio.to_thread(show)
+    assert [result.exit_code for result in (text, data, of_topic)] == [0, 0, 0]
+    assert "Stable, 1 member" in text.stdout
+    assert r"app\u001b[31m" in text.stdout
+    assert r"Billing\u001b[2J" in of_topic.stdout
+    assert json.loads(data.stdout)["lagReport"]["records"] == 18
