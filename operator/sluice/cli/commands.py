@@ -20,6 +20,7 @@ from sluice.cli.browse import (
     search_command,
     timeline_command,
 )
+from sluice.cli.completion_scripts import completion
 from sluice.cli.dashboard import command as dashboard_command
 from sluice.cli.erasure_key import KeyEncoding, read_given_key
 from sluice.cli.kubectl_flags import PlainCommand, describe_bad_name, fail, read_name
@@ -83,6 +84,7 @@ def register(app: typer.Typer) -> None:
     add_commands(groups, snapshot, snapshots)
     listing_commands.register_users(add_group(app, "user", "Show Users' logins and rights."))
     client_command.register(app)
+    app.command(cls=PlainCommand)(completion)
 
 
 def doctor(

@@ -1,24 +1,68 @@
-"""``kubectl sluice hold release``: shows what the end of a hold would delete and, with ``--yes``, releases it."""
+"""``kubectl sluice hold list``, and ``hold release``, which first shows what the end of a hold would delete."""
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Any, Final
 
 import typer
+from rich.table import Table
 
 from sluice.api.base import API_VERSION, ConditionType
-from sluice.api.objects import RetentionHold
+from sluice.api.objects import RetentionHold, cluster_key, parse
 from sluice.api.reasons import Reason
 from sluice.api.retention_hold import RELEASE_ANNOTATION
 from sluice.cli.kubectl_flags import print_failure
-from sluice.cli.kubernetes import annotate_resource, get_resource, with_kubernetes
+from sluice.cli.kubernetes import annotate_resource, get_resource, require_namespace, with_kubernetes
+from sluice.cli.printing import format_output, print_table
 from sluice.kube.client import Kube
+from sluice.plan.browse.safe_text import escape_controls
 from sluice.plan.hold.messages import split_effect
 from sluice.plan.hold.release import explain_bad_reason, read_release
 from sluice.plan.text import name_items
 
 _IN_PLACE: Final = frozenset(reason.value for reason in (Reason.ENFORCED, Reason.WATCHED, Reason.HOLD_BROKEN))
 """Reasons of the condition Ready whose message says what the end of the hold would delete."""
+
+
+@with_kubernetes
+async def run_list_holds(kube: Kube, everywhere: bool, output: str | None, namespace: str) -> int:
+    """Print the RetentionHolds of a namespace, or of all; return the exit code."""
+    bodies = await kube.list(API_VERSION, "RetentionHold", None if everywhere else namespace)
+    if not bodies and not everywhere:
+        await require_namespace(kube, namespace)
+    rows = [_summarize_hold(parse(body, to_act=False, to_stop=True)) for body in bodies]
+    if output is not None:
+        print(format_output(rows, output))
+    elif rows:
+        table = Table("NAME", "CLUSTER", "TOPICS", "STATE", "UNTIL", "REASON", box=None, pad_edge=False)
+        for column in table.columns:
+            column.overflow = "fold"
+        for row in rows:
+            name = f"{row['namespace']}/{row['name']}" if everywhere else row["name"]
+            state, until = row["state"] or "Pending", row["until"] or "release"
+            table.add_row(name, row["cluster"], ", ".join(row["topics"]), state, until, escape_controls(row["reason"]))
+        print_table(table)
+    else:
+        where = "any namespace" if everywhere else f"namespace {namespace}; -A lists those of all namespaces"
+        typer.echo(f"no holds in {where}", err=True)
+    return 0
+
+
+def _summarize_hold(hold: RetentionHold) -> dict[str, Any]:
+    ready = next((condition for condition in hold.status.conditions if condition.type == ConditionType.READY), None)
+    cluster, release = cluster_key(hold.spec.cluster_ref, hold.namespace), read_release(hold.annotations)
+    return {
+        "namespace": hold.namespace,
+        "name": hold.name,
+        "cluster": f"{cluster.namespace}/{cluster.name}",
+        "topics": hold.spec.topics,
+        "reason": hold.spec.reason,
+        "until": hold.spec.until,
+        "state": ready and ready.reason,
+        "message": ready and ready.message,
+        "heldSince": hold.status.manifest().get("heldSince"),
+        "released": release and release.manifest(),
+    }
 
 
 @with_kubernetes

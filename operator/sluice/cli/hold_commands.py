@@ -2,8 +2,51 @@
 
 from __future__ import annotations
 
+from typing import Annotated
+
 import typer
+
+from sluice.cli.browse.options import OfCluster, Output
+from sluice.cli.options import Context, Everywhere, ManifestOutput, Namespace, Seconds, add_commands
 
 
 def register(app: typer.Typer) -> None:
     """Add the commands to ``app``."""
+    add_commands(app, create, list=list_holds)
+
+
+def create(
+    topics: Annotated[list[str], typer.Argument(metavar="TOPIC...", help="Names of Topics, or names in Kafka.")],
+    *,
+    reason: Annotated[str, typer.Option(metavar="TEXT", help="Why, such as a case number.")],
+    until: Annotated[
+        str | None,
+        typer.Option(metavar="DATE", help="The last day, in UTC, such as 2027-12-31. Default: until the release."),
+    ] = None,
+    name: Annotated[
+        str | None, typer.Option("--name", metavar="NAME", help="Name of the RetentionHold. Default: from the reason.")
+    ] = None,
+    cluster: OfCluster = None,
+    dry_run: Annotated[bool, typer.Option("--dry-run", help="Say what would be held, and change nothing.")] = False,
+    timeout: Seconds = 60,
+    output: ManifestOutput = None,
+    namespace: Namespace = None,
+    context: Context = None,
+) -> None:
+    """Keep all records of topics, until a date or until the hold is released.
+
+    Exit code 0 once the hold is in force, 1 if it is refused, and 3 if it isn't in force after --timeout.
+    """
+    from sluice.cli.hold_create import HoldFlags, run_create_hold
+
+    flags = HoldFlags(topics, reason, until, name, cluster, dry_run, timeout)
+    raise typer.Exit(run_create_hold(flags, output.value if output else None, namespace, context))
+
+
+def list_holds(
+    output: Output = None, everywhere: Everywhere = False, namespace: Namespace = None, context: Context = None
+) -> None:
+    """List holds with their topics, state, end and reason."""
+    from sluice.cli.hold import run_list_holds
+
+    raise typer.Exit(run_list_holds(everywhere, output.value if output else None, namespace, context))

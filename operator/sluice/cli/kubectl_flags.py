@@ -223,8 +223,13 @@ def describe_bad_name(kind: str, name: str) -> str | None:
         return f"the name of a Kubernetes object has at most {_LONGEST} characters: choose a shorter one"
     if _NAME.fullmatch(name):
         return None
-    similar = "-".join(re.findall(r"[a-z0-9]+", name.lower()))
+    similar = suggest_name(name)
     return (
         f'no {kind} can have the name "{name}": names consist of lower-case letters and digits, with - or . between'
         " them" + (f", such as {similar}" if similar else "")
     )
+
+
+def suggest_name(text: str) -> str:
+    """A name that an object can have, from the letters and digits of a text; empty if it has none."""
+    return "-".join(re.findall(r"[a-z0-9]+", text.lower()))

@@ -48,6 +48,11 @@ class ManifestFormat(StrEnum):
     JSON = "json"
 
 
+ManifestOutput = Annotated[
+    ManifestFormat | None, typer.Option("--output", "-o", help="Print the manifest, and create nothing.")
+]
+
+
 def add_commands(app: typer.Typer, *commands: Callable[..., None], **named: Callable[..., None]) -> None:
     """Add commands that take kubectl's flags. Each has its function's name, or its keyword."""
     for name, command in (*((None, command) for command in commands), *named.items()):

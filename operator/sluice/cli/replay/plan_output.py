@@ -43,12 +43,17 @@ def run_plan(name: str, namespace: str | None, context: str | None, output: str 
         )
         print(format_output(parts, output))
         return 0 if parts else 1
+    return print_plan(job)
+
+
+def print_plan(job: ReplayJob) -> int:
+    """Print a replay's plan for people; return exit code 1 if it has none yet."""
     if job.status.rewind is not None:
         print_lines(*rewind_lines(job.spec.rewind.group, job.status.rewind))
         print_table(rewind_table(job.status.rewind))
         return 0
     if job.status.plan is None:
-        print_lines(f"{name} has no plan yet: {describe_ready(job)}")
+        print_lines(f"{job.name} has no plan yet: {describe_ready(job)}")
         return 1
     print_lines(*plan_lines(describe_sources(job.spec), describe_targets(job.spec), job.status.plan, job.spec.pace))
     print_table(plan_table(job.status.plan))

@@ -35,14 +35,17 @@ _TTL_SECONDS: Final = 60
 _DRY_RUN_FIELDS: Final = ("clusterRef", "mode", "source", "target", "redrive", "rewind", "runId", "allowRepeatsIn")
 
 
-async def plan_dry_run(kube: Kube, body: Mapping[str, Any]) -> ReplayJob:
-    """Create a dry run of the replay, wait for its plan or refusal, delete it, and return its last state."""
+async def plan_dry_run(kube: Kube, body: Mapping[str, Any], *, whole: bool = False) -> ReplayJob:
+    """Create a dry run of the replay, wait for its plan or refusal, delete it, and return its last state.
+
+    Unless ``whole``, it has only the fields that decide the range, and accepts reordering.
+    """
     name = f"{body['metadata']['name'][:40].rstrip('.-')}-look-{secrets.token_hex(3)}"
     annotations = {DRY_RUN_OF: body["metadata"]["name"]}
     metadata = {"namespace": body["metadata"]["namespace"], "name": name, "annotations": annotations}
-    spec = {field: body["spec"][field] for field in _DRY_RUN_FIELDS if field in body["spec"]}
+    spec = {field: value for field, value in body["spec"].items() if whole or field in _DRY_RUN_FIELDS}
     spec |= {"dryRun": True, "ttlSecondsAfterFinished": _TTL_SECONDS}
-    if spec.get("mode") != Mode.REWIND:
+    if spec.get("mode") != Mode.REWIND and not whole:
         spec["ordering"] = "AcceptReordering"
     if spec.get("mode") == Mode.REDRIVE:
         spec["provenance"] = "Headers"

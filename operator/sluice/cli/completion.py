@@ -1,0 +1,154 @@
+"""Shell completion of commands, flags and names, in the protocol that kubectl speaks with its plugins.
+
+Names are found by a parameter's metavar or flag, so a new command needs no code here. They come from ``kubectl get``,
+which answers before Python has imported a client of Kubernetes.
+"""
+
+from __future__ import annotations
+
+import re
+import sys
+from collections.abc import Mapping, Sequence
+from typing import Any, Final
+
+import typer
+from typer.core import TyperGroup
+
+from sluice.cli.kubectl_flags import move_kubectl_flags
+
+_FILES: Final = ":0"
+_NO_FILES: Final = ":4"
+"""Last lines of an answer: whether the shell offers files."""
+_TIMEOUT_SECONDS: Final = 2
+_HARMLESS: Final = re.compile(r"[\w.:/@+-]+", re.ASCII)
+"""Names that are offered. Shells would expand or split others."""
+
+_NAME: Final = "{{println .metadata.name}}"
+_KAFKA_NAME: Final = "{{println (or .spec.topicName .metadata.name)}}"
+_SNAPSHOTS: Final = "{{with .status}}{{with .snapshots}}{{range .kept}}snapshot:{{println .}}{{end}}{{end}}{{end}}"
+_OBJECTS: Final = {
+    ("ARCHIVE", "--archive"): ("archives", _NAME),
+    ("CLUSTER", "--cluster", "--target-cluster"): ("messagingclusters", _NAME),
+    ("ERASURE",): ("erasures", _NAME),
+    ("GROUP", "--dead-letters-of"): ("consumergroups", _NAME),
+    ("--rewind",): ("consumergroups", "{{println (or .spec.groupId .metadata.name)}}"),
+    ("HOLD",): ("retentionholds", _NAME),
+    ("JOB", "OBJECT"): ("replayjobs", _NAME),
+    ("TOPIC",): ("topics", _NAME + _KAFKA_NAME),
+    ("--source", "--target", "--topic", "--allow-repeats-in"): ("topics", _KAFKA_NAME),
+    ("USER", "--user"): ("users", _NAME),
+}
+"""By metavars of arguments and by flags: the type of objects, and the template that prints an object's names."""
+_WORDS: Final = {
+    "--from": ("Earliest",),
+    "--to": ("Latest",),
+    "--redrive": ("Connect", "Spring", "Sluice", "ShareGroup", "SmallRye"),
+    "--schema": ("Keep", "Translate", "Migrate"),
+    "--on-invalid": ("Fail", "Skip"),
+}
+
+
+def print_completions() -> None:
+    """The program ``kubectl_complete-sluice``. Its arguments are the words after ``sluice``, up to the cursor."""
+    from sluice.cli.main import app
+
+    *words, typed = sys.argv[1:] or [""]
+    print(*list_completions(typer.main.get_command(app), words, typed), sep="\n")
+
+
+def list_completions(command: Any, words: Sequence[str], typed: str) -> list[str]:
+    """The lines that answer a shell: candidates for the word ``typed``, each maybe with a tab and its help."""
+    words = [word for word in words[:1] if word != "help"] + list(words[1:])
+    while isinstance(command, TyperGroup) and (moved := move_kubectl_flags(words)) and moved[0] in command.commands:
+        command, words = command.commands[moved[0]], moved[1:]
+    if isinstance(command, TyperGroup):
+        if words[-1:] in (["-n"], ["--namespace"], ["--context"]):
+            return _offer(_list_names(words[-1], "", _read_words([], words[:-1])[0], typed), typed)
+        shown = {name: one for name, one in command.commands.items() if not one.hidden}
+        return _offer([f"{name}\t{one.get_short_help_str()}" for name, one in shown.items()], typed)
+    options = [param for param in command.params if param.param_type_name == "option" and not param.hidden]
+    if typed.startswith("--") and "=" in typed:
+        flag, _, typed = typed.partition("=")
+        words = [*words, flag]
+    given, arguments, param = _read_words(options, words)
+    if "--" in words:
+        return [_FILES]
+    if param is None and typed.startswith("-"):
+        flags = [f"{flag}\t{(one.help or '').partition('. ')[0]}" for one in options for flag in one.opts]
+        return _offer([*flags, "--help\tShow the help."], typed)
+    if param is None:
+        expected = [one for one in command.params if one.param_type_name == "argument"]
+        param = next((one for n, one in enumerate(expected) if n == len(arguments) or one.nargs == -1), None)
+    return [_NO_FILES] if param is None else _complete_value(command, param, given, arguments, typed)
+
+
+def _read_words(options: Sequence[Any], words: Sequence[str]) -> tuple[dict[str, str], list[str], Any]:
+    """The values of flags, the arguments, and the option whose value is still missing."""
+    with_value = {flag: option for option in options if not option.is_flag for flag in option.opts}
+    given, arguments, rest = dict[str, str](), list[str](), list(words)
+    while rest:
+        word = rest.pop(0)
+        flag, joined, value = word.partition("=") if word.startswith("--") else (word[:2], word[2:], word[2:])
+        if not word.startswith("-"):
+            arguments.append(word)
+        elif flag in with_value or flag in ("-n", "--namespace", "--context", "--kubeconfig"):
+            if not joined and not rest:
+                return given, arguments, with_value.get(flag)
+            given["--namespace" if flag == "-n" else flag] = value.removeprefix("=") if joined else rest.pop(0)
+    return given, arguments, None
+
+
+def _complete_value(command: Any, param: Any, given: Mapping[str, str], arguments: list[str], typed: str) -> list[str]:
+    metavar = (param.metavar or "").removeprefix("[NAMESPACE/]").strip("[].")
+    what = param.opts[0] if param.param_type_name == "option" else metavar
+    if choices := param.type_descriptor.choices:
+        return _offer([str(choice) for choice in choices], typed)
+    if metavar in ("FILE", "FOLDER", "PATH") or what in ("--config", "--file", "--key-file", "--bundle"):
+        return [_FILES]
+    if all(one.name != "context" for one in command.params) or (command.name, what) == ("create", "JOB"):
+        return [_NO_FILES]  # the command needs no Kubernetes, or the name is a new one
+    names = [*_WORDS.get(what, ())]
+    if what in ("--from", "--to"):
+        rewound = command.name == "rewind" and arguments
+        names += ["Earliest"] if rewound or "--rewind" in given else []
+        namespace, _, group = arguments[0].rpartition("/") if rewound else ("", "", "")
+        given = {**given, "--namespace": namespace} if namespace else given
+        if "snapshot:".startswith(typed[:9]):
+            only = [f"--field-selector=metadata.name={group}"] if group else []
+            names += _get_names("consumergroups.sluice.dev", _SNAPSHOTS, given, *only)
+    return _offer(names + _list_names(what, command.name, given, typed), typed)
+
+
+def _list_names(what: str, command: str, given: Mapping[str, str], typed: str) -> list[str]:
+    if what in ("-n", "--namespace", "NAMESPACE"):
+        return _get_names("namespaces", _NAME, given)
+    if what == "--context":
+        return _ask_kubectl(given, "config", "get-contexts", "-o", "name")
+    plural, template = next((found for keys, found in _OBJECTS.items() if what in keys), (None, ""))
+    if (command, what) == ("restore", "TOPIC"):
+        plural = "deletedtopics"
+    namespace, slash, _ = typed.rpartition("/")
+    given = {**given, "--namespace": namespace} if slash else given
+    return [namespace + slash + name for name in _get_names(f"{plural}.sluice.dev", template, given)] if plural else []
+
+
+def _get_names(resource: str, template: str, given: Mapping[str, str], *flags: str) -> list[str]:
+    return _ask_kubectl(given, "get", resource, "-o", "go-template={{range .items}}" + template + "{{end}}", *flags)
+
+
+def _ask_kubectl(given: Mapping[str, str], *words: str) -> list[str]:
+    """The names that kubectl prints; none if it fails or is slow, since a message would garble the line."""
+    import subprocess
+
+    flags = [f"{flag}={given[flag]}" for flag in ("--namespace", "--context", "--kubeconfig") if flag in given]
+    try:
+        printed = subprocess.check_output(
+            ["kubectl", *words, *flags], stdin=subprocess.DEVNULL, stderr=subprocess.DEVNULL, timeout=_TIMEOUT_SECONDS
+        )
+    except (OSError, subprocess.SubprocessError):
+        return []
+    return [name for name in printed.decode(errors="replace").splitlines() if _HARMLESS.fullmatch(name)]
+
+
+def _offer(candidates: Sequence[str], typed: str) -> list[str]:
+    return [*(one for one in dict.fromkeys(candidates) if one.startswith(typed)), _NO_FILES]

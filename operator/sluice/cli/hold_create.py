@@ -1,0 +1,106 @@
+"""``kubectl sluice hold create``: builds a RetentionHold from flags, and waits until it is in force."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from typing import Any, Final
+
+import typer
+from pydantic import ValidationError
+
+from sluice.api.base import API_VERSION, ConditionType, problems
+from sluice.api.objects import RetentionHold
+from sluice.api.retention_hold import RetentionHoldSpec, end_of
+from sluice.browse.access import locate_topic
+from sluice.browse.session import BrowseError
+from sluice.cli.kubectl_flags import describe_bad_name, fail, print_failure, suggest_name
+from sluice.cli.kubernetes import get_resource, with_kubernetes
+from sluice.cli.printing import format_output
+from sluice.kube.client import Kube
+from sluice.kube.errors import AlreadyExistsError
+from sluice.plan.text import name_items
+
+_POLL_SECONDS: Final = 0.5
+
+
+@dataclass(frozen=True)
+class HoldFlags:
+    """The arguments and flags of ``sluice hold create``."""
+
+    topics: list[str]
+    reason: str
+    until: str | None
+    name: str | None
+    cluster: str | None
+    dry_run: bool
+    timeout: int
+
+
+@with_kubernetes
+async def run_create_hold(kube: Kube, flags: HoldFlags, output: str | None, namespace: str) -> int:
+    """Create a RetentionHold and wait for it, or print its manifest; return the exit code."""
+    body = await _build_manifest(kube, flags, namespace)
+    name = body["metadata"]["name"]
+    if output is not None:
+        print(format_output(body, output))
+        return 0
+    try:
+        await kube.create(body, dry_run=flags.dry_run)
+    except AlreadyExistsError:
+        return print_failure(f"RetentionHold {name} exists already, and can't be changed: set another --name")
+    if flags.dry_run:
+        topics, until = name_items("topic", body["spec"]["topics"]), flags.until or "it is released"
+        typer.echo(f"{name} would keep all records of {topics} until {until}. Kafka wasn't asked, and nothing changed")
+        return 0
+    return await _await_hold(kube, namespace, name, flags.timeout)
+
+
+async def _build_manifest(kube: Kube, flags: HoldFlags, namespace: str) -> dict[str, Any]:
+    try:
+        places = [await locate_topic(kube, namespace, topic, flags.cluster) for topic in flags.topics]
+    except BrowseError as error:
+        fail(str(error))
+    cluster, *others = sorted({place.cluster for place in places})
+    if others:
+        fail(f"the topics are in {cluster} and in {others[0]}: create a hold for each cluster")
+    spec = {
+        "clusterRef": {"name": cluster.name}
+        | ({"namespace": cluster.namespace} if cluster.namespace != namespace else {}),
+        "topics": sorted({place.name for place in places}),
+        "reason": flags.reason.strip(),
+    } | ({} if flags.until is None else {"until": flags.until})
+    try:
+        RetentionHoldSpec.model_validate(spec)
+    except ValidationError as error:
+        fail(f"the hold is invalid: {'; '.join(problems(error))}")
+    if flags.until is not None and end_of(flags.until) <= datetime.now(UTC):
+        fail(f"--until {flags.until} is over, so the hold would keep nothing: set a later day")
+    name = flags.name or suggest_name(flags.reason[:50]) or "hold"
+    if refusal := describe_bad_name("RetentionHold", name):
+        fail(refusal)
+    metadata = {"name": name, "namespace": namespace}
+    return {"apiVersion": API_VERSION, "kind": "RetentionHold", "metadata": metadata, "spec": spec}
+
+
+async def _await_hold(kube: Kube, namespace: str, name: str, seconds: int) -> int:
+    end = time.monotonic() + seconds
+    while True:
+        hold: RetentionHold = await get_resource(kube, "RetentionHold", namespace, name)
+        true = {condition.type for condition in hold.status.conditions if condition.status == "True"}
+        ready = next((condition for condition in hold.status.conditions if condition.type == ConditionType.READY), None)
+        said = f"{ready.reason}: {ready.message}" if ready else "the operator hasn't looked at it yet"
+        if ConditionType.READY in true:
+            typer.echo(f"{name}: {said}")
+            return 0
+        if ConditionType.STALLED in true:
+            return print_failure(
+                f"{name} isn't in force: {said}.\nThe object stays, and Sluice keeps trying. To withdraw it: kubectl"
+                f" delete retentionholds.sluice.dev {name} -n {namespace}"
+            )
+        if time.monotonic() >= end:
+            typer.echo(f"{name} isn't in force yet: {said}. kubectl sluice hold list -n {namespace} shows it", err=True)
+            return 3
+        await asyncio.sleep(_POLL_SECONDS)
