@@ -67,5 +67,5 @@ def completion(shell: Annotated[CompletedShell, typer.Argument(metavar="SHELL", 
     ~/.bashrc:                   source <(kubectl sluice completion bash)
     ~/.zshrc:                    source <(kubectl sluice completion zsh)
     ~/.config/fish/config.fish:  kubectl sluice completion fish | source
-    """  # noqa: D301
+    """
     typer.echo(_SCRIPTS[shell])
