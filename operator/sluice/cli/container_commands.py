@@ -64,9 +64,9 @@ def version() -> None:
 
 
 def register(app: typer.Typer) -> None:
-    """Add these commands."""
+    """Add these commands. The help leaves out those that only the operator starts."""
     app.command("operator", cls=PlainCommand)(operator)
-    app.command("replay-worker", cls=PlainCommand)(replay_worker)
-    app.command("archive-worker", cls=PlainCommand)(archive_worker)
-    app.command("archive-maintenance", cls=PlainCommand)(archive_maintenance)
+    app.command("replay-worker", cls=PlainCommand, hidden=True)(replay_worker)
+    app.command("archive-worker", cls=PlainCommand, hidden=True)(archive_worker)
+    app.command("archive-maintenance", cls=PlainCommand, hidden=True)(archive_maintenance)
     app.command("version", cls=PlainCommand)(version)

@@ -29,7 +29,9 @@ from sluice.kube.errors import ForbiddenError
 from sluice.plan.group.start_positions import group_id
 from sluice.plan.text import format_count
 
+_WAIT_FIELD: Final = "waitForInactiveSeconds"
 _FLAGS: Final = {
+    _WAIT_FIELD: "--wait DURATION",
     "AcceptReordering": "--accept-reordering",
     "allowRepeatsIn": "--allow-repeats-in TOPIC",
     "rewind.onExpired": "--skip-expired",
@@ -109,10 +111,11 @@ def run_group_replay(
     namespace = namespace or current_namespace(context)
     where = f"-n {namespace}" + (f" --context {shlex.quote(context)}" if context else "")
     trial = _try_replay(request, namespace, context)
-    if trial.status.phase in ENDED:
-        why = describe_after_phase(trial)
+    if (why := _find_refusal(request, trial)) is not None:
         flags = [flag for field, flag in _FLAGS.items() if field in why]
         return print_failure(f"nothing was changed: {why}" + "".join(f". The flag for that is {one}" for one in flags))
+    if not is_finished_dry_run(trial):
+        typer.echo(f"there is no plan yet: {describe_after_phase(trial)}", err=True)
     if dead_letter_topic is not None and (plan := trial.status.plan) is not None:
         if not plan.offsets:
             typer.echo(f"no dead letters are waiting in {dead_letter_topic}")
@@ -123,9 +126,7 @@ def run_group_replay(
             err=True,
         )
     if request.dry_run:
-        if not is_finished_dry_run(trial):
-            return print_failure(f"there is no plan yet: {describe_after_phase(trial)}")
-        return print_plan(trial)
+        return print_plan(trial) if is_finished_dry_run(trial) else 1
     if dead_letter_topic and not yes and is_interactive() and not typer.confirm("Send them back?", err=True):
         return 1
     if code := run_create(request, None, namespace, context, yes=yes):
@@ -145,6 +146,15 @@ async def _try_replay(kube: Kube, request: ReplayFlags, namespace: str) -> Repla
         fail(str(error))
     body["metadata"]["namespace"] = namespace
     return await plan_dry_run(kube, body, whole=True)
+
+
+def _find_refusal(request: ReplayFlags, trial: ReplayJob) -> str | None:
+    """The reason that the operator would refuse the replay, by its dry run. That only warns of a group's members."""
+    if trial.status.phase in ENDED:
+        return describe_after_phase(trial).partition(". To try again, delete this ReplayJob")[0]
+    if trial.status.rewind is None or request.wait_seconds or request.dry_run:
+        return None
+    return next((warning for warning in trial.status.rewind.warnings if _WAIT_FIELD in warning), None)
 
 
 def _tail_flags(plan: ReplayPlan) -> str:

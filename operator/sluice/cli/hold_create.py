@@ -75,6 +75,8 @@ async def _build_manifest(kube: Kube, flags: HoldFlags, namespace: str) -> dict[
     try:
         RetentionHoldSpec.model_validate(spec)
     except ValidationError as error:
+        if error.errors()[0]["loc"] == ("until",):
+            fail(f"--until {flags.until} is neither a day (2027-12-31) nor a time in UTC (2027-12-31T18:00:00Z)")
         fail(f"the hold is invalid: {'; '.join(problems(error))}")
     if flags.until is not None and end_of(flags.until) <= datetime.now(UTC):
         fail(f"--until {flags.until} is over, so the hold would keep nothing: set a later day")

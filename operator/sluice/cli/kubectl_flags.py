@@ -20,16 +20,29 @@ _WITH_VALUE_SHORT: Final = ("-n", "-o")
 _ALONE: Final = ("-A", "--all-namespaces")
 
 _REMEDIES: Final = {
-    ("-A", "--all-namespaces"): "This command is about one object: name its namespace with -n.",
+    ("-A", "--all-namespaces"): "This command is about one object or cluster: name its namespace with -n.",
     ("-n", "--namespace"): "This command takes namespaces without a flag.",
     ("-o", "--output"): "This command prints text for people: kubectl get TYPE NAME -o yaml prints the object.",
-    ("-w", "--watch"): "Use kubectl sluice replay watch JOB for a replay, or kubectl get TYPE NAME --watch.",
+    ("-w", "--watch"): "Use it with status, list, show or timeline; topic tail -f and replay watch follow, too.",
     ("-f", "--filename"): "Use kubectl apply -f FILE for manifests.",
     ("-l", "--selector"): "Use kubectl get TYPE -l LABEL=VALUE to find objects by label.",
     ("--as", "--as-group"): "Set it for the user in the kubeconfig (as, as-groups).",
-    ("--dry-run",): "Use --dry-run alone for a ReplayJob that only plans, or -o yaml to print its manifest.",
+    ("--dry-run",): "Use --dry-run alone to see the plan, or -o yaml to print the manifest.",
+    ("--from-beginning",): "Use --from Earliest.",
+    ("--bootstrap-server", "--brokers"): "Name the cluster with --cluster, or a client's configuration with --config.",
 }
-_KUBECTL_COMMANDS: Final = ("get", "list", "ls", "describe", "delete", "apply", "edit", "logs")
+_FIRST: Final = ("status", "dashboard", "topic", "group", "replay", "user", "client", "doctor", "audit")
+_KUBECTL_COMMANDS: Final = ("get", "list", "ls", "describe", "delete", "apply", "edit", "logs", "create")
+_SYNONYMS: Final = {
+    "list": ("ls", "get", "lag"),
+    "show": ("describe", "info"),
+    "tail": ("consume", "read", "cat", "peek"),
+    "search": ("grep", "find", "query"),
+    "produce": ("write", "send", "publish"),
+    "rewind": ("seek", "reset", "reset-offsets"),
+    "dashboard": ("ui", "web", "console"),
+}
+"""Commands, and the words that other tools have for them."""
 _TYPES: Final = {
     "archive": "archives",
     "group": "consumergroups",
@@ -39,6 +52,7 @@ _TYPES: Final = {
     "hold": "retentionholds",
     "erasure": "erasures",
     "upgrade": "messagingclusters",
+    "user": "users",
 }
 """The type of objects that each group of commands is about."""
 _OBJECTS: Final = ("ARCHIVE", "CLUSTER", "ERASURE", "GROUP", "HOLD", "JOB", "TOPIC", "USER")
@@ -113,20 +127,35 @@ class KubectlGroup(QuickCommand, TyperGroup):
                 del args[:length]
         return super().parse_args(ctx, args)
 
+    def list_commands(self, ctx: Any) -> list[str]:
+        """The commands in the order of the help: first those that are needed during an incident."""
+        names = super().list_commands(ctx)
+        return names if ctx.parent else [*_FIRST, *(name for name in names if name not in _FIRST)]
+
     def resolve_command(self, ctx: Any, args: list[str]) -> tuple[str | None, Any, list[str]]:
-        """Find the subcommand. For a verb of kubectl, such as ``get``, the error suggests the kubectl command."""
+        """Find the subcommand. For another tool's verb, such as ``get``, the error suggests the command to use."""
         try:
             return super().resolve_command(ctx, args)
         except typer.TyperException as error:
-            if args and args[0] in _KUBECTL_COMMANDS:
-                verb = "get" if args[0] in ("list", "ls") else args[0]
-                error.message = f"{error.message.partition('.')[0]}. Use: {_suggest_kubectl(verb, ctx.info_name)}"
+            if args and (better := self._suggest_command(args[0], ctx.info_name if ctx.parent else "")):
+                error.message = f"No such command {args[0]!r}. Use: {better}"
             raise
+
+    def _suggest_command(self, word: str, group: str) -> str | None:
+        name = next((name for name, words in _SYNONYMS.items() if word in words), word)
+        if name in self.commands:
+            return " ".join(filter(None, ("kubectl sluice", group, name)))
+        below = [f"{sub} {name}" for sub, one in self.commands.items() if name in getattr(one, "commands", ())]
+        if below and word not in _KUBECTL_COMMANDS:
+            return ", or ".join(f"kubectl sluice {words}" for words in below)
+        if word in _KUBECTL_COMMANDS:
+            return _suggest_kubectl("get" if name == "list" else word, group)
+        return None
 
 
 def _suggest_kubectl(verb: str, group: str) -> str:
     """The kubectl command that applies ``verb`` to the objects that a group of commands is about."""
-    if verb == "apply":
+    if verb in ("apply", "create"):
         return "kubectl apply -f FILE"
     if verb == "logs":
         return "kubectl logs -l sluice.dev/replayjob=JOB" if group == "replay" else "kubectl logs POD"
