@@ -118,7 +118,7 @@ def test_any_words_get_an_answer(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(completion, "_ask_kubectl", lambda *_: ["name"])
     words = ["", "-", "--", "=", "/", "-n", "-n=", "-o", "--to", "--to=", "--context", "help", "a/b", "snapshot:", "é"]
     starts = [[], ["group"], ["group", "rewind"], ["replay", "create"], ["hold", "create"], ["check"], ["version"]]
-    draw = random.Random(1)
+    draw = random.Random(1)  # noqa: S311
     for _ in range(2000):
         line = draw.choice(starts) + draw.choices(words, k=draw.randrange(5))
         assert list_completions(COMMAND, line, draw.choice(words))[-1] in (":0", ":4"), line

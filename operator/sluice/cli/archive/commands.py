@@ -140,6 +140,10 @@ def read(
     end: Annotated[str, typer.Option("--to", metavar="BOUND", help="As --from, and not included.")] = "Latest",
     points: Annotated[bool, typer.Option("--points", help="List the restore points.")] = False,
     as_json: Annotated[bool, typer.Option("--json", help="Print each entry as a line of JSON.")] = False,
+    output: Annotated[
+        ManifestFormat | None,
+        typer.Option("--output", "-o", help="json is the same as --json; yaml prints a document for each entry."),
+    ] = None,
     root_key: RootKeyFiles = None,
     vault: VaultUrl = None,
     vault_mount: VaultMount = None,
@@ -158,5 +162,8 @@ def read(
     from sluice.cli.archive.reading import choose_reading
 
     flags = BucketFlags(root_key, vault, vault_mount, vault_key_prefix, endpoint, region, ca_file, machine_identity)
-    reading = choose_reading(topic, partition or [], start, end, points=points, as_json=as_json)
+    if as_json and output is ManifestFormat.YAML:
+        raise typer.BadParameter("set either --json or -o yaml")
+    form = "json" if as_json else output.value if output else None
+    reading = choose_reading(topic, partition or [], start, end, points=points, output=form)
     raise typer.Exit(run_on_bucket(url, flags, reading))

@@ -12,6 +12,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import aclosing
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from typing import Final, NamedTuple
 
 from rich.table import Table
@@ -23,7 +24,7 @@ from sluice.archive.summaries import ArchivedTopic
 from sluice.cli.archive.bucket import BucketWork
 from sluice.cli.archive.terminal import INCOMPLETE, print_note
 from sluice.cli.kubectl_flags import fail
-from sluice.cli.printing import print_table
+from sluice.cli.printing import format_documents, print_table
 from sluice.kafka.records.records import Record, headers_of, key_and_value
 from sluice.plan.archive.commits import GapCause, PartitionId
 from sluice.plan.archive.health import GAP_CAUSES
@@ -45,7 +46,7 @@ class ReadBound(NamedTuple):
 
 
 def choose_reading(
-    topic: str | None, partitions: Sequence[int], start: str, end: str, *, points: bool, as_json: bool
+    topic: str | None, partitions: Sequence[int], start: str, end: str, *, points: bool, output: str | None
 ) -> BucketWork:
     """The work that the flags ask for. Ends the command if they don't fit together."""
     now = datetime.now(UTC)
@@ -60,8 +61,8 @@ def choose_reading(
     async def work(repository: ArchiveRepository) -> int:
         await repository.catalog.refresh()
         if topic is not None:
-            return await _print_topic(repository, topic, partitions, first, last, as_json)
-        return await (_list_points(repository, first, last, as_json) if points else _list_topics(repository, as_json))
+            return await _print_topic(repository, topic, partitions, first, last, output)
+        return await (_list_points(repository, first, last, output) if points else _list_topics(repository, output))
 
     return work
 
@@ -89,22 +90,22 @@ def _write_time(time_ms: int) -> str:
     return "-" if time_ms == -1 else moment.isoformat(timespec="milliseconds").replace("+00:00", "Z")
 
 
-async def _list_topics(repository: ArchiveRepository, as_json: bool) -> int:
+async def _list_topics(repository: ArchiveRepository, output: str | None) -> int:
     catalog = repository.catalog
     table = Table("TOPIC", "ID", "TIMELINE", "PARTITIONS", "RECORDS", "SIZE", "FROM", "TO", "GAPS", box=None)
     for topic in await catalog.topics():
         extents = await catalog.extents(topic.topic_id)
-        if as_json:
+        if output:
             parts = [_describe_extent(number, extent) for number, extent in extents.items()]
             entry = {"topic": topic.name, "id": topic.topic_id, "timeline": topic.timeline, "partitions": parts}
-            print(json.dumps(entry))
+            print(_format_entry(entry, output))
             continue
         records, size = sum(e.records for e in extents.values()), sum(e.size for e in extents.values())
         times = [at for e in extents.values() for at in (e.min_ms, e.max_ms) if at >= 0] or [-1]
         amounts = str(topic.timeline), str(topic.partitions), f"{records:,}", format_bytes(size)
         gaps = str(sum(len(extent.gaps) for extent in extents.values()))
         table.add_row(topic.name, topic.topic_id, *amounts, _write_time(min(times)), _write_time(max(times)), gaps)
-    if not as_json:
+    if not output:
         print_table(table)
         commit = await catalog.find_point()
         newest = _write_time(commit.point.time_ms) if commit and commit.point else "none"
@@ -118,7 +119,7 @@ def _describe_extent(number: int, extent: PartitionExtent) -> Mapping[str, objec
     return {"partition": number, "from": extent.start, "to": extent.end, **amounts, "gaps": gaps}
 
 
-async def _list_points(repository: ArchiveRepository, start: ReadBound, end: ReadBound, as_json: bool) -> int:
+async def _list_points(repository: ArchiveRepository, start: ReadBound, end: ReadBound, output: str | None) -> int:
     catalog, code, listed = repository.catalog, 0, 0
     first = catalog.amendments.expiry.first_commit
     if start.time_ms is not None:
@@ -137,7 +138,7 @@ async def _list_points(repository: ArchiveRepository, start: ReadBound, end: Rea
             facts = {"commit": commit.number, "timeline": commit.timeline, "kafkaId": commit.kafka_id}
             facts |= {"topics": len(point.topics), "groups": len(point.groups)}
             text = " ".join([at, *(f"{name}={value}" for name, value in facts.items())])
-            print(json.dumps({"time": at, **facts}) if as_json else text)
+            print(_format_entry({"time": at, **facts}, output) if output else text)
     return code if listed else print_note("the archive has no restore point in this range", code)
 
 
@@ -153,7 +154,12 @@ def _find_topic(topics: Sequence[ArchivedTopic], name: str) -> ArchivedTopic:
 
 
 async def _print_topic(
-    repository: ArchiveRepository, name: str, numbers: Sequence[int], start: ReadBound, end: ReadBound, as_json: bool
+    repository: ArchiveRepository,
+    name: str,
+    numbers: Sequence[int],
+    start: ReadBound,
+    end: ReadBound,
+    output: str | None,
 ) -> int:
     catalog = repository.catalog
     topic = _find_topic(await catalog.topics(), name)
@@ -188,7 +194,7 @@ async def _print_topic(
         lacks.append(f"{topic.name} is archived until {_write_time(topic.last_ms)}, not until {_write_time(latest)}")
     for lack in lacks:
         print_note(lack)
-    await _print_records(repository, topic.name, {p: at for p, at in ranges.items() if at[0] < at[1]}, as_json)
+    await _print_records(repository, topic.name, {p: at for p, at in ranges.items() if at[0] < at[1]}, output)
     return INCOMPLETE if lacks else 0
 
 
@@ -205,10 +211,10 @@ def _describe_lacks(extent: PartitionExtent, start: int, end: int) -> Iterator[s
         yield f"the offsets from {extent.end} on aren't archived"
 
 
-async def _print_records(repository: ArchiveRepository, topic: str, ranges: OffsetRanges, as_json: bool) -> None:
+async def _print_records(repository: ArchiveRepository, topic: str, ranges: OffsetRanges, output: str | None) -> None:
     positions = {place: first for place, (first, _) in ranges.items()}
     ahead: deque[tuple[int, asyncio.Task[Iterator[Record]]]] = deque()
-    format_record, looked = _format_json if as_json else _format_text, time.monotonic()
+    format_record, looked = partial(_format_record, output) if output else _format_text, time.monotonic()
 
     async def print_chunk() -> None:
         partition, task = ahead.popleft()
@@ -250,7 +256,7 @@ def _format_text(topic: str, partition: int, record: Record) -> str:
     return f"{line} headers=[{headers}]" if headers else line
 
 
-def _format_json(topic: str, partition: int, record: Record) -> str:
+def _format_record(output: str, topic: str, partition: int, record: Record) -> str:
     def encode(data: bytes | None) -> object:
         found = None if data is None else _decode(data)
         return {"base64": base64.b64encode(found).decode()} if isinstance(found, bytes) else found
@@ -258,4 +264,8 @@ def _format_json(topic: str, partition: int, record: Record) -> str:
     key, value = key_and_value(record.content)
     headers = [{"name": encode(name), "value": encode(data)} for name, data in headers_of(record.content)]
     place = {"topic": topic, "partition": partition, "offset": record.offset, "timestamp": record.timestamp}
-    return json.dumps({**place, "key": encode(key), "value": encode(value), "headers": headers})
+    return _format_entry({**place, "key": encode(key), "value": encode(value), "headers": headers}, output)
+
+
+def _format_entry(entry: Mapping[str, object], output: str) -> str:
+    return json.dumps(entry) if output == "json" else format_documents([entry]).rstrip("\n")

@@ -5,6 +5,7 @@ import json
 import os
 
 import pytest
+import yaml
 from typer.testing import CliRunner
 
 from sluice.cli.archive import bucket, reading
@@ -78,6 +79,9 @@ async def test_no_control_character_reaches_the_terminal(archive):
     text, lines = (await run("--topic orders")).stdout, (await run("--topic orders --json")).stdout
     assert text.count("\n") == lines.count("\n") == 3
     assert (text + lines).replace("\n", "").isprintable()
+    documents = (await run("--topic orders -o yaml")).stdout
+    assert documents.replace("\n", "").isprintable()
+    assert list(yaml.safe_load_all(documents)) == list(map(json.loads, lines.splitlines()))
     first, _, last = text.splitlines()
     assert first == r"orders-0@0 2027-01-01T12:00:00.000Z key='null' value=b'\x00\xff' headers=['trace': null]"
     assert last == "orders-0@2 - key=null value=null"
