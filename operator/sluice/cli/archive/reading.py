@@ -15,6 +15,7 @@ from datetime import UTC, datetime, timedelta
 from functools import partial
 from typing import Final, NamedTuple
 
+import yaml
 from rich.table import Table
 
 from sluice.api.duration import milliseconds
@@ -268,4 +269,9 @@ def _format_record(output: str, topic: str, partition: int, record: Record) -> s
 
 
 def _format_entry(entry: Mapping[str, object], output: str) -> str:
-    return json.dumps(entry) if output == "json" else format_documents([entry]).rstrip("\n")
+    if output == "json":
+        return json.dumps(entry)
+    # Only text in quotes has escapes, and the plain form would print some controls as they are.
+    if not json.dumps(entry, ensure_ascii=False).isprintable():
+        return yaml.safe_dump(entry, explicit_start=True, sort_keys=False, default_style='"').rstrip("\n")
+    return format_documents([entry]).rstrip("\n")

@@ -118,14 +118,14 @@ async def test_an_erased_key_stays_hidden_also_from_a_read_that_has_begun(archiv
         archive.append(orders, 0, [(b"ann", b"1"), (b"bob", b"2"), (b"cy", b"3")])
         await archive.commit()
     await archive.erase(orders, b"ann")
-    loop, format_json = asyncio.get_running_loop(), reading._format_json
+    loop, format_json = asyncio.get_running_loop(), reading._format_record
 
     def erase_at_the_first_record(topic, partition, record):
         if record.offset == 1:
             asyncio.run_coroutine_threadsafe(archive.erase(orders, b"bob", "another"), loop).result()
         return format_json(topic, partition, record)
 
-    monkeypatch.setattr(reading, "_format_json", erase_at_the_first_record)
+    monkeypatch.setattr(reading, "_format_record", erase_at_the_first_record)
     monkeypatch.setattr(reading, "_AMENDMENTS_SECONDS", 0)
     code, offsets, _ = await read_offsets()
     assert (code, offsets[:2], offsets[-2:]) == (0, [1, 2], [56, 59])
