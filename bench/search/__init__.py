@@ -1,0 +1,1 @@
+"""How fast `topic search` finds records, compared with kcat, and how soon `topic timeline` answers."""
