@@ -7,12 +7,13 @@ import time
 from collections import deque
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Collection, Iterable, Sequence
 from contextlib import aclosing, asynccontextmanager
+from dataclasses import replace
 from datetime import UTC, datetime
 from itertools import islice
 from typing import Final, NamedTuple
 
 from sluice.browse.session import BrowseError, KafkaSession
-from sluice.kafka.errors import KafkaUnreachableError
+from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError
 from sluice.kafka.record_errors import CorruptBatchError, DeniedError, DoubtError, MissingRightError
 from sluice.kafka.records.batch import RecordBatch, split_batches
 from sluice.kafka.records.committed import walk_batches
@@ -83,7 +84,9 @@ class _Retries:
             yield brokers
         except (DoubtError, KafkaUnreachableError) as error:
             self.failing_since = self.failing_since or time.monotonic()
-            if not self._connected or time.monotonic() - self.failing_since > PATIENCE_SECONDS:
+            if not self._connected and isinstance(error, KafkaUnreachableError):
+                raise BrowseError(self._session.describe_error(error)) from error
+            if time.monotonic() - self.failing_since > PATIENCE_SECONDS:
                 advice = "kubectl sluice status shows whether the brokers run"
                 raise BrowseError(f"topic {self._topic} can't be read: {error}. {advice}") from error
             await asyncio.sleep(_PAUSE_SECONDS)
@@ -91,6 +94,8 @@ class _Retries:
             raise BrowseError(
                 f"{self._session.identity} may not read topic {self._topic}: choose a User with an ACL for Read on it"
             ) from error
+        except KafkaRefusedError as error:
+            raise BrowseError(self._session.describe_error(error)) from error
         except (DeniedError, CorruptBatchError) as error:
             raise BrowseError(str(error)) from error
         finally:
@@ -130,7 +135,8 @@ async def resolve_range(
             ends = {span.partition: span.end for span in found.spans}
             if pinned := [str(p.partition) for p in places if ends[p.partition] == stable[p].offset < latest[p].offset]:
                 open_in = f"a transaction is open in {name_items('partition', pinned)}"
-                return found.with_note(f"{open_in}: records from its start on can't be read until it ends")
+                note = f"{open_in}: records from its start on can't be read until it ends"
+                return replace(found, grows=True).with_note(note)
             return found
 
 

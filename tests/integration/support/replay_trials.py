@@ -123,9 +123,13 @@ class Trials:
         await asyncio.gather(*(one(name, outcome) for name, outcome in outcomes.items()))
 
     async def _copy(self, admin: KafkaAdmin, name: str, outcome: Outcome, era_ms: int) -> None:
+        now = datetime.now(UTC)
+        job = parse(manifest(outcome.case, name, source_of(name), target_of(name), era_ms, now))
+        await self.copy(admin, job, outcome, now)
+
+    async def copy(self, admin: KafkaAdmin, job: ReplayJob, outcome: Outcome, now: datetime) -> None:
         """As the operator does it: look, plan, commit where workers begin, and run these."""
-        now, case = datetime.now(UTC), outcome.case
-        job: ReplayJob = parse(manifest(case, name, source_of(name), target_of(name), era_ms, now))
+        case = outcome.case
 
         async def source() -> KafkaAdmin:
             return admin

@@ -113,6 +113,8 @@ async def _search(request: SearchRequest, flags: AccessFlags) -> int:
         typer.echo(format_output(totals, request.output))
     elif request.count:
         typer.echo(progress.matches)
+    if schemas.notes and progress.unjudged:
+        found = found.with_note("a replay may read schemas that this command doesn't know, and select more records")
     _note(*found.notes, *progress.list_gaps(), *([advice, f"  {command}"] if progress.matches else []))
     _note(progress.describe())
     return 3 if not progress.complete else 0 if progress.matches else 1

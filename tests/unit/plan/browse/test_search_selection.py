@@ -1,0 +1,84 @@
+"""The selection that search and replay share, and the command that replays a search."""
+
+from __future__ import annotations
+
+import subprocess
+from random import Random
+
+import pytest
+
+from sluice.cli.browse.search import _quote
+from sluice.cli.replay.create import SelectionFlags, selection_fields
+from sluice.plan.browse.search_progress import SearchProgress, list_replay_flags
+from sluice.plan.browse.search_range import ResolvedRange
+from sluice.plan.browse.search_selection import SearchSelection
+from sluice.plan.replay.planning.expressions import compile_cel
+
+ODD = "ab \"'\\/\n\t\x1b\x7f\x9b$`!ü€\u202e\u2028😀"
+
+
+def draw_text(chance: Random, most: int) -> str:
+    return "".join(chance.choices(ODD, k=chance.randint(1, most)))
+
+
+def test_the_expression_for_a_text_is_true_exactly_if_the_bytes_are_there() -> None:
+    chance = Random(1)  # noqa: S311
+    for _ in range(500):
+        text = draw_text(chance, 3)
+        pieces = (text.encode(), text.encode()[:-1], text.encode()[1:], chance.randbytes(2), b"\xe2\x82")
+        value = b"".join(chance.choices(pieces, k=3))
+        expression = compile_cel(SearchSelection(text=text).cel or "")
+        assert expression.evaluate({"valueText": value.decode(errors="replace")}) == (text.encode() in value)
+
+
+@pytest.mark.parametrize("where", ["offset == 1 || offset == 2", "offset == 2 // the second"])
+def test_a_text_holds_beside_any_expression(where: str) -> None:
+    evaluate = compile_cel(SearchSelection(text="a", where=where).cel or "").evaluate
+    assert [evaluate({"valueText": text, "offset": 2}) for text in "ab"] == [True, False]
+
+
+@pytest.mark.parametrize(
+    ("selection", "refusal"),
+    [
+        (SearchSelection(text=""), "--text is empty"),
+        (SearchSelection(text="\ufffd"), "isn't UTF-8"),
+        (SearchSelection(keys=["\udcff"]), "--key isn't UTF-8"),
+        (SearchSelection(key_prefixes=[""]), "--key-prefix is empty"),
+        (SearchSelection(headers=["=a"]), "--header has no name"),
+        (SearchSelection(key_share="20-10"), "--key-share 20-10 is empty"),
+        (SearchSelection(key_regex="("), "--key-regex isn't a valid regular expression"),
+        (SearchSelection(keys=["a"], key_regex="a"), "set only one of"),
+        (SearchSelection(where="carrier == 'HA'"), "--where isn't a valid CEL expression"),
+        (SearchSelection(text="a", where="true) || (true"), "--where isn't a valid CEL expression"),
+    ],
+)
+def test_a_selection_that_a_replay_would_refuse_is_refused(selection: SearchSelection, refusal: str) -> None:
+    with pytest.raises(ValueError, match=refusal):
+        selection.check()
+
+
+def test_a_replay_takes_a_text_and_a_policy_for_errors() -> None:
+    fields = selection_fields(SelectionFlags(text="HA", where="value.a", on_error="exclude"))
+    assert fields == {"select": {"value": {"cel": 'valueText.contains("HA") && (value.a)', "onError": "Exclude"}}}
+    with pytest.raises(ValueError, match="--on-error works only with --where"):
+        selection_fields(SelectionFlags(on_error="Exclude"))
+
+
+def test_the_replay_goes_on_behind_a_snapshots_deleted_records_as_the_search_did() -> None:
+    resolved = ResolvedRange("", (), start="snapshot:a", expired=True)
+    flags = list_replay_flags(resolved, SearchSelection(keys=["-n"]), SearchProgress(0))
+    assert flags == ["--from", "snapshot:a", "--key=-n", "--skip-expired"]
+
+
+def test_a_shell_reads_printed_words_as_they_were_and_a_terminal_acts_on_none() -> None:
+    chance = Random(2)  # noqa: S311
+    words = [draw_text(chance, 6) for _ in range(200)]
+    line = " ".join(map(_quote, words))
+    assert line.isprintable()
+    echoed = subprocess.run(["bash", "-c", rf"printf '%s\0' {line}"], capture_output=True, check=True).stdout
+    assert echoed.decode().split("\0")[:-1] == words
+
+
+def test_a_share_is_never_rounded_up_to_all() -> None:
+    assert SearchProgress(1000, 999, 1).describe() == "found 1 record; read 999 of 1,000 offsets in the range (99%)"
+    assert SearchProgress(0).describe() == "found 0 records; the range is empty"
