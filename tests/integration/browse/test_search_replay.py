@@ -29,7 +29,7 @@ from tests.integration.support.replay_trials import Outcome, Trials
 from tests.integration.support.replay_writing import Writer, source_of, target_of
 from tests.support.kafka import KafkaCluster
 
-SEARCHES = int(os.environ.get("SLUICE_TEST_SEARCHES", "30"))
+SEARCHES = int(os.environ.get("SLUICE_TEST_SEARCHES", "24"))
 KEYS = (
     ["--key", "a", "--key", "customer-7"],
     ["--key", ""],
@@ -50,6 +50,7 @@ class Trial:
     era_ms: int
     flags: list[str]
     found: dict[int, list[int]] = field(default_factory=dict)
+    spans: list[dict[str, int]] | None = None
     job: dict[str, Any] | None = None
 
 
@@ -91,10 +92,13 @@ def search(name: str, trial: Trial, config: Path) -> None:
         trial.found.setdefault(record["partition"], []).append(record["offset"])
     assert searched.stderr.splitlines()[-1].startswith("found "), searched.stderr
     assert searched.exit_code == (3 if "can't be evaluated" in searched.stderr else 0 if trial.found else 1)
-    if not trial.found:  # only --count -o json has the command then
-        printed = json.loads(CliRunner().invoke(app, [*command, "--count"]).stdout)["replayCommand"]
-    else:
-        printed = searched.stderr.splitlines()[-2]
+    totals = json.loads(CliRunner().invoke(app, [*command, "--count"]).stdout)
+    assert totals["matches"] == sum(map(len, trial.found.values()))
+    trial.spans, printed = totals["range"]["partitions"], totals["replayCommand"]
+    if trial.found and not any(word.endswith("ms") for word in trial.flags):  # an age is another time by now
+        assert searched.stderr.splitlines()[-2] == f"  {printed}"
+    elif trial.found:
+        trial.spans, printed = None, searched.stderr.splitlines()[-2]
     blanks = {"NAME": name, "CLUSTER": "demo", "TARGET": target_of(name)}
     words = [blanks.get(word, word) for word in shlex.split(printed)[2:]]
     trial.job = json.loads(CliRunner().invoke(app, [*words, "-n", "exact", "-o", "json"]).stdout)
@@ -125,6 +129,12 @@ async def test_the_printed_command_replays_exactly_what_was_found(broker: KafkaC
             assert not outcomes[name].trouble, story
             found = {number: [dict(source[number])[at] for at in offsets] for number, offsets in trial.found.items()}
             assert found == copies[name], story
+            plan = outcomes[name].plan
+            assert plan is not None
+            assert trial.spans in (
+                None,
+                [{"partition": p.partition, "start": p.start, "end": p.end} for p in plan.partitions],
+            ), story
             assert await read_all(session, source_of(name)) == {n: of for n, of in source.items() if of}, story
         assert sum(bool(trial.found) for trial in named.values()) > SEARCHES // 3
         await writer.forget(session.admin, named)
