@@ -3,30 +3,39 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
+from contextlib import AsyncExitStack
+from itertools import cycle
 from typing import TYPE_CHECKING, Final
 
 from sluice.browse.session import BrowseError, KafkaSession
 from sluice.browse.timeline_marks import MarkSources
+from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.offsets import EARLIEST, LATEST, NEWEST, READ_COMMITTED, READ_UNCOMMITTED
 from sluice.kafka.errors import KafkaError, KafkaRefusedError
 from sluice.kafka.records.record_times import TimeReader
 from sluice.plan.browse import timeline as plan
-from sluice.plan.browse.timeline import CountMethod, Curves, TopicTimeline
+from sluice.plan.browse.timeline import CountMethod, Curves, PartitionCurve, TopicTimeline
 from sluice.plan.browse.timeline_marks import MarkPlacer
 from sluice.plan.kafka_types import OffsetAndTime, TopicDescription, TopicPartition
 from sluice.plan.offset_at_time import DISORDER_MS, RecordTimes, sample_offsets
-from sluice.plan.text import format_count, name_items
+from sluice.plan.text import name_items
+from sluice.plan.times import format_ms
 
 if TYPE_CHECKING:
     from sluice.kube.client import Kube
 
-MOST_BUCKETS: Final = 500
+_LOOKUPS: Final = 2000
+"""Lookups for one timeline: a broker loads a whole batch for each. So a topic of many partitions has fewer buckets."""
+_FEW_BUCKETS: Final = 24
+_LOOKUPS_A_CLIENT: Final = 400
+_CLIENTS: Final = 3
+"""Further clients among which many lookups are divided: a broker answers a connection's requests one by one."""
 _SAMPLES: Final = 100
 """Samples within the range, and again behind it, for all partitions together, where lookups mislead."""
-_SAMPLE_BYTES: Final = 32 * 1024
+_SAMPLE_BYTES: Final = 128 * 1024
 _SAMPLE_RECORDS: Final = 100_000
-_POINTS: Final = 30_000
+_POINTS: Final = 50_000
 """Records of samples that are counted one by one. Of more, every so-manyth stands for those that follow it."""
 _MARKERS: Final = 4
 """Commit markers in a row that a sample passes in search of a record."""
@@ -55,17 +64,24 @@ async def read_timeline(
     if described is None:
         raise BrowseError(f"topic {topic} doesn't exist in Kafka: kubectl sluice topic list shows the topics")
     counter, sources = _OffsetCounter(session, described), MarkSources(kube, session, namespace, described)
+    buckets = max(2, min(buckets, max(_FEW_BUCKETS, _LOOKUPS // len(described.partitions))))
     reading = asyncio.create_task(sources.read())
     try:
-        curves, edges, method = await counter.trace(start_ms, end_ms, max(2, min(buckets, MOST_BUCKETS)))
+        curves, edges, method = await counter.trace(start_ms, end_ms, buckets)
         await reading
     finally:
         reading.cancel()
+        await asyncio.wait([reading])
     marks = sources.place(MarkPlacer(topic, described.id, curves, edges)) if curves else []
     complete = method in ("lookup", "read") and not counter.left_out
-    notes = [*counter.notes, *(f"{name_items('partition', [*map(str, numbers)], 'are')} left out: {why}"
-                               for why, numbers in counter.left_out.items()), *sources.notes]  # fmt: skip
     counts = plan.count_offsets(curves, edges)
+    notes = [f"{name_items('partition', some, 'are')} left out: {why}" for why, some in counter.left_out.items()]
+    newest = max((time for curve in curves.values() for _, time in curve.points), default=None)
+    if newest == plan.LAST_MS:
+        notes.append(f"records dated after {format_ms(newest)} are counted at that time: timestamps are milliseconds")
+    elif newest is not None and not any(counts):
+        notes.append("the topic's records lie outside of this range: leave out --from and --to to see them")
+    notes += [*counter.notes, *sources.notes]
     return TopicTimeline(topic, session.identity, edges, counts, method, complete, marks, notes)
 
 
@@ -76,7 +92,7 @@ class _OffsetCounter:
         self._session, self._topic, self._topics = session, topic.name, {topic.name: topic}
         self._numbers = [partition.id for partition in topic.partitions]
         self._errors: dict[int, KafkaError] = {}
-        self.left_out: dict[str, list[int]] = {}
+        self.left_out: dict[str, list[str]] = {}
         self.notes: list[str] = []
 
     async def trace(self, start_ms: int | None, end_ms: int | None, buckets: int) -> tuple[Curves, range, CountMethod]:
@@ -89,9 +105,9 @@ class _OffsetCounter:
         curves = self._join([*known, *await self._look_up(edges)], ends)
         for number in self._numbers:
             if number in self._errors:
-                self.left_out.setdefault(self._errors[number].message, []).append(number)
+                self.left_out.setdefault(self._session.describe_error(self._errors[number]), []).append(str(number))
             elif number not in curves and (ends[number].offset or 0) > (starts[number].offset or 0):
-                self.left_out.setdefault("Kafka finds no record with a timestamp there", []).append(number)
+                self.left_out.setdefault("Kafka finds no record with a timestamp there", []).append(str(number))
         if written != ends and await self._is_pinned(written):
             self.notes.append("records from the start of an open transaction on aren't counted until it ends")
         if not curves:
@@ -101,23 +117,37 @@ class _OffsetCounter:
                 return curves, edges, "lookup"
         except KafkaRefusedError as error:
             self.notes.append(
-                f"the bars are unchecked, since {self._session.identity} can't read records ({error.message}). Records "
-                "behind a commit marker or a later record may be drawn too late: choose a User that may read the topic"
+                "the bars are unchecked, so records behind a commit marker or a later record may be drawn too late: "
+                + self._session.describe_error(error)
             )
             return curves, edges, "unchecked"
-        curves, method = await self._trace_samples(curves, edges)
-        return curves, plan.choose_edges(curves, start_ms, end_ms, buckets), method
+        curves, exact = await self._trace_samples(curves, edges, guessed=False)
+        edges = plan.choose_edges(curves, start_ms, end_ms, buckets)
+        if not exact and curves and (start_ms, end_ms) != (None, None):  # now it is known where the range lies
+            curves, _ = await self._trace_samples(curves, edges, guessed=True)
+        source = "come from the records themselves" if exact else "are estimated from samples of the records"
+        self.notes.append(f"commit markers or timestamps out of order mislead lookups by time, so the bars {source}")
+        return curves, edges, "read" if exact else "sampled"
 
     async def _is_pinned(self, written: dict[int, OffsetAndTime]) -> bool:
         """Whether a partition's last stable offset is still before what was written when the reading began."""
         (now,) = await self._look_up([LATEST])
         return any((at.offset or 0) < (written[number].offset or 0) for number, at in now.items() if number in written)
 
-    async def _look_up(self, times: Iterable[int], isolation: int = READ_COMMITTED) -> list[dict[int, OffsetAndTime]]:
+    async def _look_up(self, times: Sequence[int], isolation: int = READ_COMMITTED) -> list[dict[int, OffsetAndTime]]:
         """Each partition's answer for each time. A request names a partition only once, so all are sent at once."""
         places = [TopicPartition(self._topic, number) for number in self._numbers if number not in self._errors]
-        ask = self._session.admin.each_offset
-        answers = await asyncio.gather(*(ask(dict.fromkeys(places, time), isolation, self._topics) for time in times))
+        async with AsyncExitStack() as stack:
+            further = min(_CLIENTS, (len(times) - 1) * len(places) // _LOOKUPS_A_CLIENT)
+            clients = [KafkaAdmin(self._session.settings) for _ in range(further)]
+            for client in clients:
+                stack.push_async_callback(client.close)
+            answers = await asyncio.gather(
+                *(
+                    client.each_offset(dict.fromkeys(places, time), isolation, self._topics)
+                    for client, time in zip(cycle(clients or [self._session.admin]), times)
+                )
+            )
         self._errors |= {place.partition: error for answer in answers for place, error in answer.errors.items()}
         return [{place.partition: at for place, at in answer.found.items()} for answer in answers]
 
@@ -163,30 +193,32 @@ class _OffsetCounter:
             self.notes.append(f"some timestamps are out of order: up to {worst:.0%} of a sample is drawn too late")
         return worst >= _MISLED
 
-    async def _trace_samples(self, curves: Curves, edges: range) -> tuple[Curves, CountMethod]:
-        """Curves by the timestamps of records. A lookup is never too late, so the range begins where it says."""
-        each = max(4, _SAMPLES // len(curves))
-        every = sum(curve.end - curve.offset_at(edges[0]) for curve in curves.values()) // _POINTS
-        unread = 0
+    async def _trace_samples(self, curves: Curves, edges: range, *, guessed: bool) -> tuple[Curves, bool]:
+        """Curves by the timestamps of records, and whether these are exact.
 
-        async def trace(number: int, curve: plan.PartitionCurve) -> plan.PartitionCurve:
-            nonlocal unread
-            start, stop = curve.offset_at(edges[0]), curve.offset_at(edges[-1])
-            within = range(start, stop, max(1, -((start - stop) // each)))
-            samples, position = [], start
-            for goal in sorted({*within, stop, *sample_offsets(stop, curve.end, each), curve.end - 2, curve.end - 1}):
-                if position <= goal < curve.end:
-                    samples.append(await self._sample(number, goal, curve.end))
-                    unread += goal - position + (not samples[-1].complete)
+        A lookup is never too late, so reading begins where it says; earlier if ``curves`` are ``guessed``.
+        """
+        each, most = max(4, _SAMPLES // len(curves)), _POINTS // len(curves)
+
+        async def trace(number: int, curve: PartitionCurve) -> tuple[PartitionCurve, bool]:
+            first, end = curve.points[0][0], curve.end
+            slack = (end - first) // each if guessed else 0
+            start, stop = max(first, curve.offset_at(edges[0]) - slack), min(end, curve.offset_at(edges[-1]) + slack)
+            samples: list[RecordTimes] = []
+            position, without_gaps = start, next(until for until in (end, stop, start) if until - start <= most)
+            while position < without_gaps and len(samples) < each:
+                samples.append(await self._sample(number, position, end))
+                position = samples[-1].end
+            within = range(start, stop, (stop - start) // each + 1)
+            for goal in sorted({*within, stop, *sample_offsets(stop, end, each), end - 2, end - 1}):
+                if position <= goal < end:
+                    samples.append(await self._sample(number, goal, end))
                     position = samples[-1].end
+            every = 1 + sum(len(sample.offsets) for sample in samples) // (most + 1)
+            exact = every == 1 and sum(s.end - s.start for s in samples if s.complete) >= end - start
             earlier = [point for point in curve.points if point[0] < start]
-            return plan.make_curve([*earlier, *plan.join_samples(samples, curve.end, every).points], curve.end)
+            return plan.make_curve([*earlier, *plan.join_samples(samples, end, every).points], end), exact
 
-        traced = dict(zip(curves, await asyncio.gather(*(trace(*item) for item in curves.items())), strict=True))
-        estimated = bool(unread) or every > 1
-        source = "are estimated from samples of the records" if estimated else "come from the records themselves"
-        self.notes.append(
-            f"commit markers or timestamps out of order mislead Kafka's lookups by time here, so the bars {source}"
-            + (f"; {format_count(unread, 'offset', 'were')} not read" if unread else "")
-        )
-        return {n: curve for n, curve in traced.items() if curve.points}, "sampled" if estimated else "read"
+        traced = await asyncio.gather(*(trace(*item) for item in curves.items()))
+        found = {number: curve for number, (curve, _) in zip(curves, traced, strict=True) if curve.points}
+        return found, all(exact for _, exact in traced)

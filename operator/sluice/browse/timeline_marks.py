@@ -55,9 +55,9 @@ class MarkSources:
         try:
             await asyncio.wait_for(reading, _SECONDS)
         except (KafkaError, KubeError, TimeoutError) as error:
-            why = str(error) or f"reading took more than {_SECONDS} s"
+            why = str(error).replace("Sluice's own user", self._session.identity) or f"no answer within {_SECONDS} s"
             if isinstance(error, KafkaError) and error.code == "TOPIC_AUTHORIZATION_FAILED":
-                why = f"{self._session.identity} may not read Sluice's own topic"
+                why = f"{self._session.identity} may not read Sluice's topics"
             self.notes.append(f"{what} may be missing: {why}")
 
     async def _read_groups(self) -> None:
@@ -66,8 +66,12 @@ class MarkSources:
         places = [TopicPartition(self._topic.name, partition.id) for partition in self._topic.partitions]
         answers = await admin.each_group_offsets({name: places for name, kind in types.items() if kind != SHARE})
         self._groups = answers.found
-        if others := sorted([*answers.errors, *(name for name, kind in types.items() if kind == SHARE)]):
-            self.notes.append(f"{name_items('group', others, 'are')} left out: Kafka tells no committed offsets")
+        shares = await admin.each_share_offsets([name for name, kind in types.items() if kind == SHARE])
+        for name, offsets in shares.found.items():
+            self._groups[name] = {place: at.start for place, at in offsets.items() if place in places}
+        if errors := answers.errors | shares.errors:
+            why = self._session.describe_error(errors[min(errors)])
+            self.notes.append(f"{name_items('group', sorted(errors), 'are')} left out: {why}")
 
     async def _read_entries(self, topic: str) -> None:
         """Keep the latest records of one of Sluice's topics that mention this topic's id."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import re
 import shlex
 import shutil
 import sys
@@ -10,12 +11,14 @@ from datetime import UTC, datetime
 
 import typer
 
+from sluice.api.duration import DURATION, milliseconds
 from sluice.browse.timeline import read_timeline
 from sluice.cli.browse.connect import connect
 from sluice.cli.browse.options import AccessFlags
 from sluice.cli.browse.timeline_drawing import MARGIN, draw_timeline
 from sluice.cli.kubectl_flags import fail
 from sluice.cli.printing import format_output
+from sluice.cli.replay.bounds import parse_copy_bound
 from sluice.plan.browse.safe_text import escape_controls
 from sluice.plan.browse.timeline import TopicTimeline, format_edge
 
@@ -70,15 +73,14 @@ def _parse_range(start: str | None, end: str | None) -> tuple[int | None, int | 
     since, until = _parse_time("--from", start, "Earliest", now), _parse_time("--to", end, "Latest", now)
     if since is not None and until is not None and since >= until:
         fail(f"--from {start} isn't earlier than --to {end}: choose an earlier start or a later end", 2)
+    if end is None and start is not None and re.match(DURATION, start):  # silence up to now is worth seeing
+        until = round(now.timestamp() * 1000) + 1
     return since, until
 
 
 def _parse_time(flag: str, text: str | None, edge: str, now: datetime) -> int | None:
     if text is None:
         return None
-    from sluice.api.duration import milliseconds
-    from sluice.cli.replay.bounds import parse_copy_bound
-
     try:
         bound = parse_copy_bound(flag, text, edge, now)
     except ValueError as error:

@@ -23,7 +23,8 @@ def timeline(
         str | None, typer.Option("--from", metavar="TIME", help=f"Start: {_TIME}. Default: the oldest record.")
     ] = None,
     end: Annotated[
-        str | None, typer.Option("--to", metavar="TIME", help=f"End: {_TIME}. Default: the newest record.")
+        str | None,
+        typer.Option("--to", metavar="TIME", help=f"End: {_TIME}. Default: the newest record; with --from 6h, now."),
     ] = None,
     watch: Watch = False,
     output: Output = None,

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any
 
-from sluice.plan.browse.timeline import Curves, MarkKind, TimelineMark
+from sluice.plan.browse.timeline import Curves, MarkKind, PartitionCurve, TimelineMark
 from sluice.plan.text import format_count
 
 Json = Mapping[str, Any]
@@ -57,8 +57,8 @@ class MarkPlacer:
         times = []
         for curve, part in ranges:
             since, until = (part.get(field) or plan.get(field) for field in ("fromTime", "toTime"))
-            times.append(_to_ms(since) if since else curve.time_at(part["start"]))
-            times.append(_to_ms(until) - 1 if until else curve.time_at(part["end"] - 1))
+            times.append(_to_ms(since) if since else _time_if_kept(curve, part["start"]))
+            times.append(_to_ms(until) - 1 if until else _time_if_kept(curve, part["end"] - 1))
         if times:
             yield self.place("replay", name, f"{state}, reads this range, planned {plan['plannedAt']}", times)
         targets = [plan.get("targetTopicId"), plan.get("deadLetterTopicId"), *(part.get("targetId") for part in parts)]
@@ -69,7 +69,7 @@ class MarkPlacer:
     def mark_rewind(self, name: str, state: str, group: str, moves: Sequence[Sequence[Any]]) -> Iterator[TimelineMark]:
         """A mark over the (partition, offset before, offset after) ``moves`` of a Rewind."""
         moved = [(self.curves[number], ends) for number, *ends in moves if number in self.curves and ends[0] != ends[1]]
-        if times := [curve.time_at(at) for curve, ends in moved for at in ends if at is not None]:
+        if times := [_time_if_kept(curve, at) for curve, ends in moved for at in ends if at is not None]:
             yield self.place("rewind", name, f"{state}, moves group {group} over this range", times)
 
     def mark_job(self, job: Json) -> Iterator[TimelineMark]:
@@ -95,6 +95,11 @@ class MarkPlacer:
         elif (plan := entry.get("rewind")) and plan["topics"].get(self.topic) == self.topic_id:
             moves = plan["moves"].get(self.topic, ())
             yield from self.mark_rewind(name, entry["state"].capitalize(), plan["group"], moves)
+
+
+def _time_if_kept(curve: PartitionCurve, offset: int) -> int:
+    """The time of an offset; one before every range if its record is deleted."""
+    return curve.time_at(offset) if offset >= curve.points[0][0] else -1
 
 
 def _to_ms(time: str) -> int:
