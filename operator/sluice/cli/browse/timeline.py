@@ -22,6 +22,7 @@ from sluice.cli.replay.bounds import parse_copy_bound
 from sluice.plan.browse.safe_text import escape_controls
 from sluice.plan.browse.timeline import TopicTimeline, format_edge
 
+_FORMS = "write 2026-11-01T14:00Z, a date, so long ago (90m, 6h, 7d), or an epoch time as time:1793541600"
 _BUCKETS = 100
 """Most buckets: each costs a lookup in each partition."""
 
@@ -84,17 +85,15 @@ def _parse_time(flag: str, text: str | None, edge: str, now: datetime) -> int | 
     try:
         bound = parse_copy_bound(flag, text, edge, now)
     except ValueError as error:
-        fail(escape_controls(str(error)), 2)
+        if "is neither an offset" not in str(error):
+            fail(escape_controls(str(error)), 2)
+        fail(f"{flag} {escape_controls(text)} is no time: {_FORMS}", 2)
     if "ago" in bound:
         return round(now.timestamp() * 1000) - milliseconds(bound["ago"])
     if "time" in bound:
         return round(datetime.fromisoformat(bound["time"]).timestamp() * 1000)
     if "at" not in bound:
-        fail(
-            f"{flag} {escape_controls(text)} is an offset or a snapshot, and a timeline needs a time: write "
-            "2026-11-01T14:00Z, so long ago (6h), or an epoch time as time:1793541600",
-            2,
-        )
+        fail(f"{flag} {escape_controls(text)} is an offset or a snapshot, and a timeline needs a time: {_FORMS}", 2)
     return None
 
 
