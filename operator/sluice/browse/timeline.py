@@ -13,6 +13,7 @@ from sluice.browse.timeline_marks import MarkSources
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.offsets import EARLIEST, LATEST, NEWEST, READ_COMMITTED, READ_UNCOMMITTED
 from sluice.kafka.errors import KafkaError, KafkaRefusedError
+from sluice.kafka.records.batch import split_batches
 from sluice.kafka.records.record_times import TimeReader
 from sluice.plan.browse import timeline as plan
 from sluice.plan.browse.timeline import CountMethod, Curves, PartitionCurve, TopicTimeline
@@ -92,6 +93,7 @@ class _OffsetCounter:
         self._session, self._topic, self._topics = session, topic.name, {topic.name: topic}
         self._numbers = [partition.id for partition in topic.partitions]
         self._errors: dict[int, KafkaError] = {}
+        self._is_sparse = False
         self.left_out: dict[str, list[str]] = {}
         self.notes: list[str] = []
 
@@ -166,6 +168,9 @@ class _OffsetCounter:
 
         def read(at: tuple[TopicPartition, int], data: bytes | None) -> RecordTimes:
             times = TimeReader(_SAMPLE_RECORDS).read_times(data, at[1], self._topic)
+            if times and data and not self._is_sparse:
+                has_gaps = times.complete and times.end - times.start > len(times.offsets)
+                self._is_sparse = has_gaps or next(split_batches(memoryview(data), self._topic)).transactional
             return times.before(end) if times else RecordTimes(at[1], at[1] + 1, complete=False)
 
         place, at = TopicPartition(self._topic, number), offset
@@ -182,7 +187,7 @@ class _OffsetCounter:
         (newest, newest_ms), end = curves[latest].points[-1], curves[latest].end
         probes = [(*probe, 1) for probe in plan.choose_probes(curves, edges)] + [(latest, (newest + end) // 2, -1)]
         samples = await asyncio.gather(*(self._sample(n, at, curves[n].end, step) for n, at, step in probes))
-        if any(sample.end - sample.start > len(sample.offsets) for sample in samples):
+        if self._is_sparse:
             self.notes.append("the topic has fewer records than offsets, because of transactions or compaction")
         if open_end and max(samples[-1].times_ms, default=newest_ms) < newest_ms - max(DISORDER_MS, edges.step):
             return True

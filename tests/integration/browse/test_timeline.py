@@ -14,8 +14,8 @@ import pytest
 from confluent_kafka import Producer
 from typer.testing import CliRunner
 
-from sluice.api.replay_plan import ReplayPlan
 from sluice.api.objects import Key
+from sluice.api.replay_plan import ReplayPlan
 from sluice.browse import timeline_marks
 from sluice.browse.session import BrowseError, KafkaSession
 from sluice.browse.timeline import read_timeline
@@ -123,7 +123,7 @@ async def test_a_record_dated_ahead_does_not_take_those_behind_it_along(
 
 
 async def test_a_large_topic_that_misleads_is_estimated_and_says_so(kafka: KafkaCluster, session: KafkaSession) -> None:
-    topic, times = await make_topic(session, 2), range(START, START + 24 * HOUR, 900)
+    topic, times = await make_topic(session, 2), range(START, START + 24 * HOUR, 1200)
     write(kafka, topic, times, 2, 20_000)
     await wait_for_markers(session, topic)
     for found in await read(session, topic), await read(session, topic, START + 20 * HOUR, START + 21 * HOUR):
