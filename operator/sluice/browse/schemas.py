@@ -57,7 +57,7 @@ async def _add_registered_versions(
     known = "only the Topic's present version is known" if current else "the Topic's schema isn't known"
     notes = (f"{problem}. So {known}",) if problem else () if current else ("The Topic's subject has no version yet",)
     key = keys and _make_schema(Schema(keys[-1].text.format, "", Framing.CONFLUENT), keys[-1], keys)
-    return RecordSchemas(current and _make_schema(own, current, versions), key or None, notes)
+    return RecordSchemas(_make_schema(own, current, versions) if current else None, key or None, notes)
 
 
 async def _read_subjects(

@@ -84,7 +84,8 @@ def read_all(config, topic, partitions):
     consumer.assign([TopicPartition(topic, number, 0) for number in range(partitions)])
     found, ends = [], 0
     while ends < partitions:
-        assert (one := consumer.poll(60)) is not None
+        one = consumer.poll(60)
+        assert one is not None
         if one.error():
             assert one.error().code() == KafkaError._PARTITION_EOF
             ends += 1

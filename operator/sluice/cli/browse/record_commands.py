@@ -60,7 +60,8 @@ def tail(
 
     from sluice.cli.browse.record_tail import run_tail
 
-    flags, count = AccessFlags(cluster, user, config, namespace, context), 10 if last is start is None else last
+    flags = AccessFlags(cluster, user, config, namespace, context)
+    count = 10 if last is None and start is None else last
     raise typer.Exit(asyncio.run(run_tail(flags, topic, count, start, partition, follow, output and output.value)))
 
 

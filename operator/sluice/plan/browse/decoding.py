@@ -177,10 +177,10 @@ def decode_part(
         data = export_value(parse_exactly(raw[at:]) if is_json else writer.read_exactly(raw[at:]))
     except MisfitError as error:
         note = f"the schema can't read it: {error}"
-        return replace(decode_plainly(raw, guess_json=guess_json), schema_id=frame and frame.name, note=note)
+        return replace(decode_plainly(raw, guess_json=guess_json), schema_id=frame.name if frame else None, note=note)
     violation = writer.validate(raw[at:]) if is_json else None
     form = DataForm.JSON if is_json else DataForm(version.text.format)
-    return DecodedPart(form, data, raw, frame and frame.name, version.number, violation and violation[0])
+    return DecodedPart(form, data, raw, frame.name if frame else None, version.number, violation and violation[0])
 
 
 def export_value(value: Any, levels: int = _DEEPEST) -> Any:

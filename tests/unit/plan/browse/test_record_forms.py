@@ -128,7 +128,7 @@ def test_json_that_breaks_its_schema_is_shown_with_a_note_and_refused_as_input()
 
 
 def test_any_record_survives_the_round_trip():
-    draw = random.Random(1)
+    draw = random.Random(1)  # noqa: S311
     pieces = [b"{", b"}", b"[", b"]", b'"a"', b":", b",", b" ", b"1.10", b"1e400", b"9" * 30, b"\xff", b"\0", b"\x1b"]
     pieces += [b'"\\ud800"', b"null", "é\u202e".encode(), b"\r\n", b"-0", b"0.10000000000000000001"]
 
@@ -145,7 +145,7 @@ def test_any_record_survives_the_round_trip():
 
 
 def test_damaged_values_and_lines_never_crash():
-    draw, raw = random.Random(2), write_avro(ORDER, 8, AN_ORDER)
+    draw, raw = random.Random(2), write_avro(ORDER, 8, AN_ORDER)  # noqa: S311
     good = show(raw, AVRO, b"k", (("h", b"1"),))
     odd = [None, True, -1, 2**63, 1e308, "", "NaN", "é", "9999-12-31", "1e999999s", [], [{}], {}, {"name": 1}]
     refused = 0
