@@ -120,10 +120,10 @@ async def test_an_erased_key_stays_hidden_also_from_a_read_that_has_begun(archiv
     await archive.erase(orders, b"ann")
     loop, format_json = asyncio.get_running_loop(), reading._format_record
 
-    def erase_at_the_first_record(topic, partition, record):
+    def erase_at_the_first_record(output, topic, partition, record):
         if record.offset == 1:
             asyncio.run_coroutine_threadsafe(archive.erase(orders, b"bob", "another"), loop).result()
-        return format_json(topic, partition, record)
+        return format_json(output, topic, partition, record)
 
     monkeypatch.setattr(reading, "_format_record", erase_at_the_first_record)
     monkeypatch.setattr(reading, "_AMENDMENTS_SECONDS", 0)
