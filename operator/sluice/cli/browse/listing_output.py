@@ -88,7 +88,7 @@ def _format_topic(details: TopicDetails, *, defaults: bool) -> str:
         for one in details.settings or ()
         if one.own or defaults or one.name in ("cleanup.policy", "retention.ms", "min.insync.replicas")
     )
-    access = ((one.principal, one.user or "none", _hosts(one.read), _hosts(one.write)) for one in details.access)
+    access = ((one.principal, one.user or "-", _hosts(one.read), _hosts(one.write)) for one in details.access)
     return join_sections(
         format_fields(fields),
         format_rows(("PARTITION", "LEADER", "REPLICAS", "IN SYNC", "START", "END", "SIZE"), partitions),
