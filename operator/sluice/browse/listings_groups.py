@@ -13,7 +13,7 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.offsets import MARKS_PASSED
 from sluice.kafka.errors import KafkaError
 from sluice.plan.browse.group_views import (
-    GroupFacts,
+    GroupAnswers,
     GroupRow,
     find_letter_positions,
     list_group_topics,
@@ -30,7 +30,7 @@ MOST_BATCHES: Final = 200
 async def read_group_rows(sources: ListingSources, topic: str | None = None) -> tuple[GroupRow, ...]:
     """All groups, or those of one topic, by their ids."""
     bodies = await sources.list_objects("ConsumerGroup", needed=topic is None)
-    names, facts = set(bodies), GroupFacts()
+    names, facts = set(bodies), GroupAnswers()
     if (session := sources.session) is not None:
         with sources.surviving_kafka():
             wanted = dict.fromkeys(await session.admin.list_groups()) | bodies
@@ -53,7 +53,7 @@ async def read_group_facts(
     *,
     only: str | None = None,
     ages: bool = False,
-) -> GroupFacts:
+) -> GroupAnswers:
     """Ask Kafka about groups, given with their ConsumerGroups.
 
     Args:
@@ -77,8 +77,8 @@ async def read_group_facts(
     return facts
 
 
-async def _read_positions(admin: KafkaAdmin, groups: Collection[str]) -> tuple[GroupFacts, dict[str, KafkaError]]:
-    facts, unknown = GroupFacts(), list(groups)
+async def _read_positions(admin: KafkaAdmin, groups: Collection[str]) -> tuple[GroupAnswers, dict[str, KafkaError]]:
+    facts, unknown = GroupAnswers(), list(groups)
     errors: dict[str, KafkaError] = {}
     for protocol in (CLASSIC, CONSUMER, SHARE):
         if unknown:
@@ -98,7 +98,7 @@ async def _read_positions(admin: KafkaAdmin, groups: Collection[str]) -> tuple[G
 
 
 async def _read_batches(
-    sources: ListingSources, admin: KafkaAdmin, facts: GroupFacts, positions: list[tuple[TopicPartition, int]]
+    sources: ListingSources, admin: KafkaAdmin, facts: GroupAnswers, positions: list[tuple[TopicPartition, int]]
 ) -> None:
     """Read the first batch at each position. A group that has read all records stands before a commit marker."""
     positions = sorted(positions, key=lambda at: facts.ends[at[0]].end - at[1])

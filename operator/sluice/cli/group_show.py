@@ -24,7 +24,7 @@ from sluice.api.objects import ConsumerGroup, Key, cluster_key, parse
 from sluice.api.reasons import Reason
 from sluice.browse.listings import describe_group
 from sluice.browse.session import BrowseError
-from sluice.cli.browse.listing_session import Target, run_listing
+from sluice.cli.browse.listing_session import ListingTarget, run_listing
 from sluice.cli.browse.live import keep_live
 from sluice.cli.browse.options import AccessFlags
 from sluice.cli.kubectl_flags import describe_bad_name, fail
@@ -62,7 +62,7 @@ def run_show(name: str, flags: AccessFlags, output: str | None = None, *, watch:
             return shown
         name, flags = shown
 
-    async def read(target: Target) -> GroupDetails:
+    async def read(target: ListingTarget) -> GroupDetails:
         if target.session is None:
             raise BrowseError(
                 f"you can see no ConsumerGroup {target.namespace}/{name}, and Kafka can't be asked. Name another"

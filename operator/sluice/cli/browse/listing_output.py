@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from sluice.browse.listings import describe_topic, list_groups, list_topics
-from sluice.cli.browse.listing_session import Target, run_listing
+from sluice.cli.browse.listing_session import ListingTarget, run_listing
 from sluice.cli.browse.options import AccessFlags
 from sluice.cli.printing import format_fields, format_rows, join_sections
 from sluice.plan.browse.group_views import GroupListing, GroupRow, TopicLag
@@ -18,7 +18,7 @@ from sluice.plan.text import format_bytes, format_count
 def run_topic_list(flags: AccessFlags, output: str | None, *, watch: bool, internal: bool) -> int:
     """Print a cluster's topics, and return the exit code."""
 
-    async def read(target: Target) -> TopicListing:
+    async def read(target: ListingTarget) -> TopicListing:
         listing = await list_topics(target.kube, target.session, target.namespace, target.cluster)
         shown = tuple(row for row in listing.topics if internal or not row.internal)
         return replace(listing, topics=shown, notes=listing.notes + _note_hidden(len(listing.topics), shown, "topic"))
@@ -36,7 +36,7 @@ def run_topic_list(flags: AccessFlags, output: str | None, *, watch: bool, inter
 def run_group_list(flags: AccessFlags, output: str | None, *, watch: bool, internal: bool) -> int:
     """Print a cluster's groups, and return the exit code."""
 
-    async def read(target: Target) -> GroupListing:
+    async def read(target: ListingTarget) -> GroupListing:
         listing = await list_groups(target.kube, target.session, target.namespace, target.cluster)
         shown = tuple(row for row in listing.groups if internal or not row.internal)
         return replace(listing, groups=shown, notes=listing.notes + _note_hidden(len(listing.groups), shown, "group"))
@@ -58,7 +58,7 @@ def run_topic_show(topic: str, flags: AccessFlags, output: str | None, *, watch:
 
 def _format_topic(details: TopicDetails, *, defaults: bool) -> str:
     topic, schema = details.topic, details.schema
-    about = {"subject": schema.subject, "version": schema.version, "id": schema.id} if schema else {}
+    about = schema.as_json() if schema else {}
     fields = [
         ("Topic", topic.name),
         ("Cluster", details.cluster),
@@ -67,7 +67,7 @@ def _format_topic(details: TopicDetails, *, defaults: bool) -> str:
         ("Replicas", _number(topic.replicas)),
         ("Offsets", _number(topic.offsets) or "unknown"),
         ("Size", _size(topic.bytes) or "unknown"),
-        ("Schema", schema and ", ".join([schema.format, *(f"{k} {v}" for k, v in about.items() if v is not None)])),
+        ("Schema", ", ".join(f"{name} {value}" for name, value in about.items() if value is not None)),
         ("Trouble", _list_faults(replace(topic, object=None))),
         *(("Trouble", f"{one.reason}: {one.message}") for one in (topic.object.troubles if topic.object else ())),
     ]

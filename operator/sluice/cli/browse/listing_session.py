@@ -25,7 +25,7 @@ from sluice.kube.client import Kube
 from sluice.plan.browse.safe_text import escape_controls
 
 
-class Target(NamedTuple):
+class ListingTarget(NamedTuple):
     """The arguments of the functions of `sluice.browse.listings`."""
 
     kube: Kube | None
@@ -38,7 +38,7 @@ class Target(NamedTuple):
 def run_listing(
     flags: AccessFlags,
     topic: str | None,
-    read: Callable[[Target], Awaitable[View]],
+    read: Callable[[ListingTarget], Awaitable[View]],
     draw: Callable[[View], str],
     output: str | None,
     *,
@@ -73,26 +73,26 @@ def run_listing(
         fail(escape_controls(str(error)))
 
 
-async def _locate(stack: AsyncExitStack, flags: AccessFlags, topic: str | None) -> Target:
+async def _locate(stack: AsyncExitStack, flags: AccessFlags, topic: str | None) -> ListingTarget:
     if flags.config is not None and flags.cluster is None:
-        return Target(None, None, "", None, topic or "")
+        return ListingTarget(None, None, "", None, topic or "")
     namespace = flags.namespace or current_namespace(flags.context)
     kube = await stack.enter_async_context(open_kubernetes(flags.context))
     if topic is None:
-        return Target(kube, None, namespace, await locate_cluster(kube, namespace, flags.cluster), "")
+        return ListingTarget(kube, None, namespace, await locate_cluster(kube, namespace, flags.cluster), "")
     place = await locate_topic(kube, namespace, topic, flags.cluster)
-    return Target(kube, None, namespace, place.cluster, place.name)
+    return ListingTarget(kube, None, namespace, place.cluster, place.name)
 
 
 class _ListingReader:
     """Keeps a session while it works. After a failure it opens another, since credentials and pods are replaced."""
 
-    def __init__(self, sessions: AsyncExitStack, flags: AccessFlags, target: Target) -> None:
+    def __init__(self, sessions: AsyncExitStack, flags: AccessFlags, target: ListingTarget) -> None:
         self._sessions, self._flags, self._target = sessions, flags, target
         self._session: KafkaSession | None = None
         self._has_seen_kafka = False
 
-    async def read(self, read: Callable[[Target], Awaitable[View]]) -> View:
+    async def read(self, read: Callable[[ListingTarget], Awaitable[View]]) -> View:
         """Read once. If Kafka has answered before and doesn't now, raise `BrowseError`: its last figures say more."""
         causes = await self._connect() if self._session is None else []
         session, self._session = self._session, None

@@ -70,8 +70,8 @@ def _format_user(user: UserDetails, now: datetime) -> str:
     fields = [
         ("User", f"{user.object.namespace}/{user.object.name}, {user.principal} in cluster {user.cluster}"),
         ("Credentials", user.authentication + (f", in Secret {user.secret_name}" if user.secret_name else "")),
-        ("Certificate", expires and f"expires at {format_time(expires)}"),
-        ("Tokens", user.tokens and f"subject {user.tokens.subject}, audience {user.tokens.audience}"),
+        ("Certificate", f"expires at {format_time(expires)}" if expires else None),
+        ("Tokens", f"subject {user.tokens.subject}, audience {user.tokens.audience}" if user.tokens else None),
         ("Workloads", ", ".join(f"{one.workload} ({one.state})" for one in user.workloads)),
         ("Limits", f"{own}, on each broker" if own else "none of its own"),
         ("Slowed", slowed and f"writes are limited to {slowed} on each broker now"),

@@ -25,7 +25,7 @@ class NodeSummary(JsonView):
 
 
 @dataclass(frozen=True)
-class CertificateExpiry(JsonView):
+class CertificateEnd(JsonView):
     """The end of a CA, or of the brokers' oldest certificate."""
 
     what: str
@@ -43,7 +43,7 @@ class ClusterSummary(JsonView):
     brokers: int | None
     nodes: tuple[NodeSummary, ...]
     listeners: tuple[ListenerStatus, ...]
-    certificates: tuple[CertificateExpiry, ...]
+    certificates: tuple[CertificateEnd, ...]
 
 
 def summarise_cluster(body: Body, now: datetime, ca_expires: datetime | None = None) -> ClusterSummary:
@@ -52,9 +52,9 @@ def summarise_cluster(body: Body, now: datetime, ca_expires: datetime | None = N
     roles = {pool["name"]: tuple(pool.get("roles", ())) for pool in spec.get("nodePools") or ()}
     disks = {disk.broker: disk for disk in status.storage}
     keys = {subject: status.keys.of(subject) for subject in Subject} if status.keys else {}
-    certificates = [CertificateExpiry(NOUNS[of], key.expires, key.renew_at) for of, key in keys.items() if key.expires]
+    certificates = [CertificateEnd(NOUNS[of], key.expires, key.renew_at) for of, key in keys.items() if key.expires]
     if not certificates and ca_expires is not None:
-        certificates = [CertificateExpiry(NOUNS[Subject.CA], ca_expires, None)]
+        certificates = [CertificateEnd(NOUNS[Subject.CA], ca_expires, None)]
     servers = ",".join((spec.get("external") or {}).get("bootstrapServers", ()))
     return ClusterSummary(
         summarise_object(body, now),

@@ -25,7 +25,7 @@ class TopicLag(JsonView):
 
 
 @dataclass(frozen=True)
-class WaitingLetters(JsonView):
+class LetterCount(JsonView):
     """A group's dead-letter topic, and the offsets in it that no completed Redrive has read."""
 
     topic: str
@@ -46,7 +46,7 @@ class GroupRow(JsonView):
     lag: int | None
     known_lag: int
     topics: tuple[TopicLag, ...]
-    dead_letters: WaitingLetters | None
+    dead_letters: LetterCount | None
 
 
 @dataclass(frozen=True)
@@ -66,7 +66,7 @@ class GroupDetails(SourcedView):
 
 
 @dataclass
-class GroupFacts:
+class GroupAnswers:
     """Kafka's answers about some groups. Each lacks what Kafka didn't tell.
 
     Attributes:
@@ -87,14 +87,14 @@ class GroupFacts:
         return [TopicPartition(topic, part.id) for part in described.partitions] if described else []
 
 
-def list_group_topics(name: str, body: Body | None, facts: GroupFacts) -> list[str]:
+def list_group_topics(name: str, body: Body | None, facts: GroupAnswers) -> list[str]:
     """The topics of a group's members, and those that its ConsumerGroup names; without one, those with offsets."""
     members = facts.memberships[name].members if name in facts.memberships else ()
     named = body["spec"]["topics"] if body else [place.topic for place in facts.committed.get(name, ())]
     return sorted({*named, *(place.topic for member in members for place in member.partitions)})
 
 
-def find_letter_positions(body: Body | None, facts: GroupFacts) -> dict[TopicPartition, int]:
+def find_letter_positions(body: Body | None, facts: GroupAnswers) -> dict[TopicPartition, int]:
     """In each partition of a group's dead-letter topic, the first offset that no completed Redrive has read."""
     topic = name_letter_topic(body)
     if body is None or topic is None or topic not in facts.topics:
@@ -109,7 +109,7 @@ def name_letter_topic(body: Body | None) -> str | None:
     return None if body is None else (body["spec"].get("deadLetters") or {}).get("topic")
 
 
-def measure_lag(place: TopicPartition, position: int | None, facts: GroupFacts, now: datetime) -> Lag:
+def measure_lag(place: TopicPartition, position: int | None, facts: GroupAnswers, now: datetime) -> Lag:
     """The lag at a position. It is unknown beyond the end, and without a position unless the partition is empty."""
     ends = facts.ends.get(place)
     if ends is None or (ends.start < ends.end if position is None else position > ends.end):
@@ -118,7 +118,7 @@ def measure_lag(place: TopicPartition, position: int | None, facts: GroupFacts, 
     return measure_waiting(PartitionEnds(start, ends.end), facts.batches.get((place, start)), now.timestamp())
 
 
-def _measure_topic(name: str, topic: str, facts: GroupFacts, now: datetime) -> dict[TopicPartition, Lag]:
+def _measure_topic(name: str, topic: str, facts: GroupAnswers, now: datetime) -> dict[TopicPartition, Lag]:
     if name not in facts.committed:
         return dict.fromkeys(facts.list_partitions(topic), UNKNOWN)
     lags = {at: measure_lag(at, facts.committed[name].get(at), facts, now) for at in facts.list_partitions(topic)}
@@ -129,7 +129,7 @@ def _add_up(counts: list[int | None]) -> int | None:
     return None if not counts or None in counts else sum(filter(None, counts))
 
 
-def summarise_group(name: str, body: Body | None, facts: GroupFacts, now: datetime) -> GroupRow:
+def summarise_group(name: str, body: Body | None, facts: GroupAnswers, now: datetime) -> GroupRow:
     """A group's row. Where Kafka didn't tell state and members, they are as the operator last recorded them."""
     topics = []
     for topic in list_group_topics(name, body, facts):
@@ -152,11 +152,11 @@ def summarise_group(name: str, body: Body | None, facts: GroupFacts, now: dateti
         _add_up([topic.lag for topic in topics]),
         sum(topic.known_lag for topic in topics),
         tuple(topics),
-        None if letters is None else WaitingLetters(letters, _add_up(waiting)),
+        None if letters is None else LetterCount(letters, _add_up(waiting)),
     )
 
 
-def detail_group(name: str, facts: GroupFacts, now: datetime) -> GroupDetails:
+def detail_group(name: str, facts: GroupAnswers, now: datetime) -> GroupDetails:
     """Members and partitions of a group without a ConsumerGroup."""
     topics = list_group_topics(name, None, facts)
     lags = {at: lag for topic in topics for at, lag in _measure_topic(name, topic, facts, now).items()}

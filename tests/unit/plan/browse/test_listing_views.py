@@ -5,7 +5,7 @@ from datetime import UTC, datetime
 import pytest
 
 from sluice.plan.browse.cluster_view import summarise_cluster
-from sluice.plan.browse.group_views import GroupFacts, summarise_group
+from sluice.plan.browse.group_views import GroupAnswers, summarise_group
 from sluice.plan.browse.topic_views import list_access, list_partition_rows, summarise_topic
 from sluice.plan.group.lag import BatchTime, PartitionEnds
 from sluice.plan.group.members import AssignedMember, Membership
@@ -24,7 +24,7 @@ def manifest(kind, spec, status):
 
 
 def facts(committed, **more):
-    return GroupFacts(**{"committed": {"g": committed}, "topics": {"orders": ORDERS}, "ends": ENDS, **more})
+    return GroupAnswers(**{"committed": {"g": committed}, "topics": {"orders": ORDERS}, "ends": ENDS, **more})
 
 
 @pytest.mark.parametrize(
@@ -49,7 +49,7 @@ def test_a_lag_is_a_number_only_if_every_partitions_is_known(known, lag, known_l
 
 
 def test_a_group_that_kafka_hides_has_no_lag_even_in_an_empty_topic():
-    empty = GroupFacts(topics={"orders": ORDERS}, ends=dict.fromkeys(ENDS, PartitionEnds(0, 0)))
+    empty = GroupAnswers(topics={"orders": ORDERS}, ends=dict.fromkeys(ENDS, PartitionEnds(0, 0)))
     row = summarise_group("g", manifest("ConsumerGroup", {"topics": ["orders"]}, {}), empty, NOW).as_json()
     assert (row["lag"], row["state"], row["members"]) == (None, None, None)
 
