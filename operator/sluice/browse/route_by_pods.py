@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import socket
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Final
 
@@ -47,6 +48,12 @@ class PodRoute:
             OSError: there is none now.
         """
         address = (host, port)
+        if address in self._bootstrap:
+            with suppress(ConnectionError):  # its pod has gone, and the next survey finds another
+                return await self._connect_once(address)
+        return await self._connect_once(address)
+
+    async def _connect_once(self, address: tuple[str, int]) -> socket.socket:
         try:
             async with self._surveying:
                 if address not in self._pods or (self._last_break and address in self._bootstrap):
@@ -78,6 +85,7 @@ class PodRoute:
                 known = {address: brokers.names[node] for address, node in addresses.items() if node in brokers.names}
                 self._pods |= known | dict.fromkeys(self._bootstrap, pod)
                 return
+        self._last_break = "no broker answers"
         raise NoRouteError(
             f"no broker answers by port-forward ({join_some(problems) or 'the cluster has no pod'}). Try again when"
             f" kubectl sluice status -n {self._cluster.namespace} shows that the cluster is ready"

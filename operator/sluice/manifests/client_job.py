@@ -13,10 +13,11 @@ CLIENT_LABEL: Final = "sluice-client"
 _SECRET: Final = "/etc/kafka-client"  # noqa: S105 - a folder
 
 _TOOL: Final = rf"""#!/bin/bash
-tool=${{0##*/}} file=client.properties flags=()
-[[ $tool = *producer* ]] && file=producer.properties
+tool=${{0##*/}} file={_SECRET}/client.properties flags=()
+[[ $tool = *producer* ]] && file={_SECRET}/producer.properties
+[[ $tool = *share-consumer* ]] && grep -v ^isolation.level= $file >/tmp/share.properties && file=/tmp/share.properties
 [[ " $*" =~ " --bootstrap-"(server|controller) ]] || flags+=(--bootstrap-server "$(<{_SECRET}/bootstrap.servers)")
-[[ " $*" =~ " --"(command-|consumer\.|producer\.)config ]] || flags+=(--command-config {_SECRET}/$file)
+[[ " $*" =~ " --"(command-|consumer\.|producer\.)config ]] || flags+=(--command-config $file)
 case $tool in
     kafka-dump-log.sh) ;;
     kafka-cluster.sh) set -- "$@" "${{flags[@]}}" ;;
@@ -24,7 +25,10 @@ case $tool in
 esac
 exec "/usr/local/bin/$tool" "$@"
 """
-"""Stands before each of Kafka's scripts on the PATH, and adds the connection flags that are missing."""
+"""Stands before each of Kafka's scripts on the PATH, and adds the connection flags that are missing.
+
+Share consumers refuse ``isolation.level``.
+"""
 _START: Final = rf"""
 tool=$1 unreachable=$2; shift 2
 reach() {{

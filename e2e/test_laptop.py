@@ -1,0 +1,109 @@
+"""Commands on a machine that has no route to the brokers' inside addresses."""
+
+from __future__ import annotations
+
+import json
+import signal
+import subprocess
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+import yaml
+
+from e2e.support import objects
+from e2e.support.cluster import KafkaCluster, numbered
+from e2e.support.kubectl import SCRIPTS, Kubectl
+from e2e.support.waiting import wait_until
+
+
+def impersonate(space: Kubectl, name: str, folder: Path) -> Kubectl:
+    """kubectl with a kubeconfig that acts as this person."""
+    config = yaml.safe_load(space.kubeconfig.read_text())
+    for user in config["users"]:
+        user["user"]["as"] = name
+    (folder / name).write_text(yaml.safe_dump(config))
+    return replace(space, kubeconfig=folder / name)
+
+
+def allow(space: Kubectl, person: str, verbs: str, resource: str) -> None:
+    role = f"{person}-{resource}".replace("/", "-")
+    space.run("create", "role", role, f"--verb={verbs}", f"--resource={resource}")
+    space.run("create", "rolebinding", role, f"--role={role}", f"--user={person}")
+
+
+def add_letters(cluster: KafkaCluster, space: Kubectl) -> str:
+    """A topic with 300 records, and the User ``postman`` who may read and write it; return the topic's name."""
+    name = f"letters-{space.namespace[-4:]}"
+    acls = [{"resource": "Topic", "name": name, "operations": ["Read", "Write"]}]
+    space.apply([objects.topic(name, cluster.reference), objects.user("postman", cluster.reference, acls=acls)])
+    space.wait_ready("topic", name)
+    space.wait_ready("user.sluice.dev", "postman")
+    cluster.produce(name, numbered(300))
+    return name
+
+
+def test_a_tenant_is_told_each_right_that_is_missing_and_then_reads(
+    solo: KafkaCluster, space: Kubectl, tmp_path: Path
+) -> None:
+    topic, name = add_letters(solo, space), f"ann-{space.namespace[-4:]}"
+    ann = impersonate(space, name, tmp_path)
+
+    said = [""]
+
+    def search() -> str:
+        done = ann.attempt("sluice", "topic", "search", topic, "--key=key-7", "-o", "json")
+        said.append(done.stderr + done.stdout)
+        return said[-1]
+
+    def wait_for(text: str) -> None:
+        wait_until(lambda: text in search(), lambda: f"{text!r} in {said[-1]!r}")
+
+    allow(space, name, "get,list", "users.sluice.dev")
+    wait_for("postman has no Secret that you may read")
+    allow(space, name, "get", "secrets")
+    wait_for("get the MessagingCluster or to list pods")
+    allow(solo.space, name, "list", "pods")
+    wait_for("verbs get and create on pods/portforward")
+    allow(solo.space, name, "get,create", "pods/portforward")
+    wait_for('"offset"')
+    assert said[-1].count('"offset"') == sum(record.key == b"key-7" for record in solo.read(topic)) == 15
+
+
+def test_the_audit_log_is_read_without_a_route(solo: KafkaCluster, space: Kubectl, tmp_path: Path) -> None:
+    topic = add_letters(solo, space)
+    space.apply([objects.topic(f"{topic}-copy", solo.reference)])
+    space.wait_ready("topic", f"{topic}-copy")
+    space.apply(objects.replay("copy", solo.reference, topic, f"{topic}-copy"))
+    reader = f"--user={solo.space.namespace}/{solo.user}"
+    wait_until(
+        lambda: "Completed" in space.attempt("sluice", "audit", "copy", reader).stdout, "the replay's end", every=1
+    )
+    assert "300 records" in space.run("sluice", "replay", "report", "copy", reader)
+    inside = next(one for one in solo.body()["status"]["listeners"] if one["name"] == "tls")["bootstrapServers"]
+    (tmp_path / "reader.json").write_text(json.dumps(solo.client() | {"bootstrap.servers": inside}))
+    assert "Completed" in space.run("sluice", "audit", "copy", f"--config={tmp_path / 'reader.json'}")
+
+
+def test_kafkas_scripts_work_in_a_pod_that_does_not_stay(
+    solo: KafkaCluster, space: Kubectl, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    topic = add_letters(solo, space)
+    monkeypatch.setenv("KUBECONFIG", str(space.kubeconfig))
+    monkeypatch.setenv("PATH", str(space.binary.parent), prepend=":")
+    client = [str(SCRIPTS / "kubectl-sluice"), "client", f"{space.namespace}/postman"]
+
+    script = f"kafka-console-producer.sh --topic {topic} && kafka-topics.sh --list; exit 7"
+    done = subprocess.run([*client, "--", "sh", "-c", script], input=b"hello\n", capture_output=True, check=False)
+    assert (done.returncode, done.stdout.decode().split()) == (7, [topic]), done.stderr
+    assert b"hello" in [record.value for record in solo.read(topic)]
+    assert not space.list("jobs")
+
+    for ending, flags in ((signal.SIGHUP, []), (signal.SIGKILL, ["--lifetime=20s"])):
+        command = [*client, *flags, "--", "sh", "-c", "echo in; cat"]
+        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
+            assert process.stdout is not None
+            assert process.stdout.readline() == b"in\n"
+            process.send_signal(ending)
+        assert ending is signal.SIGKILL or not space.list("jobs")
+    wait_until(lambda: not space.list("jobs,pods"), "the end of the pod's lifetime", every=1)

@@ -1,0 +1,199 @@
+"""Finding the cluster, the topic and a User, with the rights that a person has in Kubernetes."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import socket
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from sluice.api.base import API_VERSION
+from sluice.api.objects import Key
+from sluice.browse.access import (
+    KafkaAction,
+    KafkaNeed,
+    list_usable_users,
+    locate_cluster,
+    locate_topic,
+    open_session,
+)
+from sluice.browse.session import BrowseError, NoRouteError, NoUserError
+from sluice.kube.errors import ForbiddenError
+from sluice.manifests.client_config import user_secret
+
+DEMO = Key("MessagingCluster", "kafka", "demo")
+READ = KafkaNeed(KafkaAction.READ, "orders")
+
+
+class Objects:
+    """Stands for `Kube`. ``forbidden`` has kinds, and names of single objects."""
+
+    def __init__(self, address: str) -> None:
+        self.address = address
+        self.bodies: list[dict[str, Any]] = []
+        self.forbidden: set[str] = set()
+
+    def add(self, kind: str, path: str, cluster: str = "demo", **spec: Any) -> dict[str, Any]:
+        namespace, name = path.split("/")
+        meta = {"namespace": namespace, "name": name, "uid": path, "creationTimestamp": "2026-01-01T00:00:00Z"}
+        spec["clusterRef"] = {"name": cluster, "namespace": "kafka"}
+        self.bodies.append({"apiVersion": API_VERSION, "kind": kind, "metadata": meta, "spec": spec})
+        return self.bodies[-1]
+
+    def add_user(self, name: str, *operations: str, ready: str = "True", owner: str = "", **spec: Any) -> None:
+        acls = [{"resource": "Topic", "name": "orders", "operations": list(operations)}]
+        status = {"secretName": f"{name}-kafka", "conditions": [{"type": "Ready", "status": ready}]}
+        self.add("User", f"shop/{name}", acls=acls, **spec)["status"] = status
+        config = {"bootstrap.servers": self.address}
+        if spec.get("authentication") == "ServiceAccount":
+            config |= {"security.protocol": "SASL_SSL", "sasl.mechanism": "OAUTHBEARER"}
+        data = {"librdkafka.json": json.dumps(config)}
+        self.bodies.append(
+            user_secret(
+                name=f"{name}-kafka", namespace="shop", user=owner or name, cluster="demo", data=data, annotations={}
+            )
+        )
+
+    async def list(self, _: str, kind: str, namespace: str | None, labels: Any = None) -> Any:
+        if kind in self.forbidden:
+            raise ForbiddenError(403, "Forbidden", kind)
+        return [b for b in self.bodies if b["kind"] == kind and namespace in (None, b["metadata"]["namespace"])]
+
+    async def get(self, version: str, kind: str, namespace: str, name: str) -> Any:
+        if name in self.forbidden:
+            raise ForbiddenError(403, "Forbidden", name)
+        return next((b for b in await self.list(version, kind, namespace) if b["metadata"]["name"] == name), None)
+
+
+@pytest.fixture
+def listener() -> Iterator[socket.socket]:
+    with socket.socket() as bound:
+        bound.bind(("127.0.0.1", 0))
+        yield bound
+
+
+@pytest.fixture
+def kube(listener: socket.socket) -> Any:
+    objects = Objects(f"127.0.0.1:{listener.getsockname()[1]}")
+    objects.add("MessagingCluster", "kafka/demo", external={})
+    return objects
+
+
+async def identify(kube: Any, need: KafkaNeed = READ, user: str | None = None) -> str:
+    async with open_session(kube, "shop", DEMO, need, user) as session:
+        assert session.settings.route is None
+        return session.identity
+
+
+@pytest.mark.parametrize("forbidden", [set(), {"MessagingCluster"}])
+@pytest.mark.parametrize("named", [None, "demo", "kafka/demo"])
+async def test_a_tenant_finds_the_cluster_that_it_uses(kube: Any, named: str | None, forbidden: set[str]) -> None:
+    kube.add_user("reader", "Read")
+    kube.forbidden = forbidden
+    assert await locate_cluster(kube, "shop", named) == DEMO
+
+
+async def test_no_cluster_or_several_are_refused_with_the_choice(kube: Any) -> None:
+    with pytest.raises(BrowseError, match=r"no MessagingCluster that namespace shop.*\(kafka/demo\)"):
+        await locate_cluster(kube, "shop", None)
+    with pytest.raises(BrowseError, match="MessagingCluster shop/typo doesn't exist"):
+        await locate_cluster(kube, "shop", "typo")
+    kube.add("Topic", "shop/a", topicName="same")
+    kube.add("Topic", "shop/b", "other", topicName="same")
+    with pytest.raises(BrowseError, match=r"kafka/demo.*kafka/other: choose one with --cluster"):
+        await locate_cluster(kube, "shop", None)
+    with pytest.raises(BrowseError, match="topic same is in"):
+        await locate_topic(kube, "shop", "same", None)
+
+
+async def test_a_topic_is_found_by_either_name_in_any_namespace_and_without_an_object(kube: Any) -> None:
+    kube.add("Topic", "shop/orders", topicName="Shop.Orders", partitions=1)
+    kube.add("Topic", "bank/rates", partitions=1)
+    found = [await locate_topic(kube, "shop", name, None) for name in ("orders", "Shop.Orders", "rates", "bare")]
+    assert [(place.cluster, place.name, place.resource and place.resource.name) for place in found] == [
+        (DEMO, "Shop.Orders", "orders"),
+        (DEMO, "Shop.Orders", "orders"),
+        (DEMO, "rates", "rates"),
+        (DEMO, "bare", None),
+    ]
+
+
+async def test_only_ready_users_whose_own_secret_the_person_may_read_are_usable(kube: Any) -> None:
+    kube.add_user("hidden", "Read")
+    kube.add_user("new", "Read", ready="False")
+    kube.add_user("borrower", "Read", owner="another")
+    kube.add_user("writer", "Write")
+    kube.add_user("elsewhere", "Read", cluster="other")
+    kube.forbidden = {"hidden-kafka"}
+    with pytest.raises(NoUserError, match=r"hidden has no Secret that you may read.*new isn't Ready.*Create a User"):
+        await identify(kube)
+    kube.add_user("reader", "Read")
+    assert await list_usable_users(kube, "shop", DEMO, READ) == [Key("User", "shop", "reader")]
+
+
+@pytest.mark.parametrize(
+    ("user", "said"),
+    [
+        ("hidden", "you may not read Secret shop/hidden-kafka"),
+        ("pod", "logs in by token.*--config"),
+        ("legacy", "credentials that Sluice doesn't know.*--config"),
+        ("elsewhere", "belongs to MessagingCluster kafka/other"),
+        ("typo", "User shop/typo doesn't exist"),
+        ("a/b/c", "write NAME or NAMESPACE/NAME"),
+    ],
+)
+async def test_a_named_user_that_cannot_serve_is_refused_with_the_remedy(kube: Any, user: str, said: str) -> None:
+    kube.add_user("hidden", "Read")
+    kube.add_user("pod", "Read", authentication="ServiceAccount")
+    kube.add_user("legacy", "Read", authentication="External")
+    kube.add_user("elsewhere", "Read", cluster="other")
+    kube.forbidden = {"hidden-kafka"}
+    with pytest.raises(BrowseError, match=said):
+        await identify(kube, user=user)
+
+
+async def test_the_writer_is_chosen_only_if_there_is_just_one(kube: Any, listener: socket.socket) -> None:
+    listener.listen()
+    write = KafkaNeed(KafkaAction.WRITE, "orders")
+    kube.add_user("till", "Write")
+    assert await identify(kube, write) == "User shop/till"
+    kube.add_user("web", "All")
+    with pytest.raises(BrowseError, match=r"several Users may write topic orders \(till.*web\)"):
+        await identify(kube, write)
+    assert await identify(kube, write, "shop/web") == "User shop/web"
+
+
+@pytest.mark.parametrize(
+    ("forbidden", "said"),
+    [
+        (set(), "an external cluster has no pods"),
+        ({"MessagingCluster", "Pod"}, "get the MessagingCluster or to list pods in namespace kafka"),
+    ],
+)
+async def test_without_a_route_the_person_learns_cause_and_remedy(kube: Any, forbidden: set[str], said: str) -> None:
+    kube.add_user("reader", "Read")
+    kube.forbidden = forbidden
+    with pytest.raises(NoRouteError, match=f"can't be reached from here \\({kube.address}: .*{said}"):
+        await identify(kube)
+    await asyncio.sleep(0)
+    assert asyncio.all_tasks() == {asyncio.current_task()}
+
+
+def test_a_file_alone_needs_neither_kubernetes_nor_the_models(tmp_path: Path) -> None:
+    (tmp_path / "kafka.json").write_text('{"bootstrap.servers": "127.0.0.1"}')
+    program = """
+import asyncio, pathlib, sys
+from sluice.cli.browse.connect import AccessFlags, connect
+async def main():
+    async with connect(AccessFlags(None, None, pathlib.Path(sys.argv[1]), None, None), "Read", "a") as connected:
+        print(*connected.session.settings.bootstrap_servers, {"kubernetes", "pydantic"} & sys.modules.keys())
+asyncio.run(main())
+"""
+    printed = subprocess.check_output([sys.executable, "-c", program, tmp_path / "kafka.json"], text=True)
+    assert printed == "127.0.0.1:9092 set()\n"

@@ -1,0 +1,70 @@
+"""TLS over a route is verified as over a direct connection, by both clients of Kafka."""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+import ssl
+from collections.abc import AsyncIterator
+from datetime import UTC, datetime
+from pathlib import Path
+
+import pytest
+
+from sluice.kafka.admin import requests
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.errors import KafkaUnreachableError
+from sluice.kafka.settings import ConnectionSettings
+from sluice.kafka.wire.connection import connect_socket
+from sluice.kube.pki import issue_certificate, make_authority
+
+HOST = "demo-tls-0.shop.svc"
+
+
+class OneServer:
+    """A route on which every address leads to one server, which has a certificate for `HOST`."""
+
+    def __init__(self, port: int, ca_pem: str, handshakes: list[bool]) -> None:
+        self.port, self.ca_pem, self.handshakes = port, ca_pem, handshakes
+
+    async def connect(self, host: str, port: int) -> socket.socket:
+        sock = socket.socket()
+        sock.setblocking(False)
+        await asyncio.get_running_loop().sock_connect(sock, ("127.0.0.1", self.port))
+        return sock
+
+    def settings(self, host: str) -> ConnectionSettings:
+        return ConnectionSettings((f"{host}:9093",), tls=True, ca_pem=self.ca_pem, route=self)
+
+
+@pytest.fixture
+async def route(tmp_path: Path) -> AsyncIterator[OneServer]:
+    now = datetime.now(UTC)
+    authority = make_authority("ca", now)
+    pair = issue_certificate(authority, "broker", [HOST], now)
+    (tmp_path / "server.pem").write_text(pair.cert_pem + pair.key_pem)
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(tmp_path / "server.pem")
+    handshakes: list[bool] = []
+
+    def accept(_: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        handshakes.append(True)
+        writer.close()
+
+    async with await asyncio.start_server(accept, "127.0.0.1", 0, ssl=context) as server:
+        yield OneServer(server.sockets[0].getsockname()[1], authority.cert_pem, handshakes)
+
+
+async def test_records_go_only_to_a_server_with_the_brokers_name(route: OneServer) -> None:
+    (await connect_socket(HOST, 9093, route.settings(HOST))).close()
+    with pytest.raises(ssl.SSLCertVerificationError, match="Hostname mismatch"):
+        await connect_socket("demo-tls-1.shop.svc", 9093, route.settings(HOST))
+
+
+async def test_so_do_other_requests(route: OneServer, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(requests, "BOOTSTRAP_SECONDS", 0.3)
+    admin = KafkaAdmin(route.settings("demo-tls-1.shop.svc"))
+    with pytest.raises(KafkaUnreachableError, match="Hostname mismatch"):
+        await admin.describe_cluster()
+    await admin.close()
+    assert not route.handshakes
