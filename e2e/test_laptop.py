@@ -13,7 +13,7 @@ import yaml
 
 from e2e.support import objects
 from e2e.support.cluster import KafkaCluster, numbered
-from e2e.support.kubectl import SCRIPTS, Kubectl
+from e2e.support.kubectl import SCRIPTS, Body, Kubectl
 from e2e.support.waiting import wait_until
 
 
@@ -99,11 +99,16 @@ def test_kafkas_scripts_work_in_a_pod_that_does_not_stay(
     assert b"hello" in [record.value for record in solo.read(topic)]
     assert not space.list("jobs")
 
-    for ending, flags in ((signal.SIGHUP, []), (signal.SIGKILL, ["--lifetime=20s"])):
-        command = [*client, *flags, "--", "sh", "-c", "echo in; cat"]
+    def interrupt_shell(ending: signal.Signals) -> list[Body]:
+        command = [*client, "--lifetime=1h", "--", "sh", "-c", "echo in; cat"]
         with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
             assert process.stdout is not None
             assert process.stdout.readline() == b"in\n"
             process.send_signal(ending)
-        assert ending is signal.SIGKILL or not space.list("jobs")
+        return space.list("jobs")
+
+    assert not interrupt_shell(signal.SIGHUP)
+    (left,) = interrupt_shell(signal.SIGKILL)
+    assert left["spec"]["activeDeadlineSeconds"] == 3600
+    space.run("patch", "job", left["metadata"]["name"], "-p", '{"spec": {"activeDeadlineSeconds": 1}}')
     wait_until(lambda: not space.list("jobs,pods"), "the end of the pod's lifetime", every=1)

@@ -27,9 +27,13 @@ async def forward_port(kube: Kube, namespace: str, pod: str, port: int) -> tuple
     """
     async with AsyncExitStack() as stack:
         path = f"{path_of('v1', 'Pod', namespace, pod)}/portforward?ports={port}"
-        stream = await stack.enter_async_context(kube.open_websocket(path, _PROTOCOL))
         theirs, ours = socket.socketpair()
-        stack.enter_context(ours)
+        stack.enter_context(ours)  # closed last, so that the task has its result when the reader notices
+        try:
+            stream = await stack.enter_async_context(kube.open_websocket(path, _PROTOCOL))
+        except BaseException:
+            theirs.close()
+            raise
         for end in (theirs, ours):
             end.setblocking(False)
             end.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 4 * _CHUNK)

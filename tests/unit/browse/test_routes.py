@@ -26,8 +26,14 @@ class OneServer:
 
     def __init__(self, port: int, ca_pem: str, handshakes: list[bool]) -> None:
         self.port, self.ca_pem, self.handshakes = port, ca_pem, handshakes
+        self.hang_ups = 0
 
     async def connect(self, host: str, port: int) -> socket.socket:
+        if self.hang_ups:
+            self.hang_ups -= 1
+            sock, far_end = socket.socketpair()
+            far_end.close()
+            return sock
         sock = socket.socket()
         sock.setblocking(False)
         await asyncio.get_running_loop().sock_connect(sock, ("127.0.0.1", self.port))
@@ -61,7 +67,17 @@ async def test_records_go_only_to_a_server_with_the_brokers_name(route: OneServe
         await connect_socket("demo-tls-1.shop.svc", 9093, route.settings(HOST))
 
 
-async def test_so_do_other_requests(route: OneServer, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_pod_that_hangs_up_gets_the_route_asked_once_more(route: OneServer) -> None:
+    route.hang_ups = 1
+    (await connect_socket(HOST, 9093, route.settings(HOST))).close()
+    route.hang_ups = 2
+    with pytest.raises(ConnectionError, match="may be restarting"):
+        await connect_socket(HOST, 9093, route.settings(HOST))
+
+
+async def test_admin_requests_go_only_to_a_server_with_the_brokers_name(
+    route: OneServer, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(requests, "BOOTSTRAP_SECONDS", 0.3)
     admin = KafkaAdmin(route.settings("demo-tls-1.shop.svc"))
     with pytest.raises(KafkaUnreachableError, match="Hostname mismatch"):

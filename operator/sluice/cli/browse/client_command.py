@@ -17,7 +17,7 @@ def register(app: typer.Typer) -> None:
 def client(
     user: Annotated[str, typer.Argument(metavar="USER", help="The User whose credentials the scripts get.")],
     command: Annotated[
-        list[str] | None, typer.Argument(metavar="[-- COMMAND...]", help="One command, instead of a shell.")
+        list[str] | None, typer.Argument(metavar="COMMAND", help="After --: one command, instead of a shell.")
     ] = None,
     image: Annotated[
         str | None, typer.Option("--image", metavar="IMAGE", help="A broker image of Sluice. Default: the cluster's.")

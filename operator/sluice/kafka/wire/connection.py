@@ -374,14 +374,7 @@ async def connect_socket(host: str, port: int, settings: ConnectionSettings) -> 
         OSError: none does.
     """
     if settings.route is not None:
-        routed = await settings.route.connect(host, port)
-        try:
-            return await _encrypt(routed, host, settings) if settings.tls else routed
-        except (ssl.SSLEOFError, ConnectionError) as error:
-            raise ConnectionError("the broker's pod takes no connection now; it may be restarting") from error
-        finally:
-            if settings.tls:
-                routed.close()  # without effect once TLS has taken it over
+        return await _connect_by_route(settings.route, host, port, settings)
     loop = asyncio.get_running_loop()
     last: OSError = OSError(f"{host} has no address")
     for family, kind, protocol, _, address in await loop.getaddrinfo(host, port, type=socket.SOCK_STREAM):
@@ -398,6 +391,18 @@ async def connect_socket(host: str, port: int, settings: ConnectionSettings) -> 
             sock.close()
             raise
     raise last
+
+
+async def _connect_by_route(route: BrokerRoute, host: str, port: int, settings: ConnectionSettings) -> socket.socket:
+    """Try twice: only the handshake shows that nobody listens, and the route then has another bootstrap server."""
+    for _ in range(2):
+        sock = await route.connect(host, port)
+        if not settings.tls:
+            return sock
+        # Closing has no effect once TLS has taken the socket over.
+        with sock, contextlib.suppress(ssl.SSLEOFError, ssl.SSLZeroReturnError, ConnectionError):
+            return await _encrypt(sock, host, settings)
+    raise ConnectionError("the broker takes no connection now; it may be restarting")
 
 
 async def _encrypt(sock: socket.socket, host: str, settings: ConnectionSettings) -> ssl.SSLSocket:
