@@ -155,7 +155,7 @@ async def _read_secret(kube: Kube, body: Body) -> UserCredentials:
     user, spec = key_of(body), body["spec"]
     if spec.get("authentication") == "External":
         raise NoUserError(f"{user} has credentials that Sluice doesn't know: name a file that has them with --config")
-    name = (body.get("status") or {}).get("secretName")
+    name = (body.get("status") or {}).get("secretName", "")
     try:
         secret = await kube.get("v1", "Secret", user.namespace, name) if name else None
     except ForbiddenError as error:

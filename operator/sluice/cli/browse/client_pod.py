@@ -13,12 +13,12 @@ from typing import Final, NamedTuple
 
 import typer
 
-from sluice.api.objects import Body, Key
+from sluice.api.objects import Key
 from sluice.browse.access import UserCredentials, read_credentials
 from sluice.browse.session import BrowseError
 from sluice.cli.kubectl_flags import fail
 from sluice.cli.kubernetes import describe_cli_error
-from sluice.kube.client import Kube
+from sluice.kube.client import Body, Kube
 from sluice.kube.errors import ForbiddenError, KubeError
 from sluice.manifests import labels
 from sluice.manifests.client_job import CLIENT_CONTAINER, CLIENT_LABEL, client_command_line, client_job

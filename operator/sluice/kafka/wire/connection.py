@@ -26,7 +26,7 @@ from kafka.protocol.sasl import SaslAuthenticateRequest, SaslHandshakeRequest
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError, classify_error, error_from_code
 from sluice.kafka.read_only import require_permitted
 from sluice.kafka.record_errors import ReplayError
-from sluice.kafka.settings import ConnectionSettings
+from sluice.kafka.settings import BrokerRoute, ConnectionSettings
 from sluice.kafka.wire.incoming import ConnectionLostError, Layout, ResponseReader
 from sluice.kafka.wire.outgoing import Part, SendQueue
 
