@@ -107,6 +107,8 @@ def _complete_value(command: Any, param: Any, given: Mapping[str, str], argument
         return [_FILES]
     if all(one.name != "context" for one in command.params) or (command.name, what) == ("create", "JOB"):
         return [_NO_FILES]  # the command needs no Kubernetes, or the name is a new one
+    if metavar == "TIME":
+        return [_NO_FILES]
     names = [*_WORDS.get(what, ())]
     if what in ("--from", "--to"):
         rewound = command.name == "rewind" and arguments

@@ -49,6 +49,7 @@ compdef _sluice sluice kubectl-sluice
     set -l typed (commandline -ct)
     set -l flag (string match -r -- '^--[^=]*=' "$typed")
     set -l lines (kubectl_complete-sluice (commandline -opc)[2..] "$typed" 2>/dev/null)
+    # The last line says whether files are offered.
     if test "$lines[-1]" = :0
         __fish_complete_path "$typed"
     else
@@ -56,6 +57,7 @@ compdef _sluice sluice kubectl-sluice
     end
 end
 complete -c sluice -c kubectl-sluice -f -a '(__sluice_complete)'
+# For "kubectl sluice", the shell asks kubectl.
 kubectl completion fish 2>/dev/null | source""",
 }
 

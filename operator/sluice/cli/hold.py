@@ -84,9 +84,7 @@ async def run_release(kube: Kube, name: str, reason: str | None, yes: bool, name
             f"{name} isn't released, because no operator's webhook recorded the release. Install the chart, with"
             f" namespace {namespace} among those that it watches, and repeat this command"
         )
-    typer.echo(
-        f"{name}: released; kubectl get retentionholds.sluice.dev {name} -n {namespace} shows when its topics are free"
-    )
+    typer.echo(f"{name}: released; kubectl sluice hold list -n {namespace} shows when its topics are free")
     return 0
 
 

@@ -24,7 +24,7 @@ _REMEDIES: Final = {
     ("-n", "--namespace"): "This command takes namespaces without a flag.",
     ("-o", "--output"): "This command prints text for people: kubectl get TYPE NAME -o yaml prints the object.",
     ("-w", "--watch"): "Use it with status, list, show or timeline; topic tail -f and replay watch follow, too.",
-    ("-f", "--filename"): "Use kubectl apply -f FILE for manifests.",
+    ("-f", "--filename", "--follow"): "Use kubectl apply -f FILE for manifests, and topic tail -f to follow records.",
     ("-l", "--selector"): "Use kubectl get TYPE -l LABEL=VALUE to find objects by label.",
     ("--as", "--as-group"): "Set it for the user in the kubeconfig (as, as-groups).",
     ("--dry-run",): "Use --dry-run alone to see the plan, or -o yaml to print the manifest.",

@@ -145,7 +145,7 @@ async def _suggest_remedy(kube: Kube, missing: Key) -> str:
                 return f"that is the groupId of ConsumerGroup {other['metadata']['name']}, so use that name"
     return (
         f"if group {name} is only in Kafka, create a ConsumerGroup for it, or have kubectl sluice import CLUSTER write"
-        f" one. Otherwise {elsewhere}"
+        f" one; kubectl sluice group list shows the groups. Otherwise {elsewhere}"
     )
 
 

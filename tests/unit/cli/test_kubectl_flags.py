@@ -86,7 +86,15 @@ def test_what_the_demo_says_to_try_is_understood(asked: Asked, line: str) -> Non
         ("replay create february --cluster demo --dry-run=client", "Use --dry-run alone"),
         ("replay create -f job.yaml", "kubectl apply -f"),
         ("replay delete", "Use: kubectl delete replayjobs.sluice.dev NAME"),
-        ("group list", "No such command 'list'. Use: kubectl get consumergroups.sluice.dev"),
+        ("replay ls", "No such command 'ls'. Use: kubectl get replayjobs.sluice.dev"),
+        ("get", "Use: kubectl sluice status, or kubectl get TYPE"),
+        ("topic ls", "Use: kubectl sluice topic list"),
+        ("topic consume", "Use: kubectl sluice topic tail"),
+        ("topic describe", "Use: kubectl sluice topic show"),
+        ("topic create", "Use: kubectl apply -f FILE"),
+        ("reset-offsets", "Use: kubectl sluice group rewind"),
+        ("topic tail orders --from-beginning", "Use --from Earliest"),
+        ("topic search orders -f", "topic tail -f"),
     ],
 )
 def test_words_of_kubectl_that_do_not_fit_are_refused_with_the_remedy(command: str, remedy: str) -> None:
