@@ -27,7 +27,7 @@ def asked(monkeypatch: pytest.MonkeyPatch) -> Asked:
     """What commands were called with, in the place of what they do."""
     calls: Asked = []
 
-    def called(*arguments: Any) -> int:
+    def called(*arguments: Any, **_: Any) -> int:
         calls.append((*arguments, os.environ.get("KUBECONFIG")))
         return 0
 
