@@ -48,6 +48,14 @@ cloudIdentity:
   # operator's cloud identity in every bucket that it has rights in.
   namespaces: []
 
+tracing:
+  # URL of an OpenTelemetry collector's port for OTLP over HTTP, such as http://collector.tracing:4318. With it, the operator
+  # and the workers of replays send traces. Workers run in other namespaces, so name the Service with its namespace.
+  endpoint: ""
+  # Name of a Secret in the release's namespace, whose key `headers` has headers for the collector: name=value,name=value.
+  # While a replay runs, its workers have a copy in a Secret in the namespace of the ReplayJob.
+  headersSecret: ""
+
 # Of the operator, and of the Job that runs when it is uninstalled.
 resources:
   requests:
@@ -130,7 +138,8 @@ hostNetwork: false
 # Default: ClusterFirst, and ClusterFirstWithHostNet with hostNetwork. The operator has to resolve the names of Services.
 dnsPolicy: ""
 
-# Environment variables, volumes and mounts of the operator's container, as in a pod. Replay workers don't get them.
+# Environment variables, volumes and mounts of the operator's container, as in a pod. Replay workers don't get them, except
+# for OTEL_ variables.
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextvars
+from functools import partial
 from types import SimpleNamespace
 
 from sluice.api.objects import KINDS
@@ -74,13 +75,15 @@ class _Leader(startup.Operator):
 class OperatorProcess(Process):
     """``parts`` is the product's `Operator`. Events reach it as they do through kopf, in their order."""
 
-    def __init__(self, loop, kubernetes):
+    def __init__(self, loop, kubernetes, **settings):
         super().__init__(loop)
         self._kubernetes = kubernetes
         self._events = asyncio.Queue()
         self._stop_watching = None
-        settings = Settings(namespace=NAMESPACE, identity="sluice-0", webhook_configuration=WEBHOOK_CONFIGURATION)
-        self.parts = _Leader(settings, kubernetes.client(), Metrics())
+        settings = Settings(NAMESPACE, "sluice-0", webhook_configuration=WEBHOOK_CONFIGURATION, **settings)
+        metrics = Metrics()
+        count = partial(startup.count_kubernetes_request, metrics) if settings.trace_variables else lambda *_: None
+        self.parts = _Leader(settings, kubernetes.client(count=count), metrics)
         self.parts.certificate.remove()  # webhooks are called without TLS here
         self.parts.elector.may_act = lambda: self.alive
         self.start(self._run())

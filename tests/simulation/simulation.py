@@ -68,6 +68,7 @@ class Simulation:
     Attributes:
         kubernetes, kafka, network: the doubles; `add_kafka` makes another Kafka.
         operator: the `OperatorProcess`. A dead one is followed by another, unless ``operator_stays_away``.
+        operator_settings: fields of `Settings` for the operators that start from now on.
         manifests: what users have applied, by key, as Git has it. A pruned object stays in it.
         notices: all that users could read, in order.
     """
@@ -82,6 +83,7 @@ class Simulation:
         self.kafka = self.add_kafka("kafka.example:9092")
         self.operator = None
         self.operator_stays_away = False
+        self.operator_settings = {}
         self.manifests = {}
         self.notices = []
         self.subjects = [subject(self) for subject in subjects]
@@ -133,7 +135,7 @@ class Simulation:
         """Start the operator, in place of one that may be running."""
         if self.operator:
             self.operator.kill()
-        self.operator = processes.OperatorProcess(self.loop, self.kubernetes)
+        self.operator = processes.OperatorProcess(self.loop, self.kubernetes, **self.operator_settings)
         self.run(asyncio.sleep(0.2))
 
     # Time

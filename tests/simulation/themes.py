@@ -21,6 +21,7 @@ from tests.simulation.subjects.retention_episodes import RetentionEpisodes
 from tests.simulation.subjects.service import ServiceFaults
 from tests.simulation.subjects.tokens import Tokens
 from tests.simulation.subjects.topics import Topics
+from tests.simulation.subjects.traces import Traces
 from tests.simulation.subjects.users import OwnPasswords, Users
 
 COMMON = (ExternalCluster, ServiceFaults, GitOps, Topics)
@@ -43,15 +44,15 @@ THEMES = {
     "retention": (*COMMON, Retention, RetentionEpisodes, KeptRecords),
     "lag": (ExternalCluster, ServiceFaults, GitOps, Consumers, Lag),
     "erasures": (*COMMON, Retention, Erasures),
-    "replays": (ExternalCluster, ServiceFaults, ReplayWorkers, Copies),
-    "redrives": (ExternalCluster, ServiceFaults, ReplayWorkers, WorkerPods, Redrives, Rewinds),
+    "replays": (ExternalCluster, ServiceFaults, ReplayWorkers, Copies, Traces),
+    "redrives": (ExternalCluster, ServiceFaults, ReplayWorkers, WorkerPods, Redrives, Rewinds, Traces),
     "users": (ExternalCluster, ServiceFaults, GitOps, Users, OwnPasswords),
     "keys": (OwnCluster, Faults, GitOps, Users, OwnPasswords, Authorities),
     "pods": (ExternalCluster, Faults, ReplayWorkers, WorkerPods, Copies),
     "tokens": (ExternalCluster, Faults, ReplayWorkers, Tokens, Copies),
     "archives": ARCHIVING,
     "disasters": (*ARCHIVING, archives.Disasters, archives.ArchivedRevocations),
-    "contracts": (ExternalCluster, ServiceFaults, GitOps, ReplayWorkers, *CONTRACTS),
+    "contracts": (ExternalCluster, ServiceFaults, GitOps, ReplayWorkers, *CONTRACTS, Traces),
 }
 TURNS = (*THEMES, "contracts", "replays", "archives")
 """A seed's remainder picks one of these, and subjects' variants too: keep their number free of the factors 2, 3, 5."""

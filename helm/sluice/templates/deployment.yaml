@@ -101,6 +101,18 @@ spec:
               value: {{ include "sluice.webhookPort" . | quote }}
             - name: SLUICE_LOG_LEVEL
               value: {{ .Values.logLevel }}
+            {{- $tracing := .Values.tracing | default dict }}
+            {{- with $tracing.endpoint }}
+            - name: OTEL_EXPORTER_OTLP_ENDPOINT
+              value: {{ . | quote }}
+            {{- end }}
+            {{- with $tracing.headersSecret }}
+            - name: OTEL_EXPORTER_OTLP_HEADERS
+              valueFrom:
+                secretKeyRef:
+                  name: {{ . | quote }}
+                  key: headers
+            {{- end }}
             {{- with .Values.networkPolicy.operatorPeers }}
             - name: SLUICE_OPERATOR_PEERS
               value: {{ toJson . | quote }}

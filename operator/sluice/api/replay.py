@@ -408,6 +408,9 @@ class ReplayJobStatus(Status):
         description="When the workers were started or resumed. For a Rewind: when it began to wait for its group, or was resumed. `activeDeadlineSeconds` counts from here.",
     )
     completion_time: Timestamp | None = Field(default=None, description="When the replay ended, successfully or not.")
+    trace_id: str | None = Field(
+        default=None, description="Id of the replay's trace in OpenTelemetry. Only set if the operator sends traces."
+    )
 
     @property
     def plan_hash(self) -> str | None:

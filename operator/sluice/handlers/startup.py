@@ -33,6 +33,7 @@ from sluice.engine.runtime.resync import Resync
 from sluice.engine.runtime.second_installation import OtherReleases
 from sluice.engine.runtime.served_crds import await_crds
 from sluice.engine.runtime.settings import Settings
+from sluice.engine.runtime.traces import TracedKafkaAdmin, note_kubernetes_request
 from sluice.engine.runtime.watched_namespaces import watch_for_return
 from sluice.engine.topic.reconciler import TopicReconciler
 from sluice.engine.user.reconciler import UserReconciler
@@ -41,7 +42,6 @@ from sluice.handlers.admission_server import ReviewServer
 from sluice.handlers.dispatch import Dispatcher
 from sluice.handlers.owned_objects import OWNED
 from sluice.handlers.webhook_certificate import WebhookCertificate
-from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kube.client import PAGE, Kube
 from sluice.kube.lease import Elector
 from sluice.manifests.labels import MANAGED_BY
@@ -77,7 +77,7 @@ class Operator:
         )
         kube = own.with_fence(self.fence)
         index = Index()
-        make_admin = partial(KafkaAdmin, fence=self.fence, on_request=metrics.count_kafka)
+        make_admin = partial(TracedKafkaAdmin, fence=self.fence, on_request=metrics.count_kafka)
         self.clusters = KafkaClients(kube, index, make_admin, cloud_namespaces=settings.cloud_identity_namespaces)
         self.prober = Prober(ProbeMetrics(metrics.registry), fence=self.fence, on_request=metrics.count_kafka)
         self.probing = ProbeTargets(self.prober, self.clusters)
@@ -127,7 +127,7 @@ class Operator:
     async def make(cls, settings: Settings) -> Operator:
         """Connect to the API server, and create the operator without starting it."""
         metrics = Metrics()
-        return cls(settings, await Kube.connect(count=metrics.count_kubernetes), metrics)
+        return cls(settings, await Kube.connect(count=partial(count_kubernetes_request, metrics)), metrics)
 
     def fence(self) -> None:
         """Raise `NotLeaderError` unless this replica holds the Lease. Called before each write."""
@@ -180,6 +180,7 @@ class Operator:
         await self.health.stop()
         await self.own.close()
         self.certificate.remove()
+        await asyncio.to_thread(self.context.traces.close)
         _LOG.info("stopped", extra={"identity": self.settings.identity})
 
     def _lead(self, leads: bool) -> None:
@@ -207,6 +208,12 @@ class Operator:
         _LOG.critical("%s has ended: %s", task.get_name(), error, exc_info=error)
         self.failed = True
         self.ending.set()
+
+
+def count_kubernetes_request(metrics: Metrics, verb: str, kind: str, code: str) -> None:
+    """Count a request to the API server in the metrics, and in the span of the running reconciliation."""
+    metrics.count_kubernetes(verb, kind, code)
+    note_kubernetes_request(verb, kind, code)
 
 
 class _NoDiffBase(kopf.DiffBaseStorage):

@@ -18,6 +18,7 @@ from sluice.kafka.records.batch import split_batches
 from sluice.kafka.records.records import Record, content_of, each_record, key_and_value, write_batch
 from sluice.kafka.wire.reading import OffsetRange, read_range
 from sluice.kafka.wire.single_requests import connect_to_topic, produce_batch, to_kafka_error
+from sluice.observability.tracing import note_change
 from sluice.plan.kafka_types import AclBinding, NewTopic, TopicDescription, TopicPartition
 from sluice.plan.own_topic_settings import IN_SYNC, UNCLEAN, count_in_sync, describe_risk, explain_refusal
 from sluice.plan.replicas.replication_factor import place_replicas
@@ -226,6 +227,7 @@ class InternalTopic:
     async def _send(self, topic_id: str, batches: Sequence[memoryview]) -> int:
         try:
             async with connect_to_topic(self._admin, self.name, topic_id) as cluster:
+                note_change("Kafka Produce")
                 offsets = [await produce_batch(cluster, self._place, topic_id, batch, self._fence) for batch in batches]
         except (DoubtError, DeniedError) as error:
             raise to_kafka_error(error, f"writing to {self.name}") from error

@@ -20,6 +20,7 @@ from sluice.kafka.wire.brokers import TRANSACTION, BrokerConnections
 from sluice.kafka.wire.hanging_transactions import end_hanging_transactions
 from sluice.kafka.wire.single_requests import to_kafka_error
 from sluice.kafka.wire.transaction import ProducerIdentity
+from sluice.observability.tracing import note_change
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.position.offset_metadata import (
     NOTHING,
@@ -218,6 +219,7 @@ async def _as_worker(
         await admin.coordinators([name], TRANSACTION)
         transactions = ShardTransactions(cluster, name, run, TRANSACTION_TIMEOUT_MS)
         fence()
+        note_change("Kafka InitProducerId")
         await transactions.start()
         return transactions
 

@@ -42,6 +42,7 @@ from sluice.worker.lifecycle import STOP_SECONDS, Retries, report_exit, run_unti
 from sluice.worker.pace.group_lag import LagWatch
 from sluice.worker.pace.rate import RateLimit
 from sluice.worker.session import Session
+from sluice.worker.transaction_spans import TransactionSpans
 
 if TYPE_CHECKING:
     from sluice.archive.store import SignedReader
@@ -90,6 +91,15 @@ class Worker:
         self._credentials = credentials
         self._shard = shard
         self._rate = RateLimit(pace, assignment.part(shard))
+        self._spans = TransactionSpans(
+            credentials / assignment.target.credentials,
+            {
+                "messaging.system": "kafka",
+                "sluice.replay": assignment.name,
+                "sluice.shard": shard,
+                "sluice.transactional_id": assignment.transactional_id(shard),
+            },
+        )
         self._session: Session | None = None
         self._stopping = False
         self._retries = Retries(assignment.limits.stall_seconds)
@@ -126,6 +136,7 @@ class Worker:
             await asyncio.gather(watching, return_exceptions=True)
             if self._packs is not None:
                 await self._packs.close()
+            self._spans.close()
 
     async def _copy(self) -> Counts | None:
         identity = NOBODY
@@ -143,6 +154,7 @@ class Worker:
                 self._retries.progress,
                 self._seen_keys,
                 self._pointers,
+                self._spans,
             )
             renewal = asyncio.create_task(self._renew(session))
             try:

@@ -26,6 +26,7 @@ from sluice.worker.scanning import ScanCallbacks
 from sluice.worker.shard import Shard
 from sluice.worker.sink import BatchSink
 from sluice.worker.source import BatchSource
+from sluice.worker.transaction_spans import TransactionSpans
 
 if TYPE_CHECKING:
     from sluice.worker.dead_letter_pointers import PointerScans
@@ -92,6 +93,7 @@ class Session:
         on_progress: Callable[[], None],
         seen_keys: SeenKeys | None = None,
         pointers: PointerScans | None = None,
+        spans: TransactionSpans | None = None,
     ) -> None:
         """The session opens and closes ``source`` and ``sink``. Scans are kept in ``seen_keys`` and ``pointers``.
 
@@ -109,6 +111,7 @@ class Session:
         self._sink = sink
         self._seen_keys = seen_keys
         self._pointers = pointers
+        self._spans = spans
         self._error: Exception | None = None
         self._lost: RangeLostError | None = None
         self._moved = time.monotonic()
@@ -180,6 +183,8 @@ class Session:
             await self._seen_keys.learn(self._source, self._sink.contents, self.partitions, watch)
         if self._pointers is not None:
             await self._pointers.learn(self._source, self.partitions, watch)
+        if self._spans is not None:
+            self._spans.prepare(lambda: self.counts)
         self._moved = time.monotonic()
 
     def _add_target_reads(self, p: PartitionCopy) -> None:
@@ -199,6 +204,10 @@ class Session:
         fetching.add_done_callback(self._note_fetching_ended)
         try:
             return await self._copy()
+        except BaseException as error:
+            if self._spans is not None and self._transaction_start is not None:
+                self._spans.send_failure(self._transaction_start, error)
+            raise
         finally:
             fetching.cancel()
             await asyncio.gather(fetching, return_exceptions=True)
@@ -271,6 +280,7 @@ class Session:
             if p.deduplicator is not None:
                 p.deduplicator.own.add(self._sink.producer_id)
         positions = {p.committed_as: p.as_position() for p in moving}
+        began = self._transaction_start = self._transaction_start or time.monotonic()
         await self._sink.commit(positions, self._check)
         for p in moving:
             p.committed = positions[p.committed_as].offset
@@ -278,6 +288,8 @@ class Session:
         if recommit:
             self._recommitted = time.monotonic()
         self._on_progress()
+        if self._spans is not None:
+            self._spans.send_commit(began, lambda: self.counts)
 
     async def _finish_open(self) -> None:
         """Finish the partly sent sets of routed batches, since a position can't lie within such a set."""

@@ -2614,6 +2614,9 @@ spec:
                 format: date-time
                 type: string
                 description: When the replay ended, successfully or not.
+              traceId:
+                type: string
+                description: Id of the replay's trace in OpenTelemetry. Only set if the operator sends traces.
             type: object
             default:
               observedGeneration: -1

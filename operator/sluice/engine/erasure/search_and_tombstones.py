@@ -36,6 +36,7 @@ from sluice.kafka.records.records import (
 from sluice.kafka.wire.brokers import BrokerConnections
 from sluice.kafka.wire.reading import OffsetRange, read_range
 from sluice.kafka.wire.single_requests import connect_to_topic, produce_batch, to_kafka_error
+from sluice.observability.tracing import note_change
 from sluice.plan.erasure.key_search import KeySearch, ReplicaSpan, split_schema_id
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.schema.framing import KEY_HEADER
@@ -142,6 +143,7 @@ class ErasureReader:
         async with self._connect(topic, "writing to") as cluster:
             for number in partitions:
                 place = TopicPartition(topic.name, number)
+                note_change("Kafka Produce")
                 offset = await produce_batch(cluster, place, topic.id, batch, self._context.fence)
                 written.append(RecordPlace(partition=number, offset=offset))
         return written

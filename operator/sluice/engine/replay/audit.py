@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import Any, Final
 
 from sluice.api.objects import ReplayJob
@@ -161,6 +162,8 @@ class ReplayAudit:
         context = self._context
         if job.spec.dry_run or not any(context.audit.is_unwritten(job, entry) for entry in entries):
             return
+        if (trace_id := context.traces.find_trace_id(job.uid)) is not None:
+            entries = tuple(replace(entry, detail={**entry.detail, "traceId": trace_id}) for entry in entries)
         cluster = context.clusters.resolve(destination_cluster(job.spec), job.namespace)
         admin = await context.clusters.connect(destination_cluster(job.spec), job.namespace)
         await context.audit.write(job, cluster, admin, entries, "the replay's next step waits until it is recorded")

@@ -28,7 +28,7 @@ def ledger_key_of(job: ReplayJob) -> str:
     return ledger_key(job.namespace, job.name, job.spec)
 
 
-REPLAY_WORKERS: Final = WorkerKind("ReplayJob", NOUN, ledger_key_of)
+REPLAY_WORKERS: Final = WorkerKind("ReplayJob", NOUN, ledger_key_of, is_traced=True)
 
 
 def run_name_of(job: ReplayJob) -> str:

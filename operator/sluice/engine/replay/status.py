@@ -11,7 +11,7 @@ from datetime import datetime
 from sluice.api.base import Condition, ConditionType
 from sluice.api.objects import ReplayJob
 from sluice.api.reasons import Reason
-from sluice.api.replay import ENDED
+from sluice.api.replay import ENDED, ReplayPhase
 from sluice.engine.replay.audit import ReplayAudit
 from sluice.engine.replay.identity import publish_replay_event
 from sluice.engine.runtime import conditions
@@ -40,9 +40,21 @@ async def store_report(context: Context, job: ReplayJob, report: ReplayReport) -
         await ReplayAudit(context).record_end(job, report.phase, ready.message, plan_hash, fields.get("progress"))
     if report.phase in ENDED or report.standing is ReplayStanding.DRY_RUN_DONE:
         fields["completion_time"] = context.clock().replace(microsecond=0)
+    if (trace_id := context.traces.find_trace_id(job.uid)) is not None:
+        fields["trace_id"] = trace_id
     status = job.status.model_copy(update=fields)
     await conditions.write_status(context, job, status)
+    if trace_id is not None and status.phase in ENDED and status.phase is not job.status.phase:
+        _send_end_span(context, replace(job, status=status), report)
     return replace(job, status=status)
+
+
+def _send_end_span(context: Context, job: ReplayJob, report: ReplayReport) -> None:
+    attributes: dict[str, str | int] = {"sluice.replay.mode": job.spec.mode.value, "sluice.reason": report.reason.value}
+    if (progress := job.status.progress) is not None:
+        attributes |= {"sluice.records": progress.records, "sluice.bytes": progress.bytes}
+    error = report.reason.value if job.status.phase in (ReplayPhase.FAILED, ReplayPhase.REFUSED) else None
+    context.traces.send_replay_end(job.key, str(job.status.phase), attributes, error)
 
 
 def _build_conditions(job: ReplayJob, report: ReplayReport, now: datetime) -> list[Condition]:

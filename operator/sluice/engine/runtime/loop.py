@@ -194,13 +194,14 @@ class ReconcileLoop:
         started = loop.time()
         results: dict[Key, Outcome | Exception] = {}
         try:
-            keys = [
-                key async for key in iterate_cooperatively(batch.keys) if await self._needs_reconciler(key, results)
-            ]
-            if keys:
-                results.update(await self._reconcile(batch.lane.kind, keys))
-            self._log_errors(results)
-            await self._settle_all(results)
+            with self.context.traces.trace_reconciliation(batch.keys, results):
+                keys = [
+                    key async for key in iterate_cooperatively(batch.keys) if await self._needs_reconciler(key, results)
+                ]
+                if keys:
+                    results.update(await self._reconcile(batch.lane.kind, keys))
+                self._log_errors(results)
+                await self._settle_all(results)
         finally:
             self._schedule.done(batch.lane)
             self.context.metrics.reconcile_seconds.labels(batch.lane.kind).observe(loop.time() - started)

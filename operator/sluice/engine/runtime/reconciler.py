@@ -13,6 +13,7 @@ from sluice.api.reasons import Reason
 from sluice.engine.runtime.archives import OpenArchives
 from sluice.engine.runtime.audit import AuditService
 from sluice.engine.runtime.schemas import TopicSchemas
+from sluice.engine.runtime.traces import OperatorTraces
 
 if TYPE_CHECKING:
     from sluice.engine.runtime.index import Index
@@ -100,8 +101,10 @@ class Context:
     audit: AuditService = field(init=False)
     archives: OpenArchives = field(init=False)
     schemas: TopicSchemas = field(init=False)
+    traces: OperatorTraces = field(init=False)
 
     def __post_init__(self) -> None:
         self.audit = AuditService(self)
         self.archives = OpenArchives(self)
         self.schemas = TopicSchemas(self)
+        self.traces = OperatorTraces(self)

@@ -29,6 +29,7 @@ from sluice.kafka.schema_registry import (
     SubjectMemory,
     connect_by_http,
 )
+from sluice.observability.tracing import note_change
 from sluice.plan.ownership import name_in_kafka
 from sluice.plan.schema.compatibility import find_lost_versions, is_enforced
 from sluice.plan.schema.schema import Schema, compile_schema
@@ -117,6 +118,7 @@ class TopicSchemas:
                 raise RegistryDownError(known.outage[1])
             if method != "GET":
                 context.fence()
+                note_change(f"schema registry {method}")
             try:
                 status, answer = await transport(method, path, body)
             except RegistryDownError as error:

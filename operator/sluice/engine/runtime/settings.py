@@ -17,6 +17,7 @@ from sluice import __version__
 from sluice.api.kubernetes import NetworkPolicyPeer
 from sluice.api.resources import WorkerResources
 from sluice.manifests.names import USUAL_DOMAIN
+from sluice.observability.tracing import find_trace_variables
 
 _NAMESPACE_FILE: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount/namespace")
 
@@ -53,6 +54,7 @@ class Settings:
         worker_resources: requests and limits of replay workers, where their ReplayJob sets none.
         approving_service_accounts: those that may approve replays and break the glass as people do: namespace/name.
         cloud_identity_namespaces: namespaces whose MessagingClusters may log in with the operator's cloud identity.
+        trace_variables: the ``OTEL_`` variables, of which headers are secret; empty: tracing is off.
     """
 
     namespace: str
@@ -80,6 +82,7 @@ class Settings:
     worker_resources: WorkerResources | None = None
     approving_service_accounts: tuple[str, ...] = ()
     cloud_identity_namespaces: tuple[str, ...] = ()
+    trace_variables: Mapping[str, str] = field(default_factory=dict, repr=False)
 
     @classmethod
     def from_environment(cls, environment: Mapping[str, str] | None = None) -> Settings:
@@ -116,6 +119,7 @@ class Settings:
             worker_resources=_resources(env, "SLUICE_REPLAY_RESOURCES"),
             approving_service_accounts=_names(env, "SLUICE_REPLAY_APPROVING_SERVICE_ACCOUNTS"),
             cloud_identity_namespaces=_names(env, "SLUICE_CLOUD_IDENTITY_NAMESPACES"),
+            trace_variables=find_trace_variables(env),
         )
 
     def broker_image_for(self, version: str) -> str:

@@ -40,6 +40,7 @@ from sluice.kafka.settings import ConnectionSettings
 from sluice.kube.pki import AuthorityError, KeyPair, inspect_certificate, issue_certificate
 from sluice.manifests.metadata import decode_secret
 from sluice.manifests.workers import credentials_secret
+from sluice.observability.tracing import TRACE_FILES
 from sluice.plan.kafka_types import AclBinding
 from sluice.plan.user.acl_lockout import SETTING
 from sluice.plan.user.changes import principal
@@ -135,9 +136,12 @@ class WorkerCredentials:
             more = await _set_acls(admin, credentials.user, wanted - (refused or set()))
             # On a Kafka that is open without ACLs, more are needed as others get some: that is no loss.
             lost += ["rights"] if more and not credentials.fresh and refused is None else []
+        files = dict(credentials.files)
+        if workers.kind.is_traced and side.commits:  # here, since headers are secret and running workers see changes
+            files |= self._context.traces.build_worker_files(objects.uid)
         # Without any credentials it is empty, and mounted all the same.
-        if existing_secret is None or credentials.fresh or dict(credentials.files) != decode_secret(existing_secret):
-            await self._context.kube.apply(credentials_secret(objects, credentials.files, credentials.since, secret))
+        if existing_secret is None or credentials.fresh or files != decode_secret(existing_secret):
+            await self._context.kube.apply(credentials_secret(objects, files, credentials.since, secret))
         return replace(credentials, lost=tuple(lost)), notes
 
     async def _ensure_files(
@@ -270,7 +274,8 @@ async def revoke_credentials(admin: KafkaAdmin, name: str, cluster: Cluster, sec
     """
     present = login_of(secret)
     own = present is not None and generation_of(name, present.user) is not None
-    if cluster.spec.external is not None and decode_secret(secret) and not own:
+    has_credentials = any(not file.startswith(TRACE_FILES) for file in decode_secret(secret))
+    if cluster.spec.external is not None and has_credentials and not own:
         return False
     try:
         await revoke_all_logins(admin, name, present)

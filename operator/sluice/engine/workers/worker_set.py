@@ -25,12 +25,14 @@ class WorkerKind:
     """A kind whose objects own workers.
 
     ``noun`` is its word in messages, labels and Kafka's user names. ``identify`` returns the key of an owner's work:
-    owners with the same key share their user, group and transactional ids in Kafka.
+    owners with the same key share their user, group and transactional ids in Kafka. ``is_traced``: each owner has a
+    trace, to which its workers add spans.
     """
 
     kind: str
     noun: str
     identify: Callable[[AnyResource], str]
+    is_traced: bool = False
 
     def run_name(self, owner: AnyResource) -> str:
         """The run name of an owner's workers: their user name, group id and transactional id prefix in Kafka."""

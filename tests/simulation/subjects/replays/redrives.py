@@ -11,7 +11,7 @@ from tests.simulation.subjects.cluster import CLUSTER_REF
 from tests.simulation.subjects.replays.workers import ENDED
 
 FORMATS = {"spring": "Spring", "pointers": "ShareGroup", "copies": "ShareGroup"}
-_HEADERS = (("tenant", b"acme"),)
+_HEADERS = (("tenant", b"acme"), ("traceparent", b"00-trace-span-01"))
 
 
 def write_letter(kind, topic, record):

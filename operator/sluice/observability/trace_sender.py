@@ -1,0 +1,101 @@
+"""Sending spans by OTLP over HTTP, from a thread with a bounded queue. Only this module imports OpenTelemetry."""
+
+from __future__ import annotations
+
+import os
+import secrets
+import threading
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from typing import Final
+
+from opentelemetry.exporter.otlp.proto.http.trace_exporter import OTLPSpanExporter
+from opentelemetry.sdk.resources import Resource
+from opentelemetry.sdk.trace import ReadableSpan, TracerProvider
+from opentelemetry.sdk.trace.export import BatchSpanProcessor
+from opentelemetry.sdk.util.instrumentation import InstrumentationScope
+from opentelemetry.trace import SpanContext, Status, StatusCode, TraceFlags
+
+from sluice import __version__
+from sluice.observability.tracing import FinishedSpan, read_otlp_option
+
+_LAST_SECONDS: Final = 2.0
+"""Longest time that a process which ends waits for the collector."""
+_DEFAULTS: Final = {"OTEL_BSP_SCHEDULE_DELAY": "1000"}
+"""A killed process loses the spans of one second, instead of the usual five."""
+_PROTOCOL: Final = "http/protobuf"
+_SCOPE: Final = InstrumentationScope("sluice", __version__)
+
+
+class SpanSender:
+    """Sends spans without ever waiting for the collector. When the queue is full, the oldest spans are dropped."""
+
+    def __init__(self, variables: Mapping[str, str], service: str) -> None:
+        """``variables`` are the ``OTEL_`` variables; ``service`` is the service's name unless they set another.
+
+        Raises:
+            ValueError: a variable is wrong.
+        """
+        if not (read_otlp_option(variables, "ENDPOINT") or "").startswith(("http://", "https://")):
+            raise ValueError("OTEL_EXPORTER_OTLP_ENDPOINT is no URL. Set one such as http://collector.tracing:4318")
+        if (protocol := read_otlp_option(variables, "PROTOCOL") or _PROTOCOL) != _PROTOCOL:
+            raise ValueError(
+                f"OTEL_EXPORTER_OTLP_PROTOCOL is {protocol}, but Sluice sends only {_PROTOCOL}. Remove the variable,"
+                " and use the collector's port for HTTP, usually 4318"
+            )
+        with _replace_variables({**_DEFAULTS, **variables}):
+            own = {"service.version": __version__}
+            if "OTEL_SERVICE_NAME" not in variables:
+                own["service.name"] = service
+            provider = TracerProvider(resource=Resource.create(own), shutdown_on_exit=False)
+            self._processor = BatchSpanProcessor(OTLPSpanExporter())
+        self._resource, self._sampler = provider.resource, provider.sampler
+
+    def send(self, span: FinishedSpan) -> None:
+        """Queue a span. The sampler judges only those outside of replays, since a status promises a replay's trace."""
+        span_id, parent = secrets.randbits(64), None
+        if span.trace is None:
+            trace_id = secrets.randbits(128)
+            if not self._sampler.should_sample(None, trace_id, span.name).decision.is_sampled():
+                return
+        elif span.is_root:
+            trace_id, span_id = int(span.trace.trace_id, 16), int(span.trace.root_id, 16)
+        else:
+            trace_id = int(span.trace.trace_id, 16)
+            parent = _make_context(trace_id, int(span.trace.root_id, 16))
+        self._processor.on_end(
+            ReadableSpan(
+                span.name,
+                _make_context(trace_id, span_id),
+                parent,
+                self._resource,
+                {**span.attributes, **({"error.type": span.error} if span.error else {})},
+                status=Status(StatusCode.ERROR if span.error else StatusCode.UNSET),
+                start_time=int(span.start * 1e9),
+                end_time=int(span.end * 1e9),
+                instrumentation_scope=_SCOPE,
+            )
+        )
+
+    def close(self, seconds: float = _LAST_SECONDS) -> None:
+        """Send the queued spans, and wait at most ``seconds`` for that."""
+        closing = threading.Thread(target=self._processor.shutdown, name="last spans", daemon=True)
+        closing.start()
+        closing.join(seconds)
+
+
+def _make_context(trace_id: int, span_id: int) -> SpanContext:
+    return SpanContext(trace_id, span_id, is_remote=False, trace_flags=TraceFlags(TraceFlags.SAMPLED))
+
+
+@contextmanager
+def _replace_variables(variables: Mapping[str, str]) -> Iterator[None]:
+    """Have just these ``OTEL_`` variables in the environment for a while: OpenTelemetry reads them nowhere else."""
+    own = {name: os.environ.pop(name) for name in list(os.environ) if name.startswith("OTEL_")}
+    os.environ.update(variables)
+    try:
+        yield
+    finally:
+        for name in variables:
+            del os.environ[name]
+        os.environ.update(own)
