@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
+import json
 import threading
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
 from typing import Any
 
 from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
 from opentelemetry.proto.common.v1.common_pb2 import AnyValue
 from opentelemetry.proto.trace.v1.trace_pb2 import Status
+
+from sluice.observability.tracing import WORKER_FILE, ReplayTrace
 
 
 @dataclass(frozen=True)
@@ -96,3 +100,11 @@ def running_collector() -> Iterator[TraceCollector]:
         finally:
             collector.answers.set()
             server.shutdown()
+
+
+def write_worker_file(folder: Path, url: str, **variables: str) -> ReplayTrace:
+    """Switch tracing on for the workers whose credentials are in a folder; returns their trace."""
+    trace = ReplayTrace.derive("uid")
+    described = {"trace": trace, "variables": {"OTEL_EXPORTER_OTLP_ENDPOINT": url, **variables}, "files": {}}
+    (folder / WORKER_FILE).write_text(json.dumps(described))
+    return trace

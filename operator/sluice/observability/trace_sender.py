@@ -50,6 +50,9 @@ class SpanSender:
             provider = TracerProvider(resource=Resource.create(own), shutdown_on_exit=False)
             self._processor = BatchSpanProcessor(OTLPSpanExporter())
         self._resource, self._sampler = provider.resource, provider.sampler
+        # Without the id of this process, each operator's root is the same, and a backend can drop the repetitions.
+        shared = {name: value for name, value in self._resource.attributes.items() if name != "service.instance.id"}
+        self._root_resource = Resource(shared)
 
     def send(self, span: FinishedSpan) -> None:
         """Queue a span. The sampler judges only those outside of replays, since a status promises a replay's trace."""
@@ -68,7 +71,7 @@ class SpanSender:
                 span.name,
                 _make_context(trace_id, span_id),
                 parent,
-                self._resource,
+                self._root_resource if span.is_root else self._resource,
                 {**span.attributes, **({"error.type": span.error} if span.error else {})},
                 status=Status(StatusCode.ERROR if span.error else StatusCode.UNSET),
                 start_time=int(span.start * 1e9),

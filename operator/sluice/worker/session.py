@@ -184,7 +184,7 @@ class Session:
         if self._pointers is not None:
             await self._pointers.learn(self._source, self.partitions, watch)
         if self._spans is not None:
-            self._spans.prepare(lambda: self.counts)
+            self._spans.begin_session()
         self._moved = time.monotonic()
 
     def _add_target_reads(self, p: PartitionCopy) -> None:
@@ -214,6 +214,8 @@ class Session:
 
     async def _copy(self) -> bool:
         while True:
+            if self._spans is not None and self._transaction_start is None:
+                self._spans.prepare(lambda: self.counts)
             self._check()
             self._wake.clear()
             finished = all(p.done for p in self.partitions)

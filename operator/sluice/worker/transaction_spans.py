@@ -31,7 +31,11 @@ class TransactionSpans:
         self._text = ""
         self._sender: SpanSender | None = None
         self._trace: ReplayTrace | None = None
-        self._before = Counts()
+        self._before: Counts | None = None
+
+    def begin_session(self) -> None:
+        """Count from what the new session finds committed, which may include a transaction in doubt."""
+        self._before = None
 
     def prepare(self, count: Callable[[], Counts]) -> None:
         """Get ready for the next transaction, while none is open. ``count`` sums up what is committed."""
@@ -39,16 +43,16 @@ class TransactionSpans:
             self._follow_file()
         except (OSError, ValueError, KeyError, TypeError) as error:
             log.warning("%s can't be read, so spans may be missing: %s", tracing.WORKER_FILE, type(error).__name__)
-        if self._sender is not None:
+        if self._sender is not None and self._before is None:
             self._before = count()
 
     def send_commit(self, began: float, count: Callable[[], Counts]) -> None:
         """Send the span of a transaction that is committed now; ``began`` is a time of the monotonic clock."""
-        if self._sender is not None:
+        if self._before is not None:
             now = count()
             added = {f"sluice.{name}": getattr(now, name) - getattr(self._before, name) for name in _COUNTED}
+            self._before = now
             self._send(began, added, None)
-        self.prepare(count)
 
     def send_failure(self, began: float, error: BaseException) -> None:
         """Send the span of a transaction whose commit wasn't confirmed. It has no counts, since they are unknown."""
@@ -75,7 +79,7 @@ class TransactionSpans:
             return
         if self._sender is not None:
             self._sender.close(0)
-        self._text, self._sender = text, None
+        self._text, self._sender, self._before = text, None, None
         if text:
             described = json.loads(text)
             files = {variable: str(self._folder / name) for variable, name in described["files"].items()}

@@ -342,6 +342,18 @@ def test_the_operator_gets_further_variables_and_volumes(helm: Helm) -> None:
     assert (container["env"][-1], pod["volumes"][1:], container["volumeMounts"][1:]) == (variable, [volume], [mount])
 
 
+def test_the_operator_sends_traces_only_with_an_endpoint_and_has_its_headers_from_a_secret(helm: Helm) -> None:
+    def list_variables(values: Values) -> dict[str, Any]:
+        [container] = operator_pod(helm, values)["containers"]
+        return {one["name"]: one.get("value") or one["valueFrom"] for one in container["env"] if "OTEL" in one["name"]}
+
+    assert list_variables({}) == list_variables({"tracing": None}) == {}
+    assert list_variables({"tracing": {"endpoint": "http://collector.tracing:4318", "headersSecret": "otlp"}}) == {
+        "OTEL_EXPORTER_OTLP_ENDPOINT": "http://collector.tracing:4318",
+        "OTEL_EXPORTER_OTLP_HEADERS": {"secretKeyRef": {"name": "otlp", "key": "headers"}},
+    }
+
+
 def test_the_operator_learns_the_resources_of_workers_and_the_dns_domain(helm: Helm) -> None:
     resources = {"requests": {"cpu": 0.5, "memory": 335544320}, "limits": {"cpu": "500m", "memory": "320Mi"}}
     [container] = operator_pod(helm, {"replays": {"resources": resources}, "clusterDomain": "corp.example"})[
@@ -425,6 +437,7 @@ def test_crds_and_user_roles_can_be_left_to_others(helm: Helm) -> None:
         ({"networkPolicy": {"operatorPeers": [{"ipBlock": {"cidr": "10.0.0.1"}}]}}, "cidr"),
         ({"networkPolicy": {"operatorPeers": [{"ipBlock": {"cidr": "10.0.0.0/33"}}]}}, "cidr"),
         ({"logLevel": "LOUD"}, "logLevel"),
+        ({"tracing": {"endpoint": "collector:4317"}}, "endpoint"),
         ({"watchNamespaces": ["Not_a_name"]}, "watchNamespaces"),
         ({"image": {"pullPolicy": "Sometimes"}}, "pullPolicy"),
         ({"metrics": {"serviceMonitor": {"interval": "often"}}}, "interval"),
