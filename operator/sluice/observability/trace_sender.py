@@ -13,6 +13,7 @@ from opentelemetry.exporter.otlp.proto.http.trace_exporter import OTLPSpanExport
 from opentelemetry.sdk.resources import Resource
 from opentelemetry.sdk.trace import ReadableSpan, TracerProvider
 from opentelemetry.sdk.trace.export import BatchSpanProcessor
+from opentelemetry.sdk.trace.sampling import Decision
 from opentelemetry.sdk.util.instrumentation import InstrumentationScope
 from opentelemetry.trace import SpanContext, Status, StatusCode, TraceFlags
 
@@ -59,7 +60,7 @@ class SpanSender:
         span_id, parent = secrets.randbits(64), None
         if span.trace is None:
             trace_id = secrets.randbits(128)
-            if not self._sampler.should_sample(None, trace_id, span.name).decision.is_sampled():
+            if self._sampler.should_sample(None, trace_id, span.name).decision is not Decision.RECORD_AND_SAMPLE:
                 return
         elif span.is_root:
             trace_id, span_id = int(span.trace.trace_id, 16), int(span.trace.root_id, 16)
