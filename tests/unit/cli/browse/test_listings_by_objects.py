@@ -1,7 +1,9 @@
 """The views that need only Kubernetes, and the listings of a person who can use no User."""
 
+import base64
 import json
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -9,6 +11,8 @@ from sluice.api.group_lag import REPORT_ANNOTATION
 from sluice.api.objects import Key
 from sluice.cli import status
 from sluice.cli.browse.listing_users import _format_user
+from sluice.kube.errors import ForbiddenError
+from sluice.kube.pki import make_authority
 from sluice.plan.browse.user_view import detail_user
 from tests.simulation.simulation import Simulation
 from tests.simulation.subjects.cluster import CLUSTER, CLUSTER_REF, ExternalCluster
@@ -87,3 +91,13 @@ def test_a_user_shows_who_still_uses_a_former_login_and_its_present_limit():
     assert "app~1 replaced 2 d 4 h - in use, from 10.0.0.7" in lines
     assert "Slowed: writes are limited to 2KiB/s on each broker now" in lines
     assert "Limits: writes 1MiB/s, on each broker" in lines
+
+
+async def test_without_spec_keys_the_expiry_is_that_of_the_public_ca_if_it_may_be_read():
+    authority = make_authority("ca", datetime(2030, 1, 1, 12, tzinfo=UTC), timedelta(days=30))
+    secret = {"data": {"ca.crt": base64.b64encode(authority.cert_pem.encode()).decode()}}
+    metadata = {"namespace": "kafka", "name": "demo"}
+    cluster = {"kind": "MessagingCluster", "metadata": metadata, "spec": {}, "status": {"caSecretName": "demo-ca-cert"}}
+    kube = AsyncMock(**{"get.side_effect": [secret, ForbiddenError(403, "Forbidden", "no")]})
+    assert (await status._format_clusters(kube, [cluster]))[0].endswith("2030-01-31 the listeners' CA")
+    assert (await status._format_clusters(kube, [cluster]))[0].endswith("Expiry:        unknown")
