@@ -75,6 +75,13 @@ def test_the_plugin_tells_its_version_and_the_options_of_a_replay(programs: Path
     assert "--rewind" in run(programs / "kubectl-sluice", "replay", "create", "--help", folder=tmp_path)
 
 
+def test_the_package_has_every_file_of_the_dashboards_page(programs: Path) -> None:
+    [installed] = programs.parent.glob("lib/*/site-packages/sluice/cli/dashboard/page")
+    written = ROOT / "operator" / "sluice" / "cli" / "dashboard" / "page"
+    assert (installed / "index.html").exists()
+    assert {file.name for file in installed.iterdir()} == {file.name for file in written.iterdir()}
+
+
 def test_a_worker_copies_every_record(programs: Path, broker: KafkaCluster, tmp_path: Path) -> None:
     source, target = make_topic(broker, 1), make_topic(broker, 1)
     fill(broker, source, 1000, 1, "lz4")

@@ -1,0 +1,71 @@
+"""Requests and answers of the dashboard's server: checked input, exact numbers, and errors with cause and remedy."""
+
+from __future__ import annotations
+
+from typing import Any, Final, TypeVar
+
+import orjson
+from aiohttp import web
+from aiohttp.typedefs import Handler
+from pydantic import BaseModel, ValidationError
+
+from sluice.api.base import problems
+from sluice.api.objects import InvalidSpecError
+from sluice.browse.session import BrowseError
+from sluice.cli.kubernetes import describe_cli_error
+from sluice.kube.errors import KubeError
+
+Form = TypeVar("Form", bound=BaseModel)
+_LARGEST_EXACT: Final = 2**53 - 1
+EXPLAINED: Final = (BrowseError, KubeError, InvalidSpecError)
+"""Errors whose text is for the person."""
+
+
+async def read_form(request: web.Request, form: type[Form]) -> Form:
+    """The JSON of a POST, or the query of another request, as a model."""
+    try:
+        if request.method == "POST":
+            return form.model_validate_json(await request.read())
+        return form.model_validate(dict(request.query))
+    except ValidationError as error:
+        raise web.HTTPBadRequest(text="; ".join(problems(error))) from error
+
+
+def encode_answer(value: Any) -> bytes:
+    """JSON in which integers that JavaScript would round are strings."""
+    try:
+        return orjson.dumps(value, option=orjson.OPT_STRICT_INTEGER)
+    except orjson.JSONEncodeError:
+        return orjson.dumps(_keep_exact(value))
+
+
+def _keep_exact(value: Any) -> Any:
+    if isinstance(value, dict):
+        return {name: _keep_exact(item) for name, item in value.items()}
+    if isinstance(value, list | tuple):
+        return [_keep_exact(item) for item in value]
+    if isinstance(value, str):
+        return value.encode(errors="backslashreplace").decode()  # JSON has no lone surrogates
+    return str(value) if isinstance(value, int) and abs(value) > _LARGEST_EXACT else value
+
+
+def answer_with(value: Any) -> web.Response:
+    """A response with this value as JSON."""
+    return web.Response(body=encode_answer(value), content_type="application/json")
+
+
+def describe_failure(error: Exception) -> str:
+    """The message that a command would print for this error."""
+    if isinstance(error, KubeError) and error.code == 401:
+        return "Kubernetes doesn't accept your credentials any more: log in, and start the dashboard again"
+    return describe_cli_error(error) if isinstance(error, KubeError) else str(error) or type(error).__name__
+
+
+@web.middleware
+async def explain_errors(request: web.Request, handler: Handler) -> web.StreamResponse:
+    """Answer with an error's message: with status 403 if the person lacks a right in Kubernetes, otherwise with 422."""
+    try:
+        return await handler(request)
+    except EXPLAINED as error:
+        forbidden = isinstance(error, KubeError) and error.code == 403
+        return web.Response(status=403 if forbidden else 422, text=describe_failure(error))

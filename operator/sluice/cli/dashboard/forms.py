@@ -1,0 +1,116 @@
+"""The fields that the page sends, and the ReplayJob that they stand for."""
+
+from __future__ import annotations
+
+from typing import Annotated, Any, Literal
+
+from pydantic import BaseModel, ConfigDict, Field
+from pydantic.alias_generators import to_camel
+
+from sluice.api.objects import Key
+from sluice.browse.places import parse_key
+from sluice.browse.session import BrowseError
+from sluice.cli.kubectl_flags import describe_bad_name
+from sluice.cli.replay.create import ReplayFlags, SelectionFlags, replay_manifest
+
+ObjectName = Annotated[str, Field(pattern=r"^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$")]
+
+
+class PageScope(BaseModel):
+    """The namespace that the page works in."""
+
+    model_config = ConfigDict(alias_generator=to_camel)
+
+    namespace: ObjectName
+
+
+class ClusterForm(PageScope):
+    """A cluster, and the User that the person has chosen, if any."""
+
+    cluster: str
+    user: str | None = None
+
+    @property
+    def cluster_key(self) -> Key:
+        """The MessagingCluster."""
+        return parse_key("MessagingCluster", self.cluster, self.namespace)
+
+
+class TopicForm(ClusterForm):
+    """A topic, by its name in Kafka."""
+
+    topic: str
+
+
+class TimelineForm(TopicForm):
+    """The time that a timeline shows, in Unix milliseconds: from ``start`` to ``end``, or the ``last`` up to now."""
+
+    start: int | None = Field(default=None, ge=0, lt=2**53)
+    end: int | None = Field(default=None, ge=0, lt=2**53)
+    last: int | None = Field(default=None, gt=0, lt=2**40)
+    buckets: int
+
+
+class SearchForm(TopicForm):
+    """A range and a selection, typed as for ``topic search``. An empty field isn't set."""
+
+    start: str = Field(default="", alias="from")
+    end: str = Field(default="", alias="to")
+    key: str = ""
+    key_match: Literal["", "prefix", "regex"] = ""
+    header: str = ""
+    text: str = ""
+    where: str = ""
+    read_to_end: bool = False
+
+    def build_selection(self, on_error: str | None = None) -> SelectionFlags:
+        """The one selection that both the search and its replay get."""
+        keys = {self.key_match: [self.key]} if self.key else {}
+        return SelectionFlags(
+            keys=keys.get("", ()),
+            key_prefixes=keys.get("prefix", ()),
+            key_regex=self.key if "regex" in keys else None,
+            headers=[self.header] if self.header else (),
+            text=self.text or None,
+            where=self.where or None,
+            on_error=on_error,
+        )
+
+
+class CopyForm(SearchForm):
+    """The replay of a search. The last two fields are as that search has reported them."""
+
+    name: str
+    target: str
+    ordering: Literal["Refuse", "AcceptReordering", "SkipSuperseded"] = "Refuse"
+    exclude_on_error: bool = False
+    skip_expired: bool = False
+
+
+def build_manifest(form: CopyForm) -> dict[str, Any]:
+    """The ReplayJob that ``replay create`` builds from the same words.
+
+    Raises:
+        BrowseError: the replay is invalid.
+    """
+    flags = ReplayFlags(
+        form.name,
+        form.cluster.removeprefix(f"{form.namespace}/"),
+        form.topic,
+        form.target,
+        form.start or None,
+        form.end or None,
+        accept_reordering=form.ordering == "AcceptReordering",
+        skip_superseded=form.ordering == "SkipSuperseded",
+        selection=form.build_selection("Exclude" if form.exclude_on_error else None),
+        read_to_end=form.read_to_end,
+        skip_expired=form.skip_expired,
+    )
+    if refusal := describe_bad_name("ReplayJob", form.name):
+        raise BrowseError(refusal)
+    try:
+        manifest = replay_manifest(flags)
+    except ValueError as error:
+        raise BrowseError(str(error)) from error
+    manifest["metadata"]["namespace"] = form.namespace
+    return manifest

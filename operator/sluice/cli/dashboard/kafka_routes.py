@@ -1,0 +1,170 @@
+"""Topics, groups and records in the dashboard, read by the functions that the commands use."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
+from contextlib import AsyncExitStack, aclosing, asynccontextmanager, suppress
+from dataclasses import replace
+from typing import Any, Final
+
+from aiohttp import web
+
+from sluice.api.objects import parse
+from sluice.browse.access import KafkaAction, KafkaNeed, list_usable_users, locate_topic, open_session
+from sluice.browse.listings import describe_topic, list_groups, list_topics
+from sluice.browse.listings_sources import ListingSources
+from sluice.browse.reading import resolve_range
+from sluice.browse.schemas import find_topic_schemas
+from sluice.browse.search import search_topic
+from sluice.browse.session import BrowseError, KafkaSession, NoRouteError, NoUserError
+from sluice.browse.tail import last_records
+from sluice.browse.timeline import read_timeline
+from sluice.cli.dashboard.answers import EXPLAINED, answer_with, describe_failure, encode_answer, read_form
+from sluice.cli.dashboard.forms import ClusterForm, SearchForm, TimelineForm, TopicForm
+from sluice.cli.dashboard.sessions import SharedSessions
+from sluice.concurrent_tasks import iterate_cooperatively
+from sluice.kafka.errors import KafkaError
+from sluice.kube.client import Kube
+from sluice.plan.browse.decoding import RecordDecoder, RecordSchemas
+from sluice.plan.browse.object_views import SourcedView
+from sluice.plan.browse.raw_record import RawRecord
+from sluice.plan.browse.search_progress import excludes_on_error, list_replay_flags
+
+_NEWEST: Final = 25
+_SHOWN_RECORDS: Final = 500
+_SHOWN_BYTES: Final = 8 * 1024 * 1024
+"""Limits of what the page gets of a search. The search counts on to the end of the range."""
+_STEP_SECONDS: Final = 0.1
+_LISTING: Final = KafkaNeed(KafkaAction.DESCRIBE)
+
+
+class KafkaRoutes:
+    """Answers the page's requests to Kafka, each with the credentials of a User whose Secret the person may read."""
+
+    def __init__(self, kube: Kube, sessions: SharedSessions) -> None:
+        self._kube, self._sessions = kube, sessions
+
+    def routes(self) -> list[web.RouteDef]:
+        """The paths and their handlers."""
+        return [
+            web.get("/api/users", self._list_users),
+            web.get("/api/topics", self._list_topics),
+            web.get("/api/groups", self._list_groups),
+            web.get("/api/topic", self._describe_topic),
+            web.get("/api/timeline", self._read_timeline),
+            web.get("/api/newest", self._read_newest),
+            web.post("/api/search", self._search),
+        ]
+
+    @asynccontextmanager
+    async def _connect(self, form: ClusterForm, need: KafkaNeed) -> AsyncIterator[KafkaSession]:
+        chosen = (form.namespace, form.cluster_key, need, form.user)
+        async with self._sessions.borrow(chosen, lambda: open_session(self._kube, *chosen)) as session:
+            try:
+                yield session
+            except KafkaError as error:
+                raise BrowseError(session.describe_error(error)) from error
+
+    async def _list_users(self, request: web.Request) -> web.Response:
+        form = await read_form(request, ClusterForm)
+        users = await list_usable_users(self._kube, form.namespace, form.cluster_key, _LISTING)
+        return answer_with({"users": sorted(user.name for user in users)})
+
+    async def _answer_listing(
+        self, form: ClusterForm, read: Callable[..., Awaitable[SourcedView]], *more: str
+    ) -> web.Response:
+        """A listing; of the objects alone, with the reason, if Kafka can't be asked."""
+        async with AsyncExitStack() as stack:
+            session, reasons = None, []
+            try:
+                session = await stack.enter_async_context(self._connect(form, _LISTING))
+            except (NoUserError, NoRouteError) as error:
+                reasons.append(str(error))
+            view = await read(self._kube, session, form.namespace, form.cluster_key, *more)
+        return answer_with(replace(view, notes=(*reasons, *view.notes)).as_json())
+
+    async def _list_topics(self, request: web.Request) -> web.Response:
+        return await self._answer_listing(await read_form(request, ClusterForm), list_topics)
+
+    async def _list_groups(self, request: web.Request) -> web.Response:
+        return await self._answer_listing(await read_form(request, ClusterForm), list_groups)
+
+    async def _describe_topic(self, request: web.Request) -> web.Response:
+        form = await read_form(request, TopicForm)
+        return await self._answer_listing(form, describe_topic, form.topic)
+
+    async def _read_timeline(self, request: web.Request) -> web.Response:
+        form, now = await read_form(request, TimelineForm), round(time.time() * 1000)
+        start, end = (form.start, form.end) if form.last is None else (now - form.last, now)
+        async with self._connect(form, KafkaNeed(KafkaAction.DESCRIBE, form.topic)) as session:
+            timeline = await read_timeline(self._kube, session, form.namespace, form.topic, start, end, form.buckets)
+        return answer_with(timeline.as_json())
+
+    async def _find_schemas(self, form: TopicForm) -> RecordSchemas:
+        @asynccontextmanager
+        async def find() -> AsyncIterator[RecordSchemas]:
+            place = await locate_topic(self._kube, form.namespace, form.topic, form.cluster)
+            if place.name != form.topic:  # a Topic has this name, but stands for another topic
+                objects = ListingSources(self._kube, None, form.namespace, place.cluster)
+                body = (await objects.list_objects("Topic")).get(form.topic)
+                place = replace(place, name=form.topic, resource=None if body is None else parse(body, to_act=False))
+            yield await find_topic_schemas(self._kube, place)
+
+        async with self._sessions.borrow((form.namespace, form.cluster, form.topic), find) as schemas:
+            return schemas
+
+    async def _read_newest(self, request: web.Request) -> web.Response:
+        form = await read_form(request, TopicForm)
+        async with self._connect(form, KafkaNeed(KafkaAction.READ, form.topic)) as session:
+            schemas, found = await self._find_schemas(form), await resolve_range(session, form.topic, None, None)
+            notes = [*schemas.notes, *found.notes]
+            records = await last_records(session, form.topic, _NEWEST, found, notes.append)
+        shown = await _decode(RecordDecoder(schemas), records)
+        return answer_with({"records": shown, "notes": notes, "readAs": session.identity})
+
+    async def _search(self, request: web.Request) -> web.StreamResponse:
+        """A line of JSON for each step. An error is a line too, since the status is sent by then."""
+        form, response = await read_form(request, SearchForm), web.StreamResponse()
+        response.content_type = "application/x-ndjson"
+        await response.prepare(request)
+        with suppress(ConnectionResetError):  # the page has dropped the search
+            try:
+                async with self._connect(form, KafkaNeed(KafkaAction.READ, form.topic)) as session:
+                    await self._send_steps(form, session, response)
+            except EXPLAINED as error:
+                await response.write(encode_answer({"error": describe_failure(error)}) + b"\n")
+        return response
+
+    async def _send_steps(self, form: SearchForm, session: KafkaSession, response: web.StreamResponse) -> None:
+        selection, schemas = form.build_selection(), await self._find_schemas(form)
+        start, end = form.start.strip() or None, form.end.strip() or None
+        found = await resolve_range(
+            session, form.topic, start, end, namespace=form.namespace, read_to_end=form.read_to_end
+        )
+        opening = {"readAs": session.identity, "range": found.as_json(), "notes": [*schemas.notes, *found.notes]}
+        await response.write(encode_answer(opening) + b"\n")
+        decoder, room, room_bytes, due = RecordDecoder(schemas), _SHOWN_RECORDS, _SHOWN_BYTES, 0.0
+        async with aclosing(search_topic(session, form.topic, found, selection, schemas.value)) as steps:
+            async for step in steps:
+                shown, progress = [], step.progress
+                for record in step.records[:room]:
+                    if room_bytes > 0:
+                        shown.append(record)
+                        room, room_bytes = room - 1, room_bytes - len(record.key or b"") - len(record.value or b"")
+                if not shown and not progress.ended and time.monotonic() < due:
+                    continue
+                due, flags = time.monotonic() + _STEP_SECONDS, list_replay_flags(found, selection, progress)
+                replay = {
+                    "from": found.start or "",
+                    "to": found.end or "",
+                    "excludeOnError": excludes_on_error(selection, progress),
+                    "readToEnd": "--read-to-end" in flags,
+                    "skipExpired": "--skip-expired" in flags,
+                }
+                line = {"progress": progress.as_json(), "summary": progress.describe(), "replay": replay}
+                await response.write(encode_answer(line | {"records": await _decode(decoder, shown)}) + b"\n")
+
+
+async def _decode(decoder: RecordDecoder, records: Iterable[RawRecord]) -> list[dict[str, Any]]:
+    return [decoder.decode(record).as_json(as_text=True) async for record in iterate_cooperatively(records, 20)]

@@ -1,0 +1,112 @@
+"""The dashboard's choice of namespace and cluster, and its overview. Both need only Kubernetes."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from datetime import UTC, datetime
+from typing import Any, Final
+
+from aiohttp import web
+
+from sluice.api.base import API_VERSION
+from sluice.api.objects import KINDS, clusters_of, key_of
+from sluice.cli.dashboard.answers import answer_with, read_form
+from sluice.cli.dashboard.forms import PageScope
+from sluice.concurrent_tasks import iterate_cooperatively
+from sluice.kube.client import Body, Kube
+from sluice.kube.errors import ForbiddenError, NotFoundError
+from sluice.plan.browse.cluster_view import summarise_cluster
+from sluice.plan.browse.object_views import summarise_object
+from sluice.plan.doctor.object_advice import is_finished
+
+_CLUSTER: Final = "MessagingCluster"
+
+
+async def list_where_allowed(kube: Kube, kind: str, namespace: str) -> tuple[list[Body], list[str]]:
+    """The objects of all namespaces or, with a note, of this one."""
+    try:
+        return await kube.list(API_VERSION, kind, None), []
+    except ForbiddenError:
+        return await kube.list(API_VERSION, kind, namespace), [f"you may not list the {kind}s of other namespaces"]
+
+
+class ObjectRoutes:
+    """Answers the page's requests about namespaces and their objects."""
+
+    def __init__(self, kube: Kube, namespace: str) -> None:
+        self._kube, self._namespace = kube, namespace
+
+    def routes(self) -> list[web.RouteDef]:
+        """The paths and their handlers."""
+        return [web.get("/api/scope", self._list_scopes), web.get("/api/overview", self._summarise)]
+
+    async def _list_scopes(self, request: web.Request) -> web.Response:
+        """The namespaces, if the person may list them, and the clusters: first those that the namespace has or uses."""
+        namespace = (await read_form(request, PageScope)).namespace if request.query else self._namespace
+        kinds = (_CLUSTER, "User", "Topic", "ConsumerGroup")
+        (clusters, _), *using = await asyncio.gather(*(self._list(kind, namespace) for kind in kinds))
+        used = {key for bodies, _ in using for body in bodies for key in clusters_of(body)}
+        keys = sorted(
+            {*used, *map(key_of, clusters)}, key=lambda key: (key.namespace != namespace, key not in used, key)
+        )
+        namespaces = None
+        with suppress(ForbiddenError):  # the page then has a field to type the name
+            namespaces = [body["metadata"]["name"] for body in await self._kube.list("v1", "Namespace")]
+        names = [f"{key.namespace}/{key.name}" for key in keys]
+        return answer_with({"namespace": namespace, "namespaces": namespaces, "clusters": names})
+
+    async def _summarise(self, request: web.Request) -> web.Response:
+        namespace, now = (await read_form(request, PageScope)).namespace, datetime.now(UTC)
+        listed = dict(zip(KINDS, await asyncio.gather(*(self._list(kind, namespace) for kind in KINDS)), strict=True))
+        await self._add_used_clusters([body for bodies, _ in listed.values() for body in bodies], *listed[_CLUSTER])
+        troubled = [
+            summary.as_json()
+            for bodies, _ in listed.values()
+            async for body in iterate_cooperatively(bodies)
+            if not is_finished(body)
+            and not body["spec"].get("dryRun")
+            and (summary := summarise_object(body, now)).troubles
+        ]
+        return answer_with(
+            {
+                "clusters": [summarise_cluster(body, now).as_json() for body in listed[_CLUSTER][0]],
+                "archives": [_summarise_archive(body, now) for body in listed["Archive"][0]],
+                "troubled": troubled,
+                "notes": [note for _, notes in listed.values() for note in notes],
+            }
+        )
+
+    async def _add_used_clusters(self, objects: list[Body], clusters: list[Body], notes: list[str]) -> None:
+        """A person who may not list the clusters of other namespaces may still get the ones that their objects use."""
+        for key in sorted({key for body in objects for key in clusters_of(body)} - set(map(key_of, clusters))):
+            try:
+                clusters += filter(None, [await self._kube.get(API_VERSION, *key)])
+            except ForbiddenError:
+                notes.append(f"you may not read {key}")
+
+    async def _list(self, kind: str, namespace: str) -> tuple[list[Body], list[str]]:
+        """Clusters and Archives, which serve other namespaces too, from all; other kinds from this one."""
+        try:
+            if kind in (_CLUSTER, "Archive"):
+                return await list_where_allowed(self._kube, kind, namespace)
+            return await self._kube.list(API_VERSION, kind, namespace), []
+        except ForbiddenError as error:
+            if error.code == 401:
+                raise
+            return [], [f"you may not list the {kind}s of namespace {namespace}"]
+        except NotFoundError:
+            return [], [f"Kubernetes has no kind {kind}: install or upgrade Sluice's CRDs"]
+
+
+def _summarise_archive(body: Body, now: datetime) -> dict[str, Any]:
+    status = body.get("status") or {}
+    verified: Body = next((one for one in status.get("conditions") or () if one["type"] == "Verified"), {})
+    return {
+        "object": summarise_object(body, now).as_json(),
+        "url": body["spec"]["storage"]["url"],
+        "topics": status.get("topics"),
+        "restorePoint": status.get("restorePoint"),
+        "keep": (status.get("retention") or {}).get("keep"),
+        "verified": verified.get("message") or verified.get("reason"),
+    }

@@ -1,0 +1,78 @@
+// Records as a table, and the one that is open. Keys and values arrive as text, and stay text.
+
+import { h } from "./dom.js";
+import { changing, redraw } from "./state.js";
+import { clock, copyButton, counted, note, pill, table } from "./widgets.js";
+
+const TOKENS = /("(?:[^"\\]|\\.)*"?:?|[^\s"{}[\],:]+|\{\}|\[\]|[{}[\],])/;
+const LONGEST = 20_000;
+const placeOf = (record) => `${record.partition}:${record.offset}`;
+
+/** Invisible characters, such as those that turn the direction of text, are shown as escapes. */
+const visible = (text) => text.replace(/[\p{C}\p{Zl}\p{Zp}]/gu, (one) => `\\u{${one.codePointAt(0).toString(16)}}`);
+
+/** JSON is coloured and indented as text, since parsing it would round its numbers. */
+function colour(json, indented) {
+  let depth = 0;
+  const line = (change) => (indented ? `\n${"  ".repeat(Math.max(0, (depth += change)))}` : "");
+  return json.split(TOKENS).filter(Boolean).map((token) => {
+    if (token === ",") return `,${line(0) || " "}`;
+    if (token === "{" || token === "[") return token + line(1);
+    if (token === "}" || token === "]") return line(-1) + token;
+    if (token.endsWith('":')) return h("span.json-name", `${visible(token)} `);
+    return h(token[0] === '"' ? "span.json-text" : "span.json-other", visible(token));
+  });
+}
+
+/** The key or the value of a record or header: in `full`, or its beginning in one line. */
+function content(of, name, full) {
+  const form = of[`${name}Form`], text = of[name];
+  if (form === "null") return h("span.soft", "null");
+  const shown = text.slice(0, full ? LONGEST : 160), left = text.length - shown.length;
+  const rest = left > 0 && h("span.soft", ` … ${counted(left, "more character")}`);
+  if (form === "hex") return [`0x${shown}`, rest];
+  if (form === "text") return [full ? shown.split("\n").map(visible).join("\n") : visible(shown), rest];
+  return [colour(shown, full), rest];
+}
+
+function opener(record, state) {
+  const isOpen = Boolean(state.open) && placeOf(state.open) === placeOf(record);
+  const onclick = () => {
+    state.open = isOpen ? null : record;
+    redraw();
+    requestAnimationFrame(() => document.querySelector(".detail h2")?.scrollIntoView({ block: "nearest" }));
+  };
+  const time = record.time ? clock(record.time) : (record.timestamp ?? "no time");
+  return h("button.open", { "aria-expanded": String(isOpen), onclick }, time);
+}
+
+export const recordTable = (records, state) => h(".records", table("Records", [
+  { title: "Time (UTC)", width: "182px", cell: (record) => opener(record, state) },
+  { title: "Partition:offset", width: "100px", cell: placeOf },
+  { title: "Key", width: "minmax(70px, 1fr)", cell: (record) => h("code", content(record, "key")) },
+  { title: "Value", width: "minmax(200px, 6fr)", cell: (record) => [
+    record.deadLetter && [pill("bad", "dead letter"), " "],
+    record.valueNote && [pill("warn", "doesn't fit schema"), " "],
+    h("code", content(record, "value")),
+  ] },
+], records, placeOf));
+
+export function recordDetail(state) {
+  const record = state.open, letter = record.deadLetter;
+  const block = (title, body) => [h("span.soft.small", title), h("pre", { tabindex: 0 }, body)];
+  const part = (name, title) => {
+    const [form, id, misfit] = ["Form", "SchemaId", "Note"].map((end) => record[name + end]);
+    const caption = `${title}: ${form}${id == null ? "" : `, schema ${id}`}`;
+    return [block(caption, content(record, name, true)), misfit && note("warn", visible(misfit))];
+  };
+  const header = (one) => h("div", h("span.json-name", `${visible(one.name)}: `), content(one, "value", true));
+  const origin = letter && `From ${letter.topic}, partition ${letter.partition ?? "?"}, offset ${letter.offset ?? "?"}`;
+  return h("section.detail.padded", { "aria-label": "Record" },
+    h(".row",
+      h("h2.grow", `Partition ${record.partition}, offset ${record.offset}`),
+      record.value != null && copyButton("Copy value", record.value),
+      h("button", { onclick: changing(() => (state.open = null)) }, "Close")),
+    letter && note("bad", visible(`${origin}: ${letter.reason ?? "no reason is given"}`)),
+    h(".stack.tight", part("key", "Key"), record.headers.length > 0 && block("Headers", record.headers.map(header))),
+    h(".stack.tight", part("value", "Value")));
+}

@@ -1,0 +1,155 @@
+// A topic's offsets over time, with groups, snapshots and replays beneath them. Dragging or keys select a range.
+
+import { h } from "./dom.js";
+import { changing, live, remember, route, setQuery } from "./state.js";
+import { card, clock, counted, duration, empty, iso, loaded, note } from "./widgets.js";
+
+const DAY = 86_400_000;
+const LANES = {
+  group: ["Groups", "warn"], snapshot: ["Snapshots", "plain"], replay: ["Replayed", "violet"],
+  write: ["Written by", "good"], rewind: ["Rewinds", "bad"],
+};
+const TICK_SECONDS = [1, 5, 15, 30, 60, 300, 900, 1800, 3600, 10800, 21600, 43200, 86400, 172800, 604800];
+const key = (name) => h("kbd", name);
+const HINT = ["Drag to select a range, or press ", key("Shift"), " with ", key("←"), " ", key("→"), ". ",
+  key("+"), " ", key("-"), " zoom, ", key("Esc"), " clears."];
+const pageWidth = () => Math.min(innerWidth, 1560);
+const instant = (text) => (/^\d{4}-\d\d-\d\d($|T.*(Z|[+-]\d\d:\d\d)$)/.test(text ?? "") ? Date.parse(text) : NaN);
+
+/** `searched`: the range of the present search, as the server has understood it. */
+export function timelineCard(place, searched) {
+  const { start, end, last, from, to } = route.query;
+  const state = remember("timeline", { buckets: innerWidth < 900 ? 70 : 200 });
+  const answer = live("timeline", { ...place, start, end, last, buckets: state.buckets }, 5);
+  // While another part loads, the last one stays, so that the plot keeps the focus.
+  const data = (state.data = answer.data ?? (answer.error ? null : state.data));
+  const show = (values) =>
+    ((state.at = state.anchor = null), setQuery({ start: null, end: null, last: null, ...values }, true));
+  const [first, final] = [data?.start, data?.end].map(Date.parse);
+  const chosen = (from || to) &&
+    [from ? instant(searched?.from ?? from) : first, to ? instant(searched?.to ?? to) : final];
+  const range = chosen && chosen[0] < chosen[1] ? chosen : null;
+  const around = ([a, b], margin) =>
+    show({ start: Math.max(1, Math.round(a - (b - a) * margin)), end: Math.round(b + (b - a) * margin) });
+  const zoom = { in: () => range && around(range, 0.25), out: () => first < final && around([first, final], 1.5) };
+  const preset = (label, span) => h("button.quiet", {
+    onclick: () => show({ last: span }), "aria-pressed": String(!start && Number(last ?? 0) === (span ?? 0)),
+  }, label);
+  const tools = [
+    data?.bucketMs && h("span.soft.small",
+      `${counted(data.offsets, "offset")} · ${duration(data.bucketMs / 1000)} a bar · UTC · as ${data.readAs}`),
+    h(".row.end",
+      h(".presets", preset("Last hour", DAY / 24), preset("24 h", DAY), preset("7 d", 7 * DAY), preset("All")),
+      h("button", { onclick: zoom.out, disabled: !data?.start }, "Zoom out"),
+      h("button", { onclick: zoom.in, disabled: !range }, "Zoom to selection")),
+  ];
+  return card("Timeline", tools, loaded({ ...answer, data }, () => h("div", { class: !answer.data && "stale" },
+    data.buckets.length
+      ? chart(data, state, range, zoom)
+      : empty("No records to draw", "The timeline appears with the topic's first record that has a timestamp."),
+    timelineNotes(data))));
+}
+
+/** Notes are folded away only while the bars can be trusted. */
+function timelineNotes({ notes, complete }) {
+  if (!complete || !notes.length) return notes.map((text) => note("warn", text));
+  return h("details.remarks",
+    h("summary", `${counted(notes.length, "note")} on this timeline`),
+    h("ul.lines.soft", notes.map((text) => h("li", text))));
+}
+
+function chart({ buckets, bucketMs, marks, start, end }, state, range, zoom) {
+  const first = Date.parse(start), final = Date.parse(end), edge = (index) => first + index * bucketMs;
+  const x = (time) => Math.max(0, Math.min(100, (100 * (time - first)) / (final - first)));
+  const between = (a, b) => `left: ${x(a)}%; width: ${x(b) - x(a)}%`;
+  const within = (index) => Math.max(0, Math.min(buckets.length - 1, index));
+  // Anchor and cursor are times, since the buckets move on while the timeline is live.
+  const indexOf = (time) => within(Math.floor((time - first) / bucketMs));
+  const spanned = () =>
+    [edge(indexOf(Math.min(state.anchor, state.at))), edge(indexOf(Math.max(state.anchor, state.at)) + 1)];
+  const choose = ([from, to]) => ((state.anchor = null), setQuery({ from: iso(from), to: iso(to) }, true));
+  const point = ({ currentTarget, clientX }) => {
+    const { left, width } = currentTarget.getBoundingClientRect();
+    state.at = edge(within(Math.floor(((clientX - left) / width) * buckets.length)));
+  };
+  const onkeydown = changing((event) => {
+    const step = { ArrowLeft: -1, ArrowRight: 1, PageUp: -10, PageDown: 10, Home: -Infinity, End: Infinity }[event.key];
+    if (event.ctrlKey || event.metaKey || event.altKey) return;
+    state.at ??= range?.[0] ?? first;
+    if (step) {
+      state.anchor = event.shiftKey ? (state.anchor ?? state.at) : null;
+      state.at = edge(within(indexOf(state.at) + step));
+    } else if (event.key === "Enter") (state.anchor ??= state.at), choose(spanned());
+    else if (event.key === "Escape") (state.anchor = null), setQuery({ from: null, to: null });
+    else if (event.key === "+" || event.key === "-") zoom[event.key === "+" ? "in" : "out"]();
+    else return;
+    event.preventDefault();
+  });
+  const selected = state.anchor != null ? spanned() : range, at = state.at == null ? null : indexOf(state.at);
+  const most = Math.max(2, ...buckets.map((bucket) => bucket.offsets)), unit = 10 ** Math.floor(Math.log10(most));
+  const top = unit * [1, 1.2, 1.6, 2, 3, 4, 6, 8, 10].find((step) => step * unit >= most && (step * unit) % 2 === 0);
+  const said = at != null && (state.anchor != null ? selected.map(clock).join(" to ")
+    : `${clock(edge(at))} · ${counted(buckets[at].offsets, "offset")}`);
+  return h(".timeline",
+    h(".plot", {
+      tabindex: 0, role: "slider", "aria-label": "Range of time", "aria-valuemax": buckets.length - 1,
+      "aria-valuenow": at ?? 0, "aria-valuetext": said, onkeydown,
+      onpointerdown: changing((event) => event.button ||
+        (event.currentTarget.setPointerCapture(event.pointerId), point(event), (state.anchor = state.at))),
+      onpointermove: changing(point),
+      onpointerup: () => state.anchor != null && choose(spanned()),
+      onkeyup: (event) => event.key === "Shift" && state.anchor != null && choose(spanned()),
+      onpointerleave: changing(() => (state.at = state.anchor = null)),
+      onblur: changing(() => (state.at = state.anchor = null)),
+    },
+    [0.5, 1].map((share) => h(".level", { style: `bottom: ${100 * share}%` },
+      h("span", (top * share).toLocaleString("en-US", { notation: "compact", maximumFractionDigits: 2 })))),
+    selected && x(selected[0]) < x(selected[1]) && h(".selection", { style: between(...selected) }),
+    said && [h(".cursor", { style: between(edge(at), edge(at + 1)) }),
+      h(".tip", { style: `left: ${x(edge(at))}%; translate: -${x(edge(at))}%` }, said)],
+    buckets.map(({ offsets }, index) => h(".bar", {
+      class: selected && edge(index + 1) > selected[0] && edge(index) < selected[1] && "chosen",
+      style: `height: ${offsets ? `max(2px, ${(100 * offsets) / top}%)` : 0}`,
+    }))),
+    h(".axis", ticks(first, final).map(([time, label]) =>
+      x(time) < 98 && h("span", { style: `left: ${x(time)}%` }, label))),
+    Object.keys(LANES).map((kind) => lanes(kind, marks.filter((mark) => mark.kind === kind), x, state)),
+    h("p.hint", state.mark ?? HINT));
+}
+
+/** Round times with their labels. The first, and each midnight, has the date. */
+function ticks(first, final) {
+  const least = (final - first) / Math.max(2, pageWidth() / 130), year = new Date(first).getUTCFullYear();
+  const step = 1000 * TICK_SECONDS.find((seconds) => 1000 * seconds >= least), times = [];
+  const months = [1, 2, 3, 6].find((months) => months * 31 * DAY >= least) ?? 12 * Math.ceil(least / 365 / DAY);
+  const tick = (index) => (step ? (Math.floor(first / step) + index) * step : Date.UTC(year, index * months));
+  for (let index = 0; tick(index) < final; index++) if (tick(index) >= first) times.push(tick(index));
+  return times.map((time, index) => {
+    const [date, hour] = [iso(time).slice(0, 10), iso(time).slice(11, step < 60_000 ? 19 : 16)];
+    return [time, time % DAY === 0 ? date : index ? hour : `${date} ${hour}`];
+  });
+}
+
+/** The marks of one kind, in up to three rows. One without room for its name shows it when it is pointed at. */
+function lanes(kind, marks, x, state) {
+  const [title, tone] = LANES[kind], rows = [], perLetter = 650 / (pageWidth() - 170);
+  const place = (mark, time) => (mark.outside ? (mark.outside === "before" ? 0 : 100) : x(Date.parse(time)));
+  for (const mark of marks.toSorted((a, b) => place(a, a.start) - place(b, b.start))) {
+    const left = place(mark, mark.start), right = place(mark, mark.end);
+    const label = { before: `← ${mark.name}`, after: `${mark.name} →` }[mark.outside] ?? mark.name;
+    const needs = Math.min(label.length + 3, 42) * perLetter;
+    const side = right - left > needs ? "inside" : right + needs > 100 ? "flipped" : null;
+    let row = rows.find((row) => row.end <= left - (side === "flipped" ? needs : 0));
+    if (!row && rows.length < (kind === "snapshot" ? 1 : 3)) rows.push((row = { marks: [] }));
+    if (row) row.end = right + (side ? 0 : needs);
+    const when = mark.outside ? `${mark.outside} this part` : [mark.start, mark.end].map(clock).join(" to ");
+    const text = `${mark.name}: ${mark.detail} (${mark.start && mark.start === mark.end ? clock(mark.start) : when})`;
+    const [enter, leave] = [text, null].map((said) => changing(() => (state.mark = said)));
+    (row ?? rows.at(-1)).marks.push(h(`.mark.${tone}`, {
+      tabindex: kind === "snapshot" && !row ? -1 : 0, role: "img", class: [side, mark.outside && "outside"],
+      style: `left: ${left}%; width: ${right - left}%`, "aria-label": text,
+      onpointerenter: enter, onfocus: enter, onpointerleave: leave, onblur: leave,
+    }, row && h("span", label)));
+  }
+  return rows.map((row, index) => h(".lane", { key: kind + index }, !index && h("span.name", title), row.marks));
+}

@@ -1,0 +1,189 @@
+"""Replays in the dashboard: their list and their plans, and the requests that plan, start, approve and stop one."""
+
+from __future__ import annotations
+
+import asyncio
+import secrets
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Any, Final, Literal
+
+from aiohttp import web
+
+from sluice.api.base import API_VERSION, DRY_RUN_OF
+from sluice.api.objects import InvalidSpecError, ReplayJob, parse
+from sluice.api.replay import Mode, ReplayPhase
+from sluice.browse.session import BrowseError
+from sluice.cli.dashboard.answers import answer_with, read_form
+from sluice.cli.dashboard.forms import CopyForm, ObjectName, PageScope, build_manifest
+from sluice.cli.dashboard.object_routes import list_where_allowed
+from sluice.cli.kubernetes import annotate_resource, new_request_token
+from sluice.cli.printing import format_output
+from sluice.cli.replay.control import KIND, approval_annotation, explain_needless_act, explain_refused_approval
+from sluice.cli.replay.plan_output import describe_ready, estimate_lines, find_ready_condition, plan_lines, rewind_lines
+from sluice.cli.replay.watch import describe_ending, describe_progress, is_replay_over
+from sluice.kube.client import Kube
+from sluice.kube.errors import KubeError
+from sluice.plan.approval import REQUESTED_BY, read_approvals
+from sluice.plan.replay.control import ControlAct
+from sluice.plan.replay.planning.redrive import describe_sources, describe_targets
+
+_PLAN_SECONDS: Final = 45
+_POLL_SECONDS: Final = 0.4
+_TTL_SECONDS: Final = 60
+"""Seconds after which the operator deletes a dry run that the dashboard couldn't delete any more."""
+
+
+class ReplayActForm(PageScope):
+    """An act on the very ReplayJob, and the very plan, that the page shows."""
+
+    name: ObjectName
+    uid: str
+    act: Literal["approve", "suspend", "resume", "cancel"]
+    plan: str = ""
+
+
+class ReplayRoutes:
+    """Answers the page's requests about ReplayJobs, with the person's kubeconfig."""
+
+    def __init__(self, kube: Kube) -> None:
+        self._kube = kube
+
+    def routes(self) -> list[web.RouteDef]:
+        """The paths and their handlers."""
+        return [
+            web.get("/api/replays", self._list),
+            web.get("/api/replays/{name:[a-z0-9][a-z0-9.-]*}", self._show),
+            web.post("/api/act", self._act),
+            web.post("/api/manifest", self._write_manifest),
+            web.post("/api/plan", self._plan),
+            web.post("/api/start", self._start),
+        ]
+
+    async def _list(self, request: web.Request) -> web.Response:
+        scope = await read_form(request, PageScope)
+        bodies, notes = await list_where_allowed(self._kube, KIND, scope.namespace)
+        replays = []
+        for body in sorted(bodies, key=lambda body: body["metadata"]["creationTimestamp"], reverse=True):
+            try:
+                job = _parse_job(body)
+            except BrowseError as error:
+                notes.append(str(error))
+                continue
+            if not (job.spec.dry_run and DRY_RUN_OF in job.annotations):
+                replays.append(_summarise(job) | {"createdAt": body["metadata"]["creationTimestamp"]})
+        return answer_with({"replays": replays, "notes": notes})
+
+    async def _show(self, request: web.Request) -> web.Response:
+        scope = await read_form(request, PageScope)
+        body = await self._read(scope.namespace, request.match_info["name"])
+        job = _parse_job(body)
+        manifest = {"apiVersion": API_VERSION, "kind": KIND, "metadata": {"name": job.name, "namespace": job.namespace}}
+        return answer_with(_detail(job) | {"manifest": format_output(manifest | {"spec": body["spec"]}, "yaml")})
+
+    async def _act(self, request: web.Request) -> web.Response:
+        form = await read_form(request, ReplayActForm)
+        job = _parse_job(await self._read(form.namespace, form.name))
+        refusal: str | None
+        if job.uid != form.uid:
+            refusal, annotation = f"{job.name} was deleted and created again: read its plan, and try again", {}
+        elif form.act == "approve":
+            refusal = explain_refused_approval(job, form.plan)
+            annotation = approval_annotation(job.annotations, form.plan, None)
+        else:
+            act = ControlAct(form.act)
+            refusal, annotation = explain_needless_act(act, job), {act.annotation: new_request_token()}
+        if refusal is not None:
+            raise BrowseError(refusal)
+        await annotate_resource(self._kube, job, annotation)
+        return answer_with({"act": form.act})
+
+    async def _write_manifest(self, request: web.Request) -> web.Response:
+        return answer_with({"manifest": format_output(build_manifest(await read_form(request, CopyForm)), "yaml")})
+
+    async def _plan(self, request: web.Request) -> web.Response:
+        """The operator's own plan, from a dry run with the whole spec, so that it is refused where the replay would."""
+        form = await read_form(request, CopyForm)
+        body, name = build_manifest(form), f"{form.name[:40].rstrip('.-')}-look-{secrets.token_hex(3)}"
+        await self._kube.create(body, dry_run=True)  # admission's refusals then have the replay's own name
+        body["metadata"] |= {"name": name, "annotations": {DRY_RUN_OF: form.name}}
+        body["spec"] |= {"dryRun": True, "ttlSecondsAfterFinished": _TTL_SECONDS}
+        try:
+            job = _parse_job(await self._kube.create(body))
+            with suppress(TimeoutError):
+                async with asyncio.timeout(_PLAN_SECONDS):
+                    while not is_replay_over(job) and not _is_stalled(job):
+                        await asyncio.sleep(_POLL_SECONDS)
+                        job = _parse_job(await self._read(form.namespace, name))
+        finally:
+            left = await self._delete_dry_run(form.namespace, name)
+        if job.status.phase is not ReplayPhase.PLANNED:
+            raise BrowseError(". ".join([describe_ready(job), *left]))
+        return answer_with(_detail(job) | {"notes": left})
+
+    async def _delete_dry_run(self, namespace: str, name: str) -> list[str]:
+        try:
+            await self._kube.delete(API_VERSION, KIND, namespace, name)
+        except KubeError as error:
+            return [f"{name}, a dry run, is left for the operator to delete: {error}"]
+        return []
+
+    async def _start(self, request: web.Request) -> web.Response:
+        created = await self._kube.create(build_manifest(await read_form(request, CopyForm)))
+        return answer_with({key: created["metadata"][key] for key in ("namespace", "name")})
+
+    async def _read(self, namespace: str, name: str) -> Mapping[str, Any]:
+        if (body := await self._kube.get(API_VERSION, KIND, namespace, name)) is None:
+            raise BrowseError(f"ReplayJob {namespace}/{name} doesn't exist: choose one from the list of replays")
+        return body
+
+
+def _parse_job(body: Mapping[str, Any]) -> ReplayJob:
+    try:
+        return parse(body, to_act=False)
+    except InvalidSpecError as error:
+        name = "{namespace}/{name}".format_map(body["metadata"])
+        raise BrowseError(f"ReplayJob {name} can't be read by this version: {error}") from error
+
+
+def _is_stalled(job: ReplayJob) -> bool:
+    return any(condition.type == "Stalled" and condition.status == "True" for condition in job.status.conditions)
+
+
+def _summarise(job: ReplayJob) -> dict[str, Any]:
+    progress, ready, rewinds = job.status.progress, find_ready_condition(job), job.spec.mode is Mode.REWIND
+    return {
+        "namespace": job.namespace,
+        "name": job.name,
+        "mode": job.spec.mode + (" (dry run)" if job.spec.dry_run else ""),
+        "what": f"group {job.spec.rewind.group}"
+        if rewinds
+        else f"{describe_sources(job.spec)} → {describe_targets(job.spec)}",
+        "phase": job.status.phase or ReplayPhase.PENDING,
+        "message": ready.message if ready else describe_ready(job),
+        "percent": progress and progress.percent,
+        "records": progress and progress.records,
+        "requestedBy": job.annotations.get(REQUESTED_BY),
+    }
+
+
+def _detail(job: ReplayJob) -> dict[str, Any]:
+    """A replay with its plan, in the sentences of ``replay plan``."""
+    status, lines = job.status, list[str]()
+    if status.rewind is not None:
+        lines += rewind_lines(job.spec.rewind.group, status.rewind)
+    elif status.plan is not None:
+        lines += plan_lines(describe_sources(job.spec), describe_targets(job.spec), status.plan, job.spec.pace)
+    lines += estimate_lines(status.estimate) if status.estimate else ()
+    if job.unknown:
+        lines.append(f"warning: this version doesn't know spec.{', spec.'.join(job.unknown)}: upgrade the command")
+    recorded = [approval.user for approval in read_approvals(job.annotations) if approval.plan_hash == status.plan_hash]
+    return _summarise(job) | {
+        "uid": job.uid,
+        "over": is_replay_over(job),
+        "progress": describe_ending(job) if is_replay_over(job) else describe_progress(job),
+        "planHash": status.plan_hash,
+        "lines": lines,
+        "approvedBy": recorded,
+        **status.model_dump(mode="json", by_alias=True, include={"plan", "rewind", "estimate"}),
+    }

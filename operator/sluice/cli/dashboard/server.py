@@ -1,0 +1,73 @@
+"""The dashboard's server: it listens on loopback, and serves the page's files and what the page asks for."""
+
+from __future__ import annotations
+
+import asyncio
+import secrets
+import signal
+import socket
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, suppress
+from importlib.resources import files
+from typing import Final
+
+import typer
+from aiohttp import web
+
+from sluice.cli.dashboard.answers import explain_errors
+from sluice.cli.dashboard.guards import add_security_headers, guard_requests
+from sluice.cli.dashboard.kafka_routes import KafkaRoutes
+from sluice.cli.dashboard.object_routes import ObjectRoutes
+from sluice.cli.dashboard.replay_routes import ReplayRoutes
+from sluice.cli.dashboard.sessions import SharedSessions
+from sluice.cli.kubectl_flags import fail
+from sluice.cli.kubernetes import with_kubernetes
+from sluice.kube.client import Kube
+
+_TYPES: Final = {"html": "text/html", "js": "text/javascript", "css": "text/css", "svg": "image/svg+xml"}
+
+
+@with_kubernetes
+async def run_dashboard(kube: Kube, port: int, namespace: str) -> None:
+    """Print the page's address, and serve it until the process is interrupted."""
+    try:
+        listener = socket.create_server(("127.0.0.1", port))
+    except OSError as error:
+        fail(f"can't listen on 127.0.0.1:{port}: {error.strerror}. Set another --port, or leave it out")
+    stop = asyncio.Event()
+    with suppress(NotImplementedError):  # on Windows, where Ctrl-C cancels this task
+        for number in (signal.SIGINT, signal.SIGTERM, getattr(signal, "SIGHUP", signal.SIGTERM)):
+            asyncio.get_running_loop().add_signal_handler(number, stop.set)
+    async with serve_dashboard(kube, namespace, listener) as address:
+        typer.echo(address)
+        typer.echo("Open this address in a browser, and keep it secret: it acts as you. Ctrl-C ends it.", err=True)
+        await stop.wait()
+
+
+@asynccontextmanager
+async def serve_dashboard(kube: Kube, namespace: str, listener: socket.socket) -> AsyncIterator[str]:
+    """Serve on a socket, and yield the page's address. The token is in its fragment, which browsers never send."""
+    token, port = secrets.token_urlsafe(24), listener.getsockname()[1]
+    page = {file.name: file.read_bytes() for file in (files(__package__) / "page").iterdir()}
+
+    async def send_file(request: web.Request) -> web.Response:
+        name = request.match_info["file"] or "index.html"
+        if name not in page:
+            raise web.HTTPNotFound
+        return web.Response(body=page[name], content_type=_TYPES[name.rpartition(".")[2]], charset="utf-8")
+
+    sessions = SharedSessions()
+    app = web.Application(middlewares=[guard_requests(token, port), explain_errors])
+    app.on_response_prepare.append(add_security_headers)
+    app.router.add_get("/{file:[^/]*}", send_file, name="page")
+    for part in (ObjectRoutes(kube, namespace), ReplayRoutes(kube), KafkaRoutes(kube, sessions)):
+        app.add_routes(part.routes())
+    # A search ends when the page drops its request.
+    runner = web.AppRunner(app, handler_cancellation=True, access_log=None, shutdown_timeout=1)
+    await runner.setup()
+    try:
+        await web.SockSite(runner, listener).start()
+        yield f"http://127.0.0.1:{port}/#token={token}"
+    finally:
+        await runner.cleanup()
+        await sessions.close()

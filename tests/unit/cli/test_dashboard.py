@@ -1,0 +1,274 @@
+"""The dashboard's server: its guards, its exact numbers, its shared sessions, and what it does to ReplayJobs."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import re
+import socket
+from contextlib import asynccontextmanager
+from copy import deepcopy
+from pathlib import Path
+
+import aiohttp
+import pytest
+import yaml
+
+from sluice.browse.session import BrowseError
+from sluice.cli import dashboard
+from sluice.cli.dashboard import replay_routes
+from sluice.cli.dashboard.answers import encode_answer
+from sluice.cli.dashboard.guards import TOKEN_HEADER
+from sluice.cli.dashboard.server import serve_dashboard
+from sluice.cli.dashboard.sessions import SharedSessions
+from sluice.kube.errors import ForbiddenError
+
+PAGE = Path(dashboard.__file__).parent / "page"
+COPY = {"namespace": "shop", "cluster": "shop/demo", "topic": "orders", "target": "again", "name": "night"}
+PLAN = {"hash": "abc", "plannedAt": "2026-01-01T00:00:00Z", "offsets": 0, "partitions": []}
+PLAN |= {"sourceTopicId": "s", "targetTopicId": "t"}
+
+
+class Objects:
+    """Keeps objects as the API server does. New ReplayJobs get ``status`` at once."""
+
+    def __init__(self):
+        self.bodies, self.created, self.status, self.forbidden = {}, [], {}, set()
+
+    async def create(self, body, *, dry_run=False):
+        body = deepcopy(body) | {"status": self.status}
+        body["metadata"] |= {"uid": f"uid-{len(self.created)}", "creationTimestamp": "2026-01-01T00:00:00Z"}
+        if not dry_run:
+            self.created.append(body)
+            self.bodies[body["metadata"]["name"]] = body
+        return body
+
+    async def get(self, _version, kind, _namespace, name):
+        self._check(kind)
+        return self.bodies.get(name)
+
+    async def list(self, _version, kind, namespace=None):
+        self._check(kind)
+        self._check(namespace)
+        return [body for body in self.bodies.values() if body["kind"] == kind]
+
+    async def patch(self, _version, _kind, _namespace, name, patch):
+        self.bodies[name]["metadata"] |= patch["metadata"]
+
+    async def delete(self, _version, _kind, _namespace, name):
+        self.bodies.pop(name, None)
+
+    def _check(self, what):
+        if what in self.forbidden:
+            raise ForbiddenError(403, "Forbidden", f"{what} is forbidden")
+
+
+@pytest.fixture
+def objects():
+    return Objects()
+
+
+@pytest.fixture
+async def ask(objects):
+    """Sends a request as the page does, and returns status, text and headers."""
+    async with serve_dashboard(objects, "shop", socket.create_server(("127.0.0.1", 0))) as address:
+        origin, _, token = address.partition("/#token=")
+        async with aiohttp.ClientSession(origin) as client:
+
+            async def send(path, body=None, headers=None):
+                headers = {name: value for name, value in ({TOKEN_HEADER: token} | (headers or {})).items() if value}
+                async with client.request("GET" if body is None else "POST", path, json=body, headers=headers) as reply:
+                    return reply.status, await reply.text(), reply.headers
+
+            send.origin, send.token = origin, token
+            yield send
+
+
+async def until(condition):
+    while not condition():  # noqa: ASYNC110 - the double has no events
+        await asyncio.sleep(0.001)
+
+
+async def test_data_and_actions_need_the_token_but_the_page_does_not(ask, objects):
+    assert (await ask("/api/replays?namespace=shop"))[0] == 200
+    for token in (None, ask.token[:-1], ask.token + "x", "ä"):
+        assert (await ask("/api/replays?namespace=shop", headers={TOKEN_HEADER: token}))[0] == 401
+        assert (await ask("/api/start", COPY, {TOKEN_HEADER: token}))[0] == 401
+    assert objects.created == []
+    status, text, _ = await ask("/", headers={TOKEN_HEADER: None})
+    assert (status, ask.token in text) == (200, False)
+
+
+async def test_another_host_or_origin_is_refused_even_with_the_token(ask, objects):
+    port = ask.origin.rpartition(":")[2]
+    for headers in (
+        {"Host": f"example.com:{port}"},
+        {"Host": "127.0.0.1"},
+        {"Origin": "http://example.com"},
+        {"Origin": "http://127.0.0.1:1"},
+        {"Origin": "null"},
+    ):
+        assert [(await ask("/", headers=headers))[0], (await ask("/api/start", COPY, headers))[0]] == [403, 403]
+    assert objects.created == []
+    assert (await ask("/api/start", COPY, {"Host": f"localhost:{port}", "Origin": f"http://localhost:{port}"}))[
+        0
+    ] == 200
+
+
+async def test_only_the_pages_own_files_are_served_and_every_answer_has_the_policy(ask):
+    for path, wanted in {**{f"/{file.name}": 200 for file in PAGE.iterdir()}, "/..%2Fserver.py": 404}.items():
+        status, _, headers = await ask(path)
+        assert status == wanted
+        assert "default-src 'none'" in headers["Content-Security-Policy"]
+        assert "require-trusted-types-for 'script'" in headers["Content-Security-Policy"]
+
+
+def test_the_page_names_no_other_host_and_never_writes_html():
+    for file in PAGE.iterdir():
+        text = file.read_text().replace("http://www.w3.org/2000/svg", "")
+        assert re.findall(r"https?://|innerHTML|outerHTML|insertAdjacentHTML|document\.write", text) == [], file.name
+
+
+def test_numbers_that_javascript_would_round_are_sent_as_text():
+    answer = {"offsets": [2**53 - 1, 2**53 + 1, -(2**63)], "lag": None, "ready": True, "name": "a\udc80"}
+    assert json.loads(encode_answer(answer)) == answer | {
+        "offsets": [2**53 - 1, "9007199254740993", "-9223372036854775808"],
+        "name": "a\\udc80",
+    }
+
+
+async def test_the_manifest_has_the_range_and_the_selection_and_is_what_is_started(ask, objects):
+    form = COPY | {"from": "2026-01-01T02:00:00Z", "key": "N1", "keyMatch": "prefix", "header": "carrier=UA"}
+    form |= {"where": "value.a > 1", "excludeOnError": True, "ordering": "SkipSuperseded"}
+    manifest = yaml.safe_load(json.loads((await ask("/api/manifest", form))[1])["manifest"])
+    assert objects.created == []
+    assert manifest["spec"] == {
+        "clusterRef": {"name": "demo"},
+        "source": {"topic": "orders", "range": {"from": {"time": "2026-01-01T02:00:00Z"}, "to": {"at": "Latest"}}},
+        "target": {"topic": "again"},
+        "ordering": "SkipSuperseded",
+        "select": {
+            "key": {"prefix": ["N1"]},
+            "headers": [{"name": "carrier", "exact": ["UA"]}],
+            "value": {"cel": "value.a > 1", "onError": "Exclude"},
+        },
+    }
+    await ask("/api/start", form)
+    assert [body["spec"] for body in objects.created] == [manifest["spec"]]
+
+
+@pytest.mark.parametrize(
+    ("wrong", "said"),
+    [
+        ({"name": "Last Night"}, "such as last-night"),
+        ({"from": "yesterday"}, "is neither an offset"),
+        ({"namespace": "../x"}, "namespace"),
+        ({"target": None}, "target"),
+    ],
+)
+async def test_a_mistake_in_a_form_is_named(ask, wrong, said):
+    status, text, _ = await ask("/api/manifest", COPY | wrong)
+    assert status in (400, 422)
+    assert said in text
+
+
+async def test_a_plan_comes_from_a_dry_run_of_the_whole_spec_which_is_deleted(ask, objects):
+    objects.status = {"phase": "Planned", "plan": PLAN | {"warnings": ["it repeats"]}}
+    plan = json.loads((await ask("/api/plan", COPY | {"key": "k"}))[1])
+    assert (plan["planHash"], plan["lines"][-1]) == ("abc", "warning: it repeats")
+    assert [(body["spec"]["dryRun"], body["spec"]["select"]) for body in objects.created] == [
+        (True, {"key": {"exact": ["k"]}})
+    ]
+    assert objects.bodies == {}
+
+
+async def test_a_plan_that_does_not_come_says_so_and_leaves_no_dry_run(ask, objects, monkeypatch):
+    monkeypatch.setattr(replay_routes, "_PLAN_SECONDS", 0)
+    assert (await ask("/api/plan", COPY))[:2] == (422, "the operator hasn't looked at it yet")
+    assert objects.bodies == {}
+
+
+async def test_a_dry_run_is_deleted_when_the_page_is_closed_meanwhile(ask, objects):
+    planning = asyncio.create_task(ask("/api/plan", COPY))
+    await until(lambda: objects.bodies)
+    assert json.loads((await ask("/api/replays?namespace=shop"))[1])["replays"] == []
+    planning.cancel()
+    await until(lambda: not objects.bodies)
+
+
+async def test_an_approval_is_only_for_the_plan_and_the_object_on_the_screen(ask, objects):
+    objects.status = {"phase": "AwaitingApproval", "plan": PLAN}
+    await ask("/api/start", COPY)
+    approval = {"namespace": "shop", "name": "night", "uid": "uid-0", "act": "approve", "plan": "abc"}
+    assert "you named plan old" in (await ask("/api/act", approval | {"plan": "old"}))[1]
+    assert (await ask("/api/act", approval | {"plan": ""}))[0] == 422
+    assert "created again" in (await ask("/api/act", approval | {"uid": "earlier"}))[1]
+    assert "annotations" not in objects.bodies["night"]["metadata"]
+    await ask("/api/act", approval)
+    assert objects.bodies["night"]["metadata"]["annotations"]["sluice.dev/approve"].startswith("abc ")
+
+
+async def test_what_the_person_may_not_list_is_noted_or_refused(ask, objects):
+    await ask("/api/start", COPY)
+    objects.forbidden = {None, "Namespace", "MessagingCluster"}
+    listed = json.loads((await ask("/api/replays?namespace=shop"))[1])
+    assert (len(listed["replays"]), listed["notes"]) == (1, ["you may not list the ReplayJobs of other namespaces"])
+    assert json.loads((await ask("/api/scope"))[1])["namespaces"] is None
+    overview = json.loads((await ask("/api/overview?namespace=shop"))[1])
+    assert "you may not read MessagingCluster shop/demo" in overview["notes"]
+    objects.forbidden = {"ReplayJob"}
+    assert (await ask("/api/replays?namespace=shop"))[:2] == (403, "ReplayJob is forbidden")
+
+
+async def test_the_overview_has_archives_and_what_is_wrong_but_no_finished_replay(ask, objects):
+    not_ready = {"conditions": [{"type": "Ready", "status": "False", "reason": "Failed", "message": "it broke"}]}
+    objects.status = not_ready | {"phase": "Failed"}
+    await ask("/api/start", COPY)
+    objects.status = not_ready | {"topics": 3, "restorePoint": "2026-01-01T00:00:00Z"}
+    spec = {"clusterRef": {"name": "demo"}, "storage": {"url": "s3://vault/demo"}}
+    await objects.create({"kind": "Archive", "metadata": {"namespace": "shop", "name": "vault"}, "spec": spec})
+    overview = json.loads((await ask("/api/overview?namespace=shop"))[1])
+    assert [(one["name"], one["troubles"][0]["message"]) for one in overview["troubled"]] == [("vault", "it broke")]
+    assert [(one["url"], one["topics"], one["keep"]) for one in overview["archives"]] == [("s3://vault/demo", 3, None)]
+
+
+async def test_an_old_session_is_replaced_and_stays_open_until_its_last_request_ends():
+    sessions, opened, closed = SharedSessions(seconds=0.001), [], []
+
+    @asynccontextmanager
+    async def connect():
+        opened.append(number := len(opened))
+        try:
+            yield number
+        finally:
+            closed.append(number)
+
+    async def borrow():
+        async with sessions.borrow("key", connect) as number:
+            return number
+
+    assert await asyncio.gather(borrow(), borrow()) == [0, 0]
+    async with sessions.borrow("key", connect) as long:
+        while await borrow() == long:  # noqa: ASYNC110
+            await asyncio.sleep(0.001)
+        assert long not in closed
+    await until(lambda: long in closed)
+    await sessions.close()
+    assert sorted(closed) == opened
+
+
+async def test_a_session_that_cannot_be_opened_is_tried_again():
+    sessions, outcomes = SharedSessions(), [BrowseError("no route"), None]
+
+    @asynccontextmanager
+    async def connect():
+        if error := outcomes.pop(0):
+            raise error
+        yield "session"
+
+    with pytest.raises(BrowseError, match="no route"):
+        async with sessions.borrow("key", connect):
+            pass
+    async with sessions.borrow("key", connect) as session:
+        assert session == "session"
+    await sessions.close()
