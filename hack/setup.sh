@@ -1,7 +1,8 @@
 #!/bin/sh
 # What the project needs on this machine: `hack/setup.sh python` makes the Python environment, `hack/setup.sh packages`
 # sees to the other programs; both unless said. `hack/setup.sh demo` is both, and checks that the demo's Kubernetes can
-# run. `hack/setup.sh peers` installs what benchmarks compare with, and `hack/setup.sh node` what Azurite needs.
+# run. `hack/setup.sh peers` installs what benchmarks compare with, `hack/setup.sh node` what Azurite needs, and
+# `hack/setup.sh browser` the Chromium for the dashboard's tests. `hack/setup.sh fonts` is for the dashboard's picture.
 # It checks everything first. If something is left for the user to do, it says all of that and installs nothing.
 # Otherwise it installs Debian packages, and says so before. macOS runs this with bash 3.2, and without GNU's programs.
 set -eu
@@ -287,7 +288,18 @@ case "${1:-all}" in
     packages) check_programs; install_missing ;;
     peers) has kcat || lacks kcat kcat kcat kcat; install_missing ;;
     node) has node || lacks Node.js nodejs nodejs node; has npm || lacks npm npm npm node; install_missing ;;
+    browser)
+        has chromium || has chromium-browser || has google-chrome ||
+            lacks "Chromium (SLUICE_CHROMIUM names one that isn't on PATH)" chromium chromium chromium
+        install_missing
+        ;;
+    fonts)
+        # Elsewhere, the system's own fonts are good enough.
+        [ $manager != apt ] || [ -d /usr/share/doc/fonts-inter ] || lacks "the font Inter" fonts-inter "" ""
+        [ $manager != apt ] || [ -d /usr/share/doc/fonts-jetbrains-mono ] || lacks "the font JetBrains Mono" fonts-jetbrains-mono "" ""
+        install_missing
+        ;;
     all) check_programs; check_python; install_missing; make_venv ;;
     demo) check_programs demo; check_python; install_missing; make_venv ;;
-    *) echo "usage: hack/setup.sh [python|packages|peers|node|demo]" >&2; exit 2 ;;
+    *) echo "usage: hack/setup.sh [python|packages|peers|node|browser|fonts|demo]" >&2; exit 2 ;;
 esac
