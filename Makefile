@@ -14,7 +14,7 @@ export SLUICE_BEGUN := $(or $(SLUICE_BEGUN),$(shell date +%s))
 
 .DEFAULT_GOAL := help
 .PHONY: help setup venv check binaries images e2e-images integration cluster-up cluster-down demo demo-disaster demo-down \
-	e2e test bench lock generate clean clean-cache
+	e2e test bench picture lock generate clean clean-cache
 
 help: ## This list
 	@grep -E '^[a-z0-9%-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{ printf "  make %-14s %s\n", $$1, $$2 }'
@@ -73,6 +73,10 @@ cluster-down: venv ## Remove the local Kubernetes
 bench: setup ## A benchmark: make bench BENCH=replay (ARGS='--help': what else it can be told)
 	@test -n "$(BENCH)" || { echo "which one? make bench BENCH=<name>, of:"; ls bench; exit 2; }
 	@$(PYTHON) -m bench.$(subst -,_,$(BENCH)) $(ARGS)
+
+picture: venv ## docs/dashboard.png, from the running demo (ARGS='--help': from another cluster)
+	@hack/setup.sh fonts
+	@$(PYTHON) -m hack.picture $(ARGS)
 
 generate: venv ## CRDs, the chart's copy of them and docs/reference, from the models
 	@$(PYTHON) -m sluice.api.generate
