@@ -70,7 +70,7 @@ function results(search, state) {
       ? recordTable(search.sorted, state)
       : progress?.ended && empty("No record found", "Widen the range, or leave out a condition."),
     progress?.matches > records.length &&
-      note("plain", `Shown: the first ${count(records.length)} that were found. A replay takes all.`),
+      note("plain", `Shown: ${count(records.length)}, as they were found partition by partition. A replay takes all.`),
     notes(search.notes),
   ];
 }

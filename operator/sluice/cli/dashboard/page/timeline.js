@@ -1,8 +1,9 @@
 // A topic's offsets over time, with groups, snapshots and replays beneath them. Dragging or keys select a range.
 
 import { h } from "./dom.js";
+import { remarks } from "./listings.js";
 import { changing, live, remember, route, setQuery } from "./state.js";
-import { card, clock, counted, duration, empty, iso, loaded, note } from "./widgets.js";
+import { card, clock, counted, duration, empty, iso, loaded } from "./widgets.js";
 
 const DAY = 86_400_000;
 const LANES = {
@@ -52,10 +53,8 @@ export function timelineCard(place, searched) {
 
 /** Notes are folded away only while the bars can be trusted. */
 function timelineNotes({ notes, complete }) {
-  if (!complete || !notes.length) return notes.map((text) => note("warn", text));
-  return h("details.remarks",
-    h("summary", `${counted(notes.length, "note")} on this timeline`),
-    h("ul.lines.soft", notes.map((text) => h("li", text))));
+  const list = remarks({ notes, complete }), summary = `${counted(notes.length, "note")} on this timeline`;
+  return list && complete ? h("details.remarks", h("summary", summary), list) : list;
 }
 
 function chart({ buckets, bucketMs, marks, start, end }, state, range, zoom) {
@@ -87,7 +86,7 @@ function chart({ buckets, bucketMs, marks, start, end }, state, range, zoom) {
   });
   const selected = state.anchor != null ? spanned() : range, at = state.at == null ? null : indexOf(state.at);
   const most = Math.max(2, ...buckets.map((bucket) => bucket.offsets)), unit = 10 ** Math.floor(Math.log10(most));
-  const top = unit * [1, 1.2, 1.6, 2, 3, 4, 6, 8, 10].find((step) => step * unit >= most && (step * unit) % 2 === 0);
+  const top = [1, 1.2, 1.6, 2, 2.4, 3, 4, 5, 6, 8, 10].map((step) => step * unit).find((n) => n >= most && n % 2 === 0);
   const said = at != null && (state.anchor != null ? selected.map(clock).join(" to ")
     : `${clock(edge(at))} · ${counted(buckets[at].offsets, "offset")}`);
   return h(".timeline",
