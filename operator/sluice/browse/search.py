@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 __all__ = ["SearchProgress", "SearchSelection", "SearchStep", "search_topic"]
 
-Unpacked = tuple[RecordBatch, bytes]
+Unpacked = tuple[RecordBatch, bytes | memoryview]
 """A batch, and its records without compression."""
 _RECORDS_TOGETHER: Final = 4096
 _BYTES_TOGETHER: Final = 2 * 1024 * 1024
@@ -121,8 +121,10 @@ def _group_candidates(
     group: list[Unpacked] = []
     records = size = 0
 
-    def keep_candidate(data: bytes | memoryview) -> tuple[int, bytes | None]:
-        return len(data), bytes(data) if all(_contains_any(data, some) for some in needles) else None
+    def keep_candidate(data: bytes | memoryview) -> tuple[int, bytes | memoryview | None]:
+        if not all(_contains_any(data, some) for some in needles):
+            return len(data), None
+        return len(data), bytes(data) if batch.codec else data  # the next batch is decompressed into the same memory
 
     for batch in batches:
         if from_ms is not None and batch.max_timestamp < from_ms:

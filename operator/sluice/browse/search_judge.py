@@ -63,7 +63,7 @@ class RecordJudge:
 
     def select(
         self,
-        group: Sequence[tuple[RecordBatch, bytes]],
+        group: Sequence[tuple[RecordBatch, bytes | memoryview]],
         span: PartitionSpan,
         room: int | None,
         *,

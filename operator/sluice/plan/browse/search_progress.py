@@ -1,4 +1,4 @@
-"""How far a search has come, and the flags of the replay that copies what it has found."""
+"""The progress of a search, and the flags of the replay that copies what it has found."""
 
 from __future__ import annotations
 

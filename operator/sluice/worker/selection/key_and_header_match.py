@@ -26,6 +26,8 @@ _REMEMBERED: Final = 16_384
 """Keys come again and again, and an expression costs more than looking a key up."""
 _WORD: Final = 8
 """Bytes that are compared as one number."""
+_FEW_KEYS: Final = 4
+"""Up to this many, comparing all records with each key is quicker than looking each record up."""
 
 
 class RecordMatcher:
@@ -90,6 +92,8 @@ def _test_all(match: BytesMatch) -> TestAll:
     """A test of many places of the data. It runs in C, but for what remains of expressions."""
     if match.prefix:
         return partial(_begin_with, tuple(value.encode() for value in match.prefix))
+    if 0 < len(match.exact) <= _FEW_KEYS:
+        return partial(_equal, tuple(value.encode() for value in match.exact))
     test = _test(match)
     if match.regex is not None:
         test = lru_cache(_REMEMBERED)(test)
@@ -99,6 +103,18 @@ def _test_all(match: BytesMatch) -> TestAll:
         return np.fromiter(results, np.bool_, len(begins))
 
     return each
+
+
+def _equal(values: tuple[bytes, ...], data: bytes, begins: Ints, ends: Ints) -> Mask:
+    """Mask of values that are one of ``values``. They are compared from their ends, where keys differ most."""
+    matches, raw = np.zeros(len(begins), np.bool_), np.frombuffer(data, np.uint8)
+    for value in values:
+        rows = np.flatnonzero(ends - begins == len(value))
+        for at in reversed(range(len(value))):
+            if not len(rows := rows[raw[begins[rows] + at] == value[at]]):
+                break
+        matches[rows] = True
+    return matches
 
 
 def _begin_with(prefixes: tuple[bytes, ...], data: bytes, begins: Ints, ends: Ints) -> Mask:
