@@ -14,6 +14,7 @@ from pathlib import Path
 from unittest.mock import patch
 
 from cryptography.hazmat.primitives.asymmetric import ec
+from kafka.record.default_records import DefaultRecordBatchBuilder
 
 import sluice.handlers  # it has to import kopf first
 from sluice.engine.runtime.index import Index
@@ -123,7 +124,7 @@ def use_virtual_clock(loop, seed):
     def generate_key(curve):
         return ec.derive_private_key(entropy.getrandbits(200) + 1, curve)
 
-    rate_defaults = tuple(loop.time if one is time.monotonic else one for one in RateLimit.__init__.__defaults__)
+    clocks = {time.monotonic: loop.time, time.time: loop.wall_time}
     replacements = (
         (time, "time", loop.wall_time),
         (time, "time_ns", lambda: int(loop.wall_time() * 1e9)),
@@ -139,8 +140,9 @@ def use_virtual_clock(loop, seed):
         for owner, name, value in replacements:
             stack.enter_context(patch.object(owner, name, value))
         stack.enter_context(patch.dict(Index.__init__.__kwdefaults__, monotonic=loop.time))
-        stack.callback(setattr, RateLimit.__init__, "__defaults__", RateLimit.__init__.__defaults__)
-        RateLimit.__init__.__defaults__ = rate_defaults
+        for function in (RateLimit.__init__, DefaultRecordBatchBuilder.append):
+            stack.callback(setattr, function, "__defaults__", function.__defaults__)
+            function.__defaults__ = tuple(clocks.get(one, one) for one in function.__defaults__)
         for module in readers:
             module.datetime = _VirtualDatetime
             stack.callback(setattr, module, "datetime", datetimes.datetime)

@@ -23,6 +23,8 @@ from tests.simulation.kubernetes import OPERATOR, ApiServer, KubectlError
 from tests.simulation.kubernetes.values import copy_value, merge_patch
 
 OPERATOR_PRINCIPAL = "User:sluice"
+INTERRUPTED = 130
+"""The exit code after Ctrl-C."""
 _CONTEXT = {"name": "simulation", "context": {"namespace": "default"}}
 _RESTART_SECONDS = 5
 _CALM_ROUNDS = 6
@@ -222,14 +224,29 @@ class Simulation:
     def delete(self, key, *, user="admin"):
         return self.kubectl("delete", *key, user=user, about=key)
 
-    def command(self, *arguments, user="admin", answers=None):
-        """Run ``kubectl sluice``; returns the result, with ``exit_code`` and ``output``."""
+    def command(self, *arguments, user="admin", answers=None, ctrl_c=None):
+        """Run ``kubectl sluice``; returns the result, with ``exit_code`` and ``output``.
+
+        ``ctrl_c``: the seconds after which the user interrupts it.
+        """
+        deadline = ctrl_c and self.loop.time() + ctrl_c
+
+        def run(coroutine):
+            task = self.loop.create_task(coroutine)
+            timer = deadline and self.loop.call_at(deadline, task.cancel)
+            try:
+                return self.run(task)
+            except asyncio.CancelledError:
+                raise KeyboardInterrupt from None
+            finally:
+                if timer:
+                    timer.cancel()
 
         async def connect(*, field_manager, **_):
             return self.kubernetes.client(user, field_manager=field_manager)
 
         with (
-            patch.object(asyncio, "run", self.run),
+            patch.object(asyncio, "run", run),
             patch.object(Kube, "connect", connect),
             patch.object(typer_testing, "_get_command", _build_commands),
             patch.object(cli_kubernetes, "list_kube_config_contexts", lambda _: ([_CONTEXT], _CONTEXT)),

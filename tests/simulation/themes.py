@@ -9,6 +9,7 @@ from tests.simulation.subjects.faults import Faults
 from tests.simulation.subjects.gitops import GitOps
 from tests.simulation.subjects.kept_records import KeptRecords
 from tests.simulation.subjects.lag import Lag
+from tests.simulation.subjects.looking import LOOKING
 from tests.simulation.subjects.own_cluster import Authorities, OwnCluster
 from tests.simulation.subjects.positions import Positions
 from tests.simulation.subjects.replays.copies import Copies
@@ -53,6 +54,7 @@ THEMES = {
     "archives": ARCHIVING,
     "disasters": (*ARCHIVING, archives.Disasters, archives.ArchivedRevocations),
     "contracts": (ExternalCluster, ServiceFaults, GitOps, ReplayWorkers, *CONTRACTS, Traces),
+    "looking": (ExternalCluster, ServiceFaults, Topics, ReplayWorkers, *LOOKING),
 }
-TURNS = (*THEMES, "contracts", "replays", "archives")
+TURNS = (*THEMES, "contracts", "replays", "archives", "looking")
 """A seed's remainder picks one of these, and subjects' variants too: keep their number free of the factors 2, 3, 5."""

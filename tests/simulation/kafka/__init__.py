@@ -83,9 +83,9 @@ Other kinds are group config, broker config, replicas, feature, voter, broker an
 - ``partition.stop_compaction(node)``: from then on, a Fetch from that broker also gets what the others have compacted.
 
 Not modelled: replicas that lag or diverge otherwise, metadata that lags, the effect of quotas, tiered
-storage, topics that are created on first use, a batch that is sent twice, the records of Kafka's internal topics,
-synonyms in DescribeConfigs, acknowledgements in share groups, and the connections of ``sluice.kafka.broker_fencing``
-and ``sluice.kafka.tls_handshake``.
+storage, topics that are created on first use, a transaction's batch that is sent twice, the records of Kafka's internal
+topics, synonyms in DescribeConfigs, acknowledgements in share groups, and the connections of
+``sluice.kafka.broker_fencing`` and ``sluice.kafka.tls_handshake``.
 """
 
 from tests.simulation.kafka.answers import Call

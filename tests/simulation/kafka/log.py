@@ -22,6 +22,7 @@ class Producer:
     last_sequence: int = -1
     last_timestamp: int = NO_TIMESTAMP
     open_from: int | None = None
+    last_batch: Batch | None = None
 
 
 class AbortedRange(NamedTuple):
@@ -132,10 +133,18 @@ class Partition:
         if batch.producer_id >= 0:
             producer = self.producers.setdefault(batch.producer_id, Producer(batch.producer_epoch))
             producer.epoch, producer.last_timestamp = batch.producer_epoch, batch.max_timestamp
-            producer.last_sequence = batch.sequence + batch.last - batch.base
+            producer.last_sequence, producer.last_batch = batch.sequence + batch.last - batch.base, batch
             if batch.transactional and producer.open_from is None:
                 producer.open_from = batch.base
         topic.kafka.note("append", self.place, batch.base, self.end, records=batch.records)
+
+    def find_duplicate(self, batch):
+        """The last batch of an idempotent producer without transactions, if it sends that one again."""
+        if batch.producer_id < 0 or batch.transactional:
+            return None
+        producer = self.producers.get(batch.producer_id)
+        last = producer and producer.last_batch
+        return last if last and (last.producer_epoch, last.sequence) == (batch.producer_epoch, batch.sequence) else None
 
     def end_transaction(self, producer_id, epoch, *, committed):
         """Write the marker that decides a producer's open transaction."""

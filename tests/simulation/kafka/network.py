@@ -14,6 +14,7 @@ from kafka.protocol.broker_version_data import BrokerVersionData
 from kafka.protocol.consumer import FetchRequest
 from kafka.protocol.producer import ProduceRequest
 
+from sluice.browse import route
 from sluice.kafka import settings as connection_settings
 from sluice.kafka.admin import requests
 from sluice.kafka.admin.client import KafkaAdmin
@@ -70,6 +71,12 @@ class Network:
             address = f"{host}:{port}"
             return _Connection(self._log_in(settings, [address]), address, settings())
 
+        async def connect_socket(host, port, _):
+            kafka, _ = self.find(f"{host}:{port}")
+            if kafka is None or kafka.unreachable:
+                raise ConnectionRefusedError("no answer")
+            return SimpleNamespace(close=lambda: None)
+
         async def shut(manager):
             manager.closed = True
 
@@ -78,6 +85,7 @@ class Network:
             stack.enter_context(patch.object(requests, "await_kafka_future", lambda awaitable: awaitable))
             stack.enter_context(patch.object(requests, "_shut", shut))
             stack.enter_context(patch.object(Connection, "open", staticmethod(open_connection)))
+            stack.enter_context(patch.object(route, "connect_socket", connect_socket))
             yield self
 
     async def _connect_channel(self, channel):

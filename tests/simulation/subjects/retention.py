@@ -216,14 +216,27 @@ class Retention(Subject):
     def list_classes(self):
         return self.simulation.get(CLUSTER)["spec"]["retention"]["classes"]
 
-    @action(2, name=NAMES, days=(None, None, 3))
-    def hold(self, name, days):
+    @action(2, name=NAMES, days=(None, None, 3), by_command=(False, False, True))
+    def hold(self, name, days, by_command=False):
         key = Key("RetentionHold", CLUSTER.namespace, f"case-{len(self.holds)}")
         spec = {"clusterRef": CLUSTER_REF, "topics": [name], "reason": "a case"}
         if days:
             spec["until"] = self.simulation.write_date(self.simulation.now + days * 86_400)[:10]
-        if self.simulation.apply(*key, spec):
+        if self._hold_by_command(key, spec) if by_command else self.simulation.apply(*key, spec):
             self.holds[key] = name, self._find_end(spec)
+
+    def _hold_by_command(self, key, spec):
+        """Returns the hold, or None. Its owner puts it into Git afterwards."""
+        simulation = self.simulation
+        flags = [f"--{field}={spec[field]}" for field in ("reason", "until") if field in spec]
+        flags += ["--name", key.name, "-n", key.namespace, "--timeout", "3"]
+        result = simulation.command("hold", "create", *spec["topics"], *flags)
+        if result.exit_code == 0 and not simulation.is_ready(key):
+            simulation.violate("hold create has exit code 0 only once the hold is in force", result.output)
+        if body := simulation.get(key):
+            metadata = {"namespace": key.namespace, "name": key.name}
+            simulation.manifests[key] = omit(copy_value(body), "status") | {"metadata": metadata}
+        return body
 
     def list_holds(self, name=None):
         """The names of the holds that users can release, of one topic or of all."""

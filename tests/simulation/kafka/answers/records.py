@@ -35,7 +35,10 @@ def produce(kafka, request, call):
                 transaction = kafka.find_transaction(request.transactional_id, *producer, "INVALID_PRODUCER_EPOCH")
                 if call.version < 12 and partition not in transaction.partitions:
                     raise RefusalError("INVALID_TXN_STATE")
-            kafka.append(partition, batch, transaction)
+            if earlier := partition.find_duplicate(batch):
+                batch = earlier
+            else:
+                kafka.append(partition, batch, transaction)
             reply.base_offset, reply.log_start_offset = batch.base, partition.start
             reply.log_append_time_ms = batch.max_timestamp if batch.append_time else -1
         return reply

@@ -83,9 +83,7 @@ class Redrives(Subject):
         simulation, attempts, topic = self.simulation, self._attempts[kind], f"tasks-{kind}"
         if not all(simulation.workers.remove(attempt) for attempt in attempts[-2:]):
             return
-        letters = {"topic": f"{topic}-dlq", "format": FORMATS[kind]}
-        group = {"clusterRef": CLUSTER_REF, "topics": [topic], "deadLetters": letters}
-        simulation.apply("ConsumerGroup", "shop", "workers", group)
+        self._apply_group(kind)
         for key in "abab":
             self.fail(kind=kind, key=key, then=0.5)
         spec = {
@@ -108,6 +106,26 @@ class Redrives(Subject):
         simulation.wait(5)
         simulation.command("replay", "resume", *arguments)
         simulation.wait(5)
+
+    @action(1.5, kind=_list_kinds, when=lambda redrives, kind: kind == "spring")
+    def redrive_by_command(self, kind):
+        simulation, attempts = self.simulation, self._attempts[kind]
+        if not all(simulation.workers.remove(attempt) for attempt in attempts[-2:]):
+            return
+        self._apply_group(kind)
+        name, spec = f"{kind}-{len(attempts)}", {"source": {"range": {"from": {"at": "Waiting"}}}}
+        arguments = "group", "redrive", "workers", "--name", name, "--accept-reordering", "--yes", "-n", "shop"
+        result, attempt = simulation.workers.create_by_command(name, spec, *arguments)
+        if attempt:
+            attempts.append(attempt)
+        times = Counter(one.value for one in simulation.kafka.topics[f"tasks-{kind}"].partitions[0].records())
+        if result.exit_code == 0 and min(times.values()) < 2:
+            simulation.violate("group redrive has exit code 0 only if no dead letter is left waiting", result.output)
+
+    def _apply_group(self, kind):
+        letters = {"topic": f"tasks-{kind}-dlq", "format": FORMATS[kind]}
+        group = {"clusterRef": CLUSTER_REF, "topics": [f"tasks-{kind}"], "deadLetters": letters}
+        self.simulation.apply("ConsumerGroup", "shop", "workers", group)
 
     def check(self):
         for kind, attempts in self._attempts.items():

@@ -1,5 +1,6 @@
 """A group that reads a growing topic, and users who rewind it."""
 
+from tests.simulation.simulation import INTERRUPTED
 from tests.simulation.subject import Subject, action
 from tests.simulation.subjects.replays.workers import ENDED
 
@@ -49,8 +50,9 @@ class Rewinds(Subject):
         to=(*GOALS, "the last snapshot", "the first snapshot"),
         named=(False, True),
         only_back=(False, False, True),
+        by_command=(False, False, True),
     )
-    def rewind(self, to, named, only_back):
+    def rewind(self, to, named, only_back, by_command=False):
         if to not in GOALS and not self._snapshots:
             return
         if self._attempts and not self.simulation.workers.remove(self._attempts[-1]):
@@ -63,10 +65,24 @@ class Rewinds(Subject):
             **({"topics": [{"topic": TOPIC}]} if named else {}),
         }
         self._before, self._mark = self._get_offsets(), len(self.simulation.kafka.journal)
-        if attempt := self.simulation.workers.create(
-            f"back-{len(self._attempts)}", {"mode": "Rewind", "rewind": rewind}
-        ):
+        name, spec = f"back-{len(self._attempts)}", {"mode": "Rewind", "rewind": rewind}
+        if attempt := (self._rewind_by_command if by_command else self.simulation.workers.create)(name, spec):
             self._attempts.append(attempt)
+
+    def _rewind_by_command(self, name, spec):
+        simulation, rewind = self.simulation, spec["rewind"]
+        [(kind, goal)] = rewind["to"].items()
+        flags = [f"--to={'snapshot:' * (kind == 'snapshot')}{goal}", "--name", name, "--yes", "-n", "shop"]
+        flags += ["--cluster", "kafka/demo", *["--only-back"] * rewind["onlyBack"]]
+        flags += ["--topic", TOPIC] * ("topics" in rewind)
+        result, attempt = simulation.workers.create_by_command(name, spec, "group", "rewind", GROUP, *flags)
+        if result.exit_code != INTERRUPTED and (result.exit_code == 0) != bool(
+            attempt and attempt.phase == "Completed"
+        ):
+            simulation.violate("group rewind has exit code 0 if the group has moved", result.output)
+        if attempt is None and self._read_journal()[0]:
+            simulation.violate("a Rewind that isn't completed has moved nothing", result.output)
+        return attempt
 
     def check(self):
         if self.is_idle() or (attempt := self._attempts[-1]).phase not in ENDED:

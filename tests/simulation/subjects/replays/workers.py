@@ -55,7 +55,7 @@ class ReplayWorkers(Subject):
     def prepare(self):
         simulation = self.simulation
         self.controller = JobController(simulation.loop, simulation.kubernetes, lambda: simulation.now)
-        self._attempts = {}
+        self._attempts, self._awaited = {}, None
         Process(simulation.loop).start(self.controller.run())
         simulation.kubernetes.watch(self._note_status, {"ReplayJob"})
 
@@ -68,6 +68,13 @@ class ReplayWorkers(Subject):
         del self.simulation.manifests[key]
         attempt = self._attempts[body["metadata"]["uid"]] = Attempt(key, body["metadata"]["uid"], spec, applied)
         return attempt
+
+    def create_by_command(self, name, spec, *arguments):
+        """Run a command that should create a ReplayJob like ``spec``; returns its result, and the Attempt or None."""
+        attempt = self._awaited = Attempt(Key("ReplayJob", self.namespace, name), "", spec, self.simulation.now)
+        result = self.simulation.command(*arguments, ctrl_c=30)
+        self._awaited = None
+        return result, attempt if attempt.uid else None
 
     def remove(self, attempt):
         """Delete a ReplayJob, and wait a while as kubectl does; whether it is gone, with its pods."""
@@ -91,6 +98,9 @@ class ReplayWorkers(Subject):
             self.simulation.violate("a worker meets no error that it didn't foresee", repr(error))
 
     def _note_status(self, _, body):
+        if (awaited := self._awaited) and awaited.key.name == body["metadata"]["name"]:
+            awaited.uid = body["metadata"]["uid"]
+            self._attempts[awaited.uid] = awaited
         if attempt := self._attempts.get(body["metadata"]["uid"]):
             attempt.status = body.get("status") or {}
             attempt.has_begun |= attempt.phase in ("Running", "Completed")
