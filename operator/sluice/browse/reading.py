@@ -136,7 +136,7 @@ async def resolve_range(
             if pinned := [str(p.partition) for p in places if ends[p.partition] == stable[p].offset < latest[p].offset]:
                 open_in = f"a transaction is open in {name_items('partition', pinned)}"
                 note = f"{open_in}: records from its start on can't be read until it ends"
-                return replace(found, grows=True).with_note(note)
+                return replace(found, grows=True, pinned=True).with_note(note)
             return found
 
 

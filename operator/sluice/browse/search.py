@@ -62,7 +62,8 @@ async def search_topic(
         selection.check()
     except ValueError as error:
         raise BrowseError(str(error)) from error
-    needles, judge, progress = _list_needles(selection), None, SearchProgress(resolved_range.offsets)
+    needles, judge = _list_needles(selection), None
+    progress = SearchProgress(resolved_range.offsets, pinned=resolved_range.pinned)
     reading = read_batches(session, topic, resolved_range.spans, topic_id=resolved_range.topic_id)
     async with aclosing(reading) as parts:
         async for span, batches, deleted in parts:

@@ -18,6 +18,7 @@ class SearchProgress:
         offsets: in the range. Of these, ``read`` were read, and ``deleted`` expired before the search got to them.
         unjudged: records for which the expression can't be evaluated; ``first_unjudged`` names one, and the cause.
         ended: None while the search runs.
+        pinned: an open transaction hides the end of the range.
     """
 
     offsets: int
@@ -27,11 +28,12 @@ class SearchProgress:
     unjudged: int = 0
     first_unjudged: str | None = None
     ended: Literal["EndOfRange", "Limit"] | None = None
+    pinned: bool = False
 
     @property
     def complete(self) -> bool:
         """Whether every record of the range was judged."""
-        return self.ended == "EndOfRange" and not self.deleted and not self.unjudged
+        return self.ended == "EndOfRange" and not (self.deleted or self.unjudged or self.pinned)
 
     def describe(self) -> str:
         """The number of matches, and how much of the range was read."""
@@ -46,6 +48,8 @@ class SearchProgress:
             gaps.append("the search stopped at its limit, and the range may have more matches")
         if self.deleted:
             gaps.append(f"Kafka deleted {format_count(self.deleted, 'offset')} of the range during the search")
+        if self.pinned:
+            gaps.append("the range may have more matches behind the start of an open transaction")
         if self.unjudged:
             gaps.append(
                 f"the expression can't be evaluated for {format_count(self.unjudged, 'record')}, such as"

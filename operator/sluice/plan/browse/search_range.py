@@ -24,6 +24,7 @@ class ResolvedRange:
         end: its ``--to``; None: Latest.
         grows: whether a replay that is planned later takes newer records too.
         expired: whether Kafka has deleted the records at which the range was asked to begin.
+        pinned: whether an open transaction hides the end of the range.
         notes: sentences about records that the range may lack.
     """
 
@@ -36,6 +37,7 @@ class ResolvedRange:
     read_to_end: bool = False
     grows: bool = True
     expired: bool = False
+    pinned: bool = False
     notes: tuple[str, ...] = ()
 
     @property
