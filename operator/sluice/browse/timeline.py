@@ -102,9 +102,22 @@ class _OffsetCounter:
         ends, starts = await self._look_up([LATEST, EARLIEST])
         if not ends and self._errors:
             raise next(iter(self._errors.values()))
-        (written,), known = await asyncio.gather(self._look_up([LATEST], READ_UNCOMMITTED), self._look_up([0, NEWEST]))
-        edges = plan.choose_edges(self._join(known, ends), start_ms, end_ms, buckets)
-        curves = self._join([*known, *await self._look_up(edges)], ends)
+        (written, newest), (oldest,) = await asyncio.gather(
+            self._look_up([LATEST, NEWEST], READ_UNCOMMITTED), self._look_up([0])
+        )
+        # The newest record may have come just now, or be in an open transaction. Its time bounds the others even so.
+        latest_ms = max((at.timestamp_ms or 0 for at in newest.values()), default=0)
+        edges = plan.choose_edges(self._join([oldest, newest], ends), start_ms, end_ms, buckets, latest_ms)
+        answers = dict(zip([0, *edges], [oldest, *await self._look_up(edges)], strict=True))
+        curves = self._join([newest, *answers.values()], ends)
+        # After DeleteRecords, Kafka finds nothing for the times of deleted segments, until it has removed their files.
+        blind = {
+            number: plan.make_curve([(starts[number].offset or 0, curve.points[0][1]), *curve.points], curve.end)
+            for number, curve in curves.items()
+            if any(at[number].offset is None for time, at in answers.items() if time <= curve.points[-1][1])
+        }
+        curves = {**curves, **blind}
+        edges = plan.trim_edges(curves, edges) if end_ms is None else edges
         for number in self._numbers:
             if number in self._errors:
                 self.left_out.setdefault(self._session.describe_error(self._errors[number]), []).append(str(number))
@@ -115,7 +128,7 @@ class _OffsetCounter:
         if not curves:
             return curves, edges, "lookup"
         try:
-            if not await self._is_misled(curves, edges, open_end=end_ms is None):
+            if not (await self._is_misled(curves, edges, open_end=end_ms is None) or blind):
                 return curves, edges, "lookup"
         except KafkaRefusedError as error:
             self.notes.append(

@@ -115,18 +115,24 @@ def format_edge(time_ms: int | None) -> str | None:
     return None if time_ms is None else format_rfc3339(FIRST_TIME + timedelta(milliseconds=time_ms))
 
 
-def choose_edges(curves: Curves, start_ms: int | None, end_ms: int | None, buckets: int) -> range:
+def choose_edges(curves: Curves, start_ms: int | None, end_ms: int | None, buckets: int, latest_ms: int = 0) -> range:
     """The edges of at most ``buckets`` (two or more) round buckets; an open end of the range is that of the records."""
     times = [time for curve in curves.values() for _, time in curve.points]
     if not times and (start_ms is None or end_ms is None):
         return range(0)
     start = min(times) if start_ms is None else start_ms
-    end = max(start, *times) + 1 if end_ms is None else end_ms
+    end = max(start, latest_ms, *times) + 1 if end_ms is None else end_ms
     end = max(1, min(end, LAST_MS + 1))
     start = max(0, min(start, end - 1))
     widths = chain(_WIDTHS, (30 * DAY_MS * 2**power for power in count()))
     width = next(width for width in widths if (end - 1) // width - start // width < buckets)
     return range(start // width * width, end + width, width)
+
+
+def trim_edges(curves: Curves, edges: range) -> range:
+    """The edges without the empty buckets behind the last record; one bucket stays."""
+    last = max((time for curve in curves.values() for _, time in curve.points), default=0)
+    return edges[: max(1, bisect_right(edges, last)) + 1]
 
 
 def count_offsets(curves: Curves, edges: range) -> list[int]:
