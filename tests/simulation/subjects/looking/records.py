@@ -62,7 +62,7 @@ class Records(Subject):
         name=NAMES,
         selection=SELECTIONS,
         within=RANGES,
-        and_then=("read", "read", "stop at 2", "replay"),
+        and_then=("read", "stop at 2", "replay"),
         meanwhile=MEANWHILE,
     )
     def search(self, name, selection="", within="", and_then="read", meanwhile=None):
@@ -80,14 +80,17 @@ class Records(Subject):
 
         if not all(map(judge, shown.values())):
             violate("a search shows only records that match", look)
-        if look.code not in (0, 1) or not look.result.stderr.splitlines()[-1].startswith("found "):
+        if not look.result.stderr.splitlines()[-1].startswith("found "):
+            return
+        if look.code == 3 and not (look.is_still and "--limit" not in flags):
             return
         was_under_way = look.struck == "Fetch" and meanwhile[0] == "deletion" and not until
         there = look.before.readable if was_under_way else look.lasting
         due = {at for at, one in there.items() if at[1] < cuts.get(at[0], at[1] + 1) and judge(one) is not False}
-        if due - shown.keys() or look.code != (0 if shown else 1):
-            violate("a search that ends as complete has found each match", f"{sorted(due - shown.keys())} in {look}")
-        if look.is_still and not cuts and any(map(judge, look.before.hidden)):
+        matches = {at for at in due if judge(there[at])}
+        if matches - shown.keys() or (look.code != 3 and (due != matches or look.code != (0 if shown else 1))):
+            violate("a search finds each match, or says why not", f"{sorted(due - shown.keys())} in {look}")
+        if look.code != 3 and look.is_still and not cuts and any(map(judge, look.before.hidden)):
             violate("a search that can't reach a committed match says so by its exit code", look)
         if shown and and_then == "replay":
             self._replay(name, look, shown)

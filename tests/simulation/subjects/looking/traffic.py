@@ -15,7 +15,7 @@ _AGES = {"now": 0, "late": 2 * 3600, "very late": 3 * 86_400, "ahead": -3000, "u
 
 
 class Traffic(Subject):
-    """Values are JSON with a number of their own. One record of a batch in two is a tombstone."""
+    """Values are JSON with a number of their own. Every sixth record is a tombstone."""
 
     name = "traffic"
 

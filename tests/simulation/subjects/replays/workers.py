@@ -1,8 +1,11 @@
 """The pods of replays, and the ReplayJobs that users have created."""
 
 from dataclasses import dataclass, field
+from unittest.mock import patch
 
 from sluice.api.objects import Key
+from sluice.engine.replay.planning import estimate
+from sluice.worker.dry_run import DryRunInput, DryRunResult, run_trial
 from tests.simulation.jobs import JobController
 from tests.simulation.processes import Process
 from tests.simulation.subject import Subject, action
@@ -48,6 +51,11 @@ class Attempt:
         return self.key.name, self.spec.get("runId")
 
 
+async def _run_trial_here(trial):
+    """A dry run's trial, without a process of its own."""
+    return DryRunResult.from_json(run_trial(DryRunInput.from_json(trial.to_json())).to_json())
+
+
 class ReplayWorkers(Subject):
     name = "workers"
     namespace = "shop"
@@ -58,6 +66,7 @@ class ReplayWorkers(Subject):
         self._attempts, self._awaited = {}, None
         Process(simulation.loop).start(self.controller.run())
         simulation.kubernetes.watch(self._note_status, {"ReplayJob"})
+        simulation.keep(patch.object(estimate, "_run_trial_process", _run_trial_here))
 
     def create(self, name, spec):
         """Create a ReplayJob that no GitOps tool knows; returns its Attempt, or None if it is refused."""
