@@ -2,63 +2,58 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
-from dataclasses import dataclass, field
+from contextlib import AsyncExitStack, asynccontextmanager
+from dataclasses import dataclass, replace
+from typing import Final
 
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Body, Key, clusters_of, key_of, ready_condition
 from sluice.browse.client_config import CONFIG_KEY, TOKEN_MECHANISMS, parse_connection
 from sluice.browse.places import TopicPlace, locate_cluster, locate_topic, parse_key
 from sluice.browse.route import open_route
-from sluice.browse.session import BrowseError, KafkaSession, NoRouteError, NoUserError
+from sluice.browse.session import BrowseError, KafkaSession, NoUserError
+from sluice.kafka.errors import KafkaError
+from sluice.kafka.settings import ConnectionSettings
 from sluice.kube.client import Kube
-from sluice.kube.errors import ForbiddenError
+from sluice.kube.errors import ForbiddenError, KubeError
 from sluice.manifests.client_config import is_secret_of_user
 from sluice.manifests.metadata import decode_secret
 from sluice.plan.browse.user_choice import KafkaAction, KafkaNeed, describe_missing_user, rank_users
 from sluice.plan.text import join_some
 
-__all__ = [
-    "KafkaAction",
-    "KafkaNeed",
-    "NoRouteError",
-    "NoUserError",
-    "TopicPlace",
-    "UserCredentials",
-    "list_usable_users",
-    "locate_cluster",
-    "locate_topic",
-    "open_session",
-    "open_session_as",
-    "read_credentials",
-]
+__all__ = ["KafkaAction", "KafkaNeed", "TopicPlace", "locate_cluster", "locate_topic"]
+
+RENEWAL_SECONDS: Final = 15.0
+"""A session reads the Secret again at this interval: a login that stays in use after a rotation would never end."""
 
 
 @dataclass(frozen=True)
 class UserCredentials:
-    """A User, with the name and the content of its Secret."""
+    """A User, with the name of its Secret and the settings in it."""
 
     user: Key
     cluster: Key
-    spec: Body
     secret_name: str
-    data: dict[str, str] = field(repr=False)
+    settings: ConnectionSettings
 
 
-async def read_credentials(kube: Kube, user: Key) -> UserCredentials:
+async def read_credentials(kube: Kube, user: Key, cluster: Key | None = None) -> UserCredentials:
     """Read a User and its Secret, with the person's own rights.
 
     Raises:
-        NoUserError: the User has no Secret, or the person may not read it.
-        BrowseError: the User doesn't exist.
+        NoUserError: the person may not read one of the two, or the Secret has no usable credentials.
+        BrowseError: the User doesn't exist, or isn't of ``cluster``.
     """
-    body = await kube.get(API_VERSION, *user)
+    body = await _get_permitted(kube, API_VERSION, user)
     if body is None:
         raise BrowseError(
             f"{user} doesn't exist: name another one (kubectl get users.sluice.dev -A lists them), as NAMESPACE/NAME"
             " if it is in another namespace"
         )
+    if cluster not in (None, own := next(clusters_of(body))):
+        raise BrowseError(f"{user} belongs to {own}: name a User of {cluster}")
     return await _read_secret(kube, body)
 
 
@@ -80,9 +75,7 @@ async def open_session(
         BrowseError: the named User is of another cluster, or several Users may write.
     """
     if user is not None:
-        credentials = await read_credentials(kube, parse_key("User", user, namespace))
-        if credentials.cluster != cluster:
-            raise BrowseError(f"{credentials.user} belongs to {credentials.cluster}: name a User of {cluster}")
+        credentials = await read_credentials(kube, parse_key("User", user, namespace), cluster)
     else:
         usable, obstacles = await _find_usable(
             kube, namespace, cluster, need, first_only=need.action != KafkaAction.WRITE
@@ -99,29 +92,38 @@ async def open_session(
 
 @asynccontextmanager
 async def open_session_as(kube: Kube, credentials: UserCredentials) -> AsyncIterator[KafkaSession]:
-    """A session with these credentials.
+    """A session with these credentials, and with those that replace them in the Secret.
 
     Raises:
         NoUserError: the credentials can't be used.
         NoRouteError: the brokers can't be reached.
     """
-    user = credentials.user
-    try:
-        settings = parse_connection(credentials.data[CONFIG_KEY])
-    except ValueError as error:
-        raise NoUserError(f"the Secret of {user} can't be used: {error}") from error
-    if settings.sasl_mechanism in TOKEN_MECHANISMS:
-        # Whoever writes that Secret mustn't choose which file or identity of this machine is sent where.
-        raise NoUserError(
-            f"{user} logs in by token: save {CONFIG_KEY} of its Secret, add sasl.oauthbearer.token.endpoint.url, and"
-            " name the file with --config instead of --user"
-        )
-    async with open_route(kube, credentials.cluster, settings) as routed:
-        session = KafkaSession(routed, str(user), credentials.cluster, user)
+    async with AsyncExitStack() as stack:
         try:
-            yield session
-        finally:
-            await session.close()
+            settings = await stack.enter_async_context(open_route(kube, credentials.cluster, credentials.settings))
+        except KafkaError as error:
+            raise NoUserError(f"{credentials.user} can't connect: {error}") from error
+        session = KafkaSession(settings, str(credentials.user), credentials.cluster, credentials.user)
+        stack.push_async_callback(session.close)
+        stack.callback(asyncio.create_task(_follow_secret(kube, session, credentials)).cancel)
+        yield session
+
+
+async def _follow_secret(kube: Kube, session: KafkaSession, credentials: UserCredentials) -> None:
+    """Give the session the Secret's newest credentials, and withdraw them while the person may not read it."""
+    route = session.settings.route
+    while True:
+        await asyncio.sleep(RENEWAL_SECONDS)
+        try:
+            former, credentials = credentials, await read_credentials(kube, credentials.user, credentials.cluster)
+        except BrowseError as error:
+            session.withdraw(str(error))
+        except KubeError:
+            continue  # the API server is away, which says nothing about the credentials
+        else:
+            session.settings = replace(credentials.settings, route=route)
+            if credentials != former:
+                await session.close()  # the admin client connects again, with the new login
 
 
 async def _find_usable(
@@ -139,8 +141,8 @@ async def _find_usable(
         name = body["metadata"]["name"]
         if ready_condition(body).get("status") != "True" or "deletionTimestamp" in body["metadata"]:
             obstacles.append(f"{name} isn't Ready")
-        elif body["spec"].get("authentication") in ("ServiceAccount", "OIDC"):
-            obstacles.append(f"{name} logs in by token")
+        elif (kind := body["spec"].get("authentication")) in ("ServiceAccount", "OIDC", "External"):
+            obstacles.append(f"{name} has authentication {kind}, and needs --config")
         else:
             try:
                 usable.append(await _read_secret(kube, body))
@@ -152,21 +154,34 @@ async def _find_usable(
 
 
 async def _read_secret(kube: Kube, body: Body) -> UserCredentials:
-    user, spec = key_of(body), body["spec"]
-    if spec.get("authentication") == "External":
+    user = key_of(body)
+    if body["spec"].get("authentication") == "External":
         raise NoUserError(f"{user} has credentials that Sluice doesn't know: name a file that has them with --config")
     name = (body.get("status") or {}).get("secretName", "")
-    try:
-        secret = await kube.get("v1", "Secret", user.namespace, name) if name else None
-    except ForbiddenError as error:
-        raise NoUserError(
-            f"you may not read Secret {user.namespace}/{name}, which has the credentials of {user}: ask for the right"
-            " to get it, or name another User"
-        ) from error
+    secret = await _get_permitted(kube, "v1", Key("Secret", user.namespace, name)) if name else None
     data = decode_secret(secret)
     if secret is None or not is_secret_of_user(secret, user.namespace, user.name) or CONFIG_KEY not in data:
         raise NoUserError(
             f"{user} has no Secret with {CONFIG_KEY} yet: kubectl describe user.sluice.dev {user.name}"
             f" -n {user.namespace} says why"
         )
-    return UserCredentials(user, next(clusters_of(body)), spec, name, data)
+    try:
+        settings = parse_connection(data[CONFIG_KEY])
+    except (ValueError, KafkaError) as error:
+        raise NoUserError(f"the Secret of {user} can't be used: {error}") from error
+    if settings.sasl_mechanism in TOKEN_MECHANISMS:
+        # Whoever writes that Secret mustn't choose which file or identity of this machine is sent where.
+        raise NoUserError(
+            f"{user} logs in by token: name a User with a certificate or password. For commands with --config, you can"
+            f" also save {CONFIG_KEY} of its Secret, and add sasl.oauthbearer.token.endpoint.url"
+        )
+    return UserCredentials(user, next(clusters_of(body)), name, settings)
+
+
+async def _get_permitted(kube: Kube, version: str, key: Key) -> Body | None:
+    try:
+        return await kube.get(version, *key)
+    except ForbiddenError as error:
+        if error.code == 401:
+            raise
+        raise NoUserError(f"you may not read {key}: ask for the right to get it, or name another User") from error

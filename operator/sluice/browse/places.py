@@ -44,19 +44,19 @@ async def locate_cluster(kube: Kube, namespace: str, cluster: str | None) -> Key
         BrowseError: there is none, or there are several.
     """
     named = None if cluster is None else parse_key(_CLUSTER, cluster, namespace)
-    exists: bool | None = None
+    hidden = False
     if named is not None:
         try:
-            exists = await kube.get(API_VERSION, *named) is not None
+            if await kube.get(API_VERSION, *named) is not None:
+                return named
         except ForbiddenError:  # tenants use a cluster without the right to read it
-            exists = None
-        if exists or (exists is None and "/" in str(cluster)):
-            return named
+            hidden = True
     known = await _list_clusters(kube, namespace)
-    fitting = [key for key in known if named is None or cluster == key.name]
-    if len(fitting) == 1 and not (exists is False and fitting == [named]):
+    # A name alone also stands for a cluster of another namespace, if this namespace uses it.
+    fitting = [key for key in known if named is None or (key.name == cluster and (hidden or key != named))]
+    if len(fitting) == 1:
         return fitting[0]
-    if named is not None and exists is None and not fitting:
+    if named is not None and hidden and not fitting:
         return named
     if len(fitting) > 1:
         raise BrowseError(f"namespace {namespace} uses {_name_clusters(fitting)}: choose one with --cluster")
@@ -77,9 +77,9 @@ async def locate_topic(kube: Kube, namespace: str, name: str, cluster: str | Non
     def is_on_cluster(body: Body) -> bool:
         return chosen is None or chosen in clusters_of(body)
 
-    async def find_by_kafka_name(where: str | None) -> list[Body]:
+    async def find_by_kafka_name(wanted: str, where: str | None) -> list[Body]:
         bodies = await _list_permitted(kube, "Topic", where)
-        return [body for body in bodies if _name_in_kafka(body) == name and is_on_cluster(body)]
+        return [body for body in bodies if _name_in_kafka(body) == wanted and is_on_cluster(body)]
 
     if not name.strip(".") or "/" in name:
         raise BrowseError(f"{name!r} isn't the name of a topic: kubectl sluice topic list shows the names")
@@ -87,15 +87,17 @@ async def locate_topic(kube: Kube, namespace: str, name: str, cluster: str | Non
         own = await kube.get(API_VERSION, "Topic", namespace, name)
     except ForbiddenError:
         own = None
-    found = [own] if own is not None and is_on_cluster(own) else await find_by_kafka_name(namespace)
+    found = [own] if own is not None and is_on_cluster(own) else await find_by_kafka_name(name, namespace)
     if len(clusters := sorted({key for body in found for key in clusters_of(body)})) > 1:
         raise BrowseError(f"topic {name} is in {_name_clusters(clusters)}: choose one with --cluster")
     chosen = clusters[0] if clusters else chosen or await locate_cluster(kube, namespace, None)
-    found = found or await find_by_kafka_name(None)
+    # A Topic that Sluice has refused must not decide on the schema of another namespace's topic.
+    if not any(map(_owns_topic, found)):
+        everywhere = await find_by_kafka_name(_name_in_kafka(found[0]) if found else name, None)
+        found = list(filter(_owns_topic, everywhere)) or found
     if not found:
         return TopicPlace(chosen, name, None)
-    # Of several Topics with one name in Kafka, only the owner has the topic's id.
-    body = max(found, key=lambda body: "topicId" in (body.get("status") or {}))
+    body = max(found, key=_owns_topic)
     try:
         return TopicPlace(chosen, _name_in_kafka(body), parse(body, to_act=False))
     except InvalidSpecError as error:
@@ -115,6 +117,11 @@ async def _list_permitted(kube: Kube, kind: str, namespace: str | None) -> list[
         if error.code == 401:
             raise
         return []
+
+
+def _owns_topic(topic: Body) -> bool:
+    """Of several Topics with one name in Kafka, only the owner has the topic's id."""
+    return "topicId" in (topic.get("status") or {})
 
 
 def _name_in_kafka(topic: Body) -> str:

@@ -92,7 +92,8 @@ class _Retries:
             await asyncio.sleep(_PAUSE_SECONDS)
         except MissingRightError as error:
             raise BrowseError(
-                f"{self._session.identity} may not read topic {self._topic}: choose a User with an ACL for Read on it"
+                f"{self._session.identity} may not read topic {self._topic}: choose a User with an ACL for Read on it."
+                " If its credentials were just revoked, try again"
             ) from error
         except KafkaRefusedError as error:
             raise BrowseError(self._session.describe_error(error)) from error

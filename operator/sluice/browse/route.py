@@ -30,7 +30,7 @@ async def open_route(kube: Kube, cluster: Key, settings: ConnectionSettings) -> 
     """
     from sluice.browse.route_by_pods import PodRoute
 
-    route = PodRoute(kube, cluster, settings)
+    route = PodRoute(kube, cluster)
     direct = asyncio.create_task(find_direct_obstacle(settings))
 
     def is_direct() -> bool:
@@ -40,11 +40,11 @@ async def open_route(kube: Kube, cluster: Key, settings: ConnectionSettings) -> 
         await asyncio.wait([direct], timeout=_HEAD_START_SECONDS)
         if not is_direct():
             try:
-                await route.survey()
+                await route.survey(settings)
             except NoRouteError as error:
                 if (obstacle := await direct) is not None:
                     raise NoRouteError(f"{cluster} can't be reached from here ({obstacle}), and {error}") from error
-        yield settings if is_direct() else replace(settings, route=route)
+        yield settings if is_direct() else replace(settings, route=route.connect)
     finally:
         direct.cancel()
         await route.close()

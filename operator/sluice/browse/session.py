@@ -6,7 +6,8 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING
 
-from sluice.kafka.errors import KafkaError
+from sluice.api.reasons import Reason
+from sluice.kafka.errors import KafkaError, KafkaRefusedError
 from sluice.kafka.settings import ConnectionSettings
 from sluice.kafka.wire.brokers import BrokerConnections
 
@@ -40,18 +41,37 @@ class KafkaSession:
         self, settings: ConnectionSettings, identity: str, cluster: Key | None = None, user: Key | None = None
     ) -> None:
         self.user = user
-        self.settings = settings
+        self._settings = settings
         self.identity = identity
         self.cluster = cluster
         self._admin: KafkaAdmin | None = None
+        self._refusal: str | None = None
+
+    @property
+    def settings(self) -> ConnectionSettings:
+        """The settings for a new connection. Raises `KafkaRefusedError` after `withdraw`."""
+        if self._refusal is not None:
+            raise KafkaRefusedError(Reason.KAFKA_REFUSED, self._refusal)
+        return self._settings
+
+    @settings.setter
+    def settings(self, settings: ConnectionSettings) -> None:
+        self._settings, self._refusal = settings, None
+        if self._admin is not None:
+            self._admin.settings = settings
+
+    def withdraw(self, reason: str) -> None:
+        """Refuse further use of the credentials, until there are new settings."""
+        self._refusal = reason
 
     @property
     def admin(self) -> KafkaAdmin:
         """The client for metadata, offsets and groups. A search starts sooner without importing it."""
+        settings = self.settings
         if self._admin is None:
             from sluice.kafka.admin.client import KafkaAdmin
 
-            self._admin = KafkaAdmin(self.settings)
+            self._admin = KafkaAdmin(settings)
         return self._admin
 
     @asynccontextmanager

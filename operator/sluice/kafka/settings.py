@@ -8,8 +8,9 @@ import re
 import socket
 import ssl
 import tempfile
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
-from typing import Any, Final, Protocol
+from typing import Any, Final
 
 from sluice.api.reasons import Reason
 from sluice.kafka.errors import NOT_ACCEPTED, NOT_ACCEPTED_ADVICE, KafkaError, KafkaRefusedError, KafkaUnreachableError
@@ -22,13 +23,11 @@ DEFAULT_PORT: Final = 9092
 _REFUSAL_ADVICE: Final = (
     "the token is not accepted; check that brokers trust its issuer and audience, and that its identity may connect"
 )
+BrokerRoute = Callable[[str, int, "ConnectionSettings"], Awaitable[socket.socket]]
+"""A way to a broker whose host and port can't be reached directly: a non-blocking connection, or ``OSError``.
 
-
-class BrokerRoute(Protocol):
-    """A way to brokers whose addresses can't be reached directly. TLS runs over it, from the client to the broker."""
-
-    async def connect(self, host: str, port: int) -> socket.socket:
-        """A non-blocking connection to the broker that has this address. Raises ``OSError`` if there is none."""
+TLS runs over it, from the client to the broker.
+"""
 
 
 @dataclass(frozen=True)

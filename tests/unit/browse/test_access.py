@@ -15,6 +15,7 @@ import pytest
 
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Key
+from sluice.browse import access
 from sluice.browse.access import (
     KafkaAction,
     KafkaNeed,
@@ -24,8 +25,10 @@ from sluice.browse.access import (
     open_session,
 )
 from sluice.browse.session import BrowseError, NoRouteError, NoUserError
-from sluice.kube.errors import ForbiddenError
+from sluice.kafka.errors import KafkaRefusedError
+from sluice.kube.errors import ForbiddenError, UnavailableError
 from sluice.manifests.client_config import user_secret
+from sluice.manifests.metadata import encode_secret_data
 
 DEMO = Key("MessagingCluster", "kafka", "demo")
 READ = KafkaNeed(KafkaAction.READ, "orders")
@@ -38,6 +41,8 @@ class Objects:
         self.address = address
         self.bodies: list[dict[str, Any]] = []
         self.forbidden: set[str] = set()
+        self.away = False
+        self.reads = 0
 
     def add(self, kind: str, path: str, cluster: str = "demo", **spec: Any) -> dict[str, Any]:
         namespace, name = path.split("/")
@@ -60,12 +65,26 @@ class Objects:
             )
         )
 
+    def write_secret(self, **config: str) -> None:
+        """Replace the configuration of the User that was added last."""
+        text = json.dumps({"bootstrap.servers": self.address} | {k.replace("_", "."): v for k, v in config.items()})
+        self.bodies[-1]["data"] = encode_secret_data({"librdkafka.json": text})
+
+    async def wait_for_reads(self) -> None:
+        """Return when a session has read its Secret again, from beginning to end."""
+        wanted = self.reads + 4
+        while self.reads < wanted:  # noqa: ASYNC110 - each turn of the loop is one reading
+            await asyncio.sleep(0)
+
     async def list(self, _: str, kind: str, namespace: str | None, labels: Any = None) -> Any:
         if kind in self.forbidden:
             raise ForbiddenError(403, "Forbidden", kind)
         return [b for b in self.bodies if b["kind"] == kind and namespace in (None, b["metadata"]["namespace"])]
 
     async def get(self, version: str, kind: str, namespace: str, name: str) -> Any:
+        self.reads += 1
+        if self.away:
+            raise UnavailableError(0, "Unreachable", "no answer")
         if name in self.forbidden:
             raise ForbiddenError(403, "Forbidden", name)
         return next((b for b in await self.list(version, kind, namespace) if b["metadata"]["name"] == name), None)
@@ -114,7 +133,7 @@ async def test_no_cluster_or_several_are_refused_with_the_choice(kube: Any) -> N
 
 async def test_a_topic_is_found_by_either_name_in_any_namespace_and_without_an_object(kube: Any) -> None:
     kube.add("Topic", "shop/orders", topicName="Shop.Orders", partitions=1)
-    kube.add("Topic", "bank/rates", partitions=1)
+    kube.add("Topic", "bank/rates", partitions=1)["status"] = {"topicId": "a"}
     found = [await locate_topic(kube, "shop", name, None) for name in ("orders", "Shop.Orders", "rates", "bare")]
     assert [(place.cluster, place.name, place.resource and place.resource.name) for place in found] == [
         (DEMO, "Shop.Orders", "orders"),
@@ -122,6 +141,54 @@ async def test_a_topic_is_found_by_either_name_in_any_namespace_and_without_an_o
         (DEMO, "rates", "rates"),
         (DEMO, "bare", None),
     ]
+
+
+async def test_a_refused_topic_never_stands_for_the_topic_of_another_namespace(kube: Any) -> None:
+    kube.add("Topic", "shop/mine", topicName="rates", partitions=1)
+    kube.add("Topic", "bank/rates", partitions=1)["status"] = {"topicId": "a"}
+    kube.add("Topic", "bank/refused", partitions=1)
+    found = [await locate_topic(kube, "shop", name, None) for name in ("mine", "rates", "refused")]
+    assert [place.resource and place.resource.namespace for place in found] == ["bank", "bank", None]
+
+
+async def test_a_long_session_follows_its_secret(
+    kube: Any, listener: socket.socket, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    listener.listen()
+    monkeypatch.setattr(access, "RENEWAL_SECONDS", 0)
+    kube.add_user("reader", "Read")
+    async with open_session(kube, "shop", DEMO, READ, None) as session:
+        admin = session.admin
+        kube.write_secret(sasl_username="reader~2")
+        await kube.wait_for_reads()
+        assert session.settings.username == admin.settings.username == "reader~2"
+
+        kube.away = True
+        await kube.wait_for_reads()
+        assert session.settings.username == "reader~2"
+
+        kube.away, kube.forbidden = False, {"reader-kafka"}
+        await kube.wait_for_reads()
+        for use in ("settings", "admin"):
+            with pytest.raises(KafkaRefusedError, match="you may not read Secret shop/reader-kafka"):
+                getattr(session, use)
+
+        kube.forbidden = set()
+        await kube.wait_for_reads()
+        assert session.admin is admin
+    await asyncio.sleep(0)
+    assert asyncio.all_tasks() == {asyncio.current_task()}
+
+
+@pytest.mark.parametrize("damage", [{"bootstrap_servers": "a:b:c"}, {"security_protocol": "SSL", "ssl_ca_pem": "cut"}])
+async def test_a_damaged_secret_is_refused_like_a_missing_one(
+    kube: Any, listener: socket.socket, damage: dict[str, str]
+) -> None:
+    listener.listen()
+    kube.add_user("reader", "Read")
+    kube.write_secret(**damage)
+    with pytest.raises(NoUserError, match="User shop/reader can't"):
+        await identify(kube, user="reader")
 
 
 async def test_only_ready_users_whose_own_secret_the_person_may_read_are_usable(kube: Any) -> None:
@@ -173,7 +240,7 @@ async def test_the_writer_is_chosen_only_if_there_is_just_one(kube: Any, listene
     ("forbidden", "said"),
     [
         (set(), "an external cluster has no pods"),
-        ({"MessagingCluster", "Pod"}, "get the MessagingCluster or to list pods in namespace kafka"),
+        ({"MessagingCluster"}, "get the MessagingCluster, .* pods/portforward in namespace kafka"),
     ],
 )
 async def test_without_a_route_the_person_learns_cause_and_remedy(kube: Any, forbidden: set[str], said: str) -> None:

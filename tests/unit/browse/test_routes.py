@@ -28,7 +28,7 @@ class OneServer:
         self.port, self.ca_pem, self.handshakes = port, ca_pem, handshakes
         self.hang_ups = 0
 
-    async def connect(self, host: str, port: int) -> socket.socket:
+    async def connect(self, host: str, port: int, _: ConnectionSettings) -> socket.socket:
         if self.hang_ups:
             self.hang_ups -= 1
             sock, far_end = socket.socketpair()
@@ -40,7 +40,7 @@ class OneServer:
         return sock
 
     def settings(self, host: str) -> ConnectionSettings:
-        return ConnectionSettings((f"{host}:9093",), tls=True, ca_pem=self.ca_pem, route=self)
+        return ConnectionSettings((f"{host}:9093",), tls=True, ca_pem=self.ca_pem, route=self.connect)
 
 
 @pytest.fixture

@@ -54,8 +54,6 @@ async def run_client(kube: Kube, request: ClientRequest, namespace: str) -> int:
         credentials = await read_credentials(kube, Key("User", namespace, request.user))
     except BrowseError as error:
         fail(str(error))
-    if credentials.spec.get("authentication") in ("ServiceAccount", "OIDC"):
-        fail(f"{credentials.user} logs in by token, which its Secret lacks: name a User with a certificate or password")
     if missing := await _find_missing_rights(kube, namespace):
         fail(f"the pod needs rights that you lack in namespace {namespace}: ask for {', '.join(missing)}")
     image, pull_secrets = await _find_image(kube, credentials, request.image)
@@ -78,8 +76,9 @@ async def run_client(kube: Kube, request: ClientRequest, namespace: str) -> int:
 async def _use_job(kube: Kube, job: Body, kubectl: str, credentials: UserCredentials, request: ClientRequest) -> int:
     namespace, ends = credentials.user.namespace, time.monotonic() + request.lifetime
     pod = await _wait_for_pod(kube, await kube.create(job), request.timeout)
+    servers = ",".join(credentials.settings.bootstrap_servers)
     unreachable = (
-        f"the pod can't connect to {credentials.data.get('bootstrap.servers')}. If {credentials.cluster} is ready, a"
+        f"the pod can't connect to {servers}. If {credentials.cluster} is ready, a"
         f" NetworkPolicy may keep the pod out: add the pods with the label {labels.NAME}={CLIENT_LABEL} of namespace"
         f" {namespace} to the cluster's spec.networkPolicy.clientPeers, and check that namespace's rules for egress"
     )

@@ -18,7 +18,7 @@ from sluice.browse.session import BrowseError, KafkaSession
 from sluice.cli.browse.options import AccessFlags
 from sluice.cli.kubectl_flags import fail
 from sluice.cli.text_files import decode_text
-from sluice.kafka.errors import KafkaError
+from sluice.kafka.errors import KafkaError, KafkaRefusedError
 from sluice.kafka.settings import ConnectionSettings
 from sluice.plan.browse.broker_pods import parse_inside_listener
 from sluice.plan.browse.user_choice import KafkaAction, KafkaNeed
@@ -110,7 +110,7 @@ async def open_config_session(
                 settings = await stack.enter_async_context(with_tokens(settings, json.loads(text)))
         except OSError as error:
             raise BrowseError(f"{error.filename or path} can't be read: {error.strerror or error}") from error
-        except ValueError as error:
+        except (ValueError, KafkaRefusedError) as error:
             raise BrowseError(f"{path} can't be used: {error}") from error
         if (cluster := cluster or await _find_unreachable_cluster(settings)) is not None:
             from sluice.cli.kubernetes import open_kubernetes

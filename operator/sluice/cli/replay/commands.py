@@ -67,7 +67,7 @@ def audit(
     namespace: Namespace = None,
     context: Context = None,
 ) -> None:
-    """Show who replayed, deleted, held or erased records, and who rotated keys. It has to reach the brokers."""
+    """Show who replayed, deleted, held or erased records, and who rotated keys."""
     from sluice.cli.replay.audit_and_report import AuditIdentity, run_audit
 
     if as_json and output is ManifestFormat.YAML:

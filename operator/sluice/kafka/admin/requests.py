@@ -363,7 +363,7 @@ class RequestChannel:
         }
         net = NetworkSelector(client_id=CLIENT_ID)
         route = settings.route
-        manager = KafkaConnectionManager(net, **config) if route is None else RoutedManager(net, route, **config)
+        manager = RoutedManager(net, route, settings, **config) if route else KafkaConnectionManager(net, **config)
         net.start()
         try:
             await await_kafka_future(manager.bootstrap_async(timeout_ms=BOOTSTRAP_SECONDS * 1000))

@@ -11,15 +11,15 @@ from kafka.net.manager import KafkaConnectionManager
 from kafka.net.transport import KafkaSSLTransport, KafkaTCPTransport
 
 from sluice.kafka.errors import KafkaError
-from sluice.kafka.settings import BrokerRoute
+from sluice.kafka.settings import BrokerRoute, ConnectionSettings
 
 
 class RoutedManager(KafkaConnectionManager):  # type: ignore[misc] # the library ships no types
     """A connection manager that gets its sockets from a route, which runs in the event loop that created this."""
 
-    def __init__(self, net: Any, route: BrokerRoute, **config: Any) -> None:
+    def __init__(self, net: Any, route: BrokerRoute, settings: ConnectionSettings, **config: Any) -> None:
         super().__init__(net, **config)
-        self._route = route
+        self._route, self._settings = route, settings
         self._event_loop = asyncio.get_running_loop()
 
     async def _build_transport(self, node: Any, timeout_at: float | None = None) -> Any:
@@ -41,7 +41,7 @@ class RoutedManager(KafkaConnectionManager):  # type: ignore[misc] # the library
     async def _open(self, host: str, port: int, opened: Any) -> None:
         try:
             async with asyncio.timeout(self.config["socket_connection_setup_timeout_max_ms"] / 1000):
-                sock = await self._route.connect(host, port)
+                sock = await self._route(host, port, self._settings)
         except (OSError, KafkaError) as error:
             if not self.closed:
                 self.call_soon(opened.failure, KafkaConnectionError(f"{host}:{port}: {str(error) or 'no answer'}"))

@@ -396,7 +396,7 @@ async def connect_socket(host: str, port: int, settings: ConnectionSettings) -> 
 async def _connect_by_route(route: BrokerRoute, host: str, port: int, settings: ConnectionSettings) -> socket.socket:
     """Try twice: only the handshake shows that nobody listens, and the route then has another bootstrap server."""
     for _ in range(2):
-        sock = await route.connect(host, port)
+        sock = await route(host, port, settings)
         if not settings.tls:
             return sock
         # Closing has no effect once TLS has taken the socket over.

@@ -32,7 +32,7 @@ def parse_inside_listener(servers: Sequence[str]) -> InsideListener | None:
     return InsideListener(match[1], match[2], int(match[3])) if match else None
 
 
-def find_pods_in_status(cluster: Body | None, servers: Sequence[str]) -> BrokerPods:
+def find_broker_pods(cluster: Body | None, servers: Sequence[str]) -> BrokerPods:
     """The pods that a MessagingCluster names, with the port of the listener that has these bootstrap servers.
 
     Raises:
@@ -59,22 +59,3 @@ def find_pods_in_status(cluster: Body | None, servers: Sequence[str]) -> BrokerP
     controllers = {pool["name"] for pool in spec.get("nodePools") or () if "broker" not in pool["roles"]}
     nodes = sorted(status.get("nodes") or (), key=lambda node: not node.get("ready"))
     return BrokerPods({node["id"]: names.pod(node["name"]) for node in nodes if node["pool"] not in controllers}, port)
-
-
-def find_pods_by_labels(pods: Sequence[Body], cluster: tuple[str, str, str], servers: Sequence[str]) -> BrokerPods:
-    """The same from the pods that have the labels of the cluster's brokers. Only an inside address tells its port.
-
-    Raises:
-        LookupError: the port isn't known.
-    """
-    from sluice.manifests.labels import NODE_ID
-
-    inside = parse_inside_listener(servers)
-    if inside is None or (inside.namespace, inside.cluster) != cluster[1:]:
-        raise LookupError(
-            "only the MessagingCluster tells which pods and port are behind that address. Ask for the right to get it,"
-            " or use a User of a listener of type ClusterIP"
-        )
-    running = sorted(pods, key=lambda pod: "deletionTimestamp" in pod["metadata"])
-    found = {int(pod["metadata"]["labels"][NODE_ID]): pod["metadata"]["name"] for pod in running}
-    return BrokerPods(found, inside.port)
