@@ -26,9 +26,14 @@ DRY_RUN_OF: Final = f"{GROUP}/dry-run-of"
 
 
 class Model(BaseModel):
-    """Base of every part of a spec or status: camelCase outside, snake_case inside, unknown fields refused."""
+    """Base of every part of a spec or status: camelCase outside, snake_case inside, unknown fields refused.
 
-    model_config = ConfigDict(alias_generator=to_camel, populate_by_name=True, extra="forbid", frozen=True)
+    A model's validator is built when it is first used, since a command uses few of them.
+    """
+
+    model_config = ConfigDict(
+        alias_generator=to_camel, populate_by_name=True, extra="forbid", frozen=True, defer_build=True
+    )
 
     def manifest(self) -> dict[str, Any]:
         """Serialize the model as in a YAML manifest: camelCase, JSON types, without fields that are None."""
@@ -41,6 +46,13 @@ class Model(BaseModel):
     def said(self) -> dict[str, Any]:
         """The released name of `dump_non_defaults`."""
         return self.dump_non_defaults()
+
+
+def build_models(base: type[Model] = Model) -> None:
+    """Build the validators of all imported models now, so that no request has to wait for one."""
+    for model in base.__subclasses__():
+        model.model_rebuild()
+        build_models(model)
 
 
 _FIELD_SETS: dict[frozenset[str], set[str]] = {}

@@ -77,3 +77,10 @@ class DeadLetterFormat(StrEnum):
     SLUICE = "Sluice"
     SHARE_GROUP = "ShareGroup"
     SMALL_RYE = "SmallRye"
+
+
+class Role(StrEnum):
+    """KRaft process roles."""
+
+    CONTROLLER = "controller"
+    BROKER = "broker"

@@ -21,6 +21,7 @@ from sluice.api.base import (
 from sluice.api.broker_config import OWNED_MESSAGE, RETENTION_DEFAULTS, owned_rule
 from sluice.api.capabilities import CapabilityStatus
 from sluice.api.certificates import KeysStatus
+from sluice.api.choices import Role as Role
 from sluice.api.external import ExternalCluster
 from sluice.api.failover import Failover, UncleanElectionRecord
 from sluice.api.keys import ClusterKeys
@@ -33,7 +34,6 @@ from sluice.api.maintenance import ROLL_ANNOTATION, MaintenanceWindow
 from sluice.api.node_pool import Encryption as Encryption
 from sluice.api.node_pool import Jvm as Jvm
 from sluice.api.node_pool import NodePool as NodePool
-from sluice.api.node_pool import Role as Role
 from sluice.api.node_pool import Storage as Storage
 from sluice.api.placement import REBALANCE_ANNOTATION, Rebalance, Transfer
 from sluice.api.pods import CLUSTER_RULES

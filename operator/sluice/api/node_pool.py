@@ -8,15 +8,9 @@ from typing import Annotated
 from pydantic import Field
 
 from sluice.api.base import Model, cel, pattern_message, rules
+from sluice.api.choices import Role
 from sluice.api.kubernetes import ResourceRequirements
 from sluice.api.pods import PodTemplate
-
-
-class Role(StrEnum):
-    """KRaft process roles."""
-
-    CONTROLLER = "controller"
-    BROKER = "broker"
 
 
 class Encryption(StrEnum):

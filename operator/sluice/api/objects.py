@@ -5,23 +5,17 @@ from __future__ import annotations
 import datetime
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import Any, Final, Generic, NamedTuple, TypeVar
+from importlib import import_module
+from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, TypeVar
 
 from pydantic import ValidationError
 
-from sluice.api.archive import ARCHIVE, ArchiveSpec, ArchiveStatus
 from sluice.api.base import API_VERSION, PAUSED_ANNOTATION, ClusterReference, ConditionType, Model, Status, problems
-from sluice.api.cluster import MESSAGING_CLUSTER, MessagingClusterSpec, MessagingClusterStatus
-from sluice.api.deleted_topic import DELETED_TOPIC, DeletedTopicSpec, DeletedTopicStatus
-from sluice.api.erasure import ERASURE, ErasureSpec, ErasureStatus
-from sluice.api.group import CONSUMER_GROUP, ConsumerGroupSpec, ConsumerGroupStatus
 from sluice.api.kind import Kind
 from sluice.api.reading import read, read_what_is_known, unknown_fields
-from sluice.api.replay import REPLAY_JOB, ReplayJobSpec, ReplayJobStatus
-from sluice.api.replay_source import with_source_topic
-from sluice.api.retention_hold import RETENTION_HOLD, RetentionHoldSpec, RetentionHoldStatus
-from sluice.api.topic import TOPIC, TopicSpec, TopicStatus
-from sluice.api.user import USER, UserSpec, UserStatus
+
+if TYPE_CHECKING:
+    pass
 
 Body = Mapping[str, Any]
 """A Kubernetes object, or a part of one, as unparsed JSON."""
@@ -38,20 +32,38 @@ class Key(NamedTuple):
         return f"{self.kind} {self.namespace}/{self.name}"
 
 
-KINDS: Final[dict[str, Kind]] = {
-    kind.kind: kind
-    for kind in (
-        MESSAGING_CLUSTER,
-        TOPIC,
-        CONSUMER_GROUP,
-        REPLAY_JOB,
-        USER,
-        RETENTION_HOLD,
-        DELETED_TOPIC,
-        ERASURE,
-        ARCHIVE,
-    )
-}
+class KindCatalog(Mapping[str, Kind]):
+    """Kinds by name. Each is imported when it is first looked up: all together would slow every command's start."""
+
+    def __init__(self, **places: str) -> None:
+        """``places``: for each kind, the module of `sluice.api` and the constant that declare it."""
+        self._places = places
+        self._kinds: dict[str, Kind] = {}
+
+    def __getitem__(self, name: str) -> Kind:
+        if name not in self._kinds:
+            module, _, constant = self._places[name].partition(".")
+            self._kinds[name] = getattr(import_module(f"sluice.api.{module}"), constant)
+        return self._kinds[name]
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._places)
+
+    def __len__(self) -> int:
+        return len(self._places)
+
+
+KINDS: Final = KindCatalog(
+    MessagingCluster="cluster.MESSAGING_CLUSTER",
+    Topic="topic.TOPIC",
+    ConsumerGroup="group.CONSUMER_GROUP",
+    ReplayJob="replay.REPLAY_JOB",
+    User="user.USER",
+    RetentionHold="retention_hold.RETENTION_HOLD",
+    DeletedTopic="deleted_topic.DELETED_TOPIC",
+    Erasure="erasure.ERASURE",
+    Archive="archive.ARCHIVE",
+)
 
 OLDER_THAN_CRDS: Final = "this operator is older than the CRDs and doesn't know the field; upgrade the operator"
 """The reason that the operator ignores a field of a spec."""
@@ -110,15 +122,15 @@ class Resource(Generic[SpecT, StatusT]):
 
 
 AnyResource = Resource[Any, Any]
-Cluster = Resource[MessagingClusterSpec, MessagingClusterStatus]
-Topic = Resource[TopicSpec, TopicStatus]
-DeletedTopic = Resource[DeletedTopicSpec, DeletedTopicStatus]
-ConsumerGroup = Resource[ConsumerGroupSpec, ConsumerGroupStatus]
-ReplayJob = Resource[ReplayJobSpec, ReplayJobStatus]
-User = Resource[UserSpec, UserStatus]
-RetentionHold = Resource[RetentionHoldSpec, RetentionHoldStatus]
-Erasure = Resource[ErasureSpec, ErasureStatus]
-Archive = Resource[ArchiveSpec, ArchiveStatus]
+Cluster = Resource["MessagingClusterSpec", "MessagingClusterStatus"]
+Topic = Resource["TopicSpec", "TopicStatus"]
+DeletedTopic = Resource["DeletedTopicSpec", "DeletedTopicStatus"]
+ConsumerGroup = Resource["ConsumerGroupSpec", "ConsumerGroupStatus"]
+ReplayJob = Resource["ReplayJobSpec", "ReplayJobStatus"]
+User = Resource["UserSpec", "UserStatus"]
+RetentionHold = Resource["RetentionHoldSpec", "RetentionHoldStatus"]
+Erasure = Resource["ErasureSpec", "ErasureStatus"]
+Archive = Resource["ArchiveSpec", "ArchiveStatus"]
 
 
 def is_paused(body: Mapping[str, Any]) -> bool:
@@ -152,6 +164,15 @@ def clusters_of(body: Mapping[str, Any]) -> Iterator[Key]:
             yield Key(
                 "MessagingCluster", reference.get("namespace") or body["metadata"]["namespace"], reference["name"]
             )
+
+
+def with_source_topic(body: Mapping[str, Any]) -> Mapping[str, Any]:
+    """The spec of an object. A Redrive that names a group gets the topic that was frozen in its status."""
+    spec: Mapping[str, Any] = body.get("spec") or {}
+    topic = (body.get("status") or {}).get("sourceTopic")
+    if topic is None or "deadLettersOf" not in (spec.get("source") or {}):
+        return spec
+    return {**spec, "source": {**spec["source"], "topic": topic}}
 
 
 def parse(body: Mapping[str, Any], *, to_act: bool = True, to_stop: bool = False) -> Resource[Any, Any]:

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import Annotated, Any, Final
+from typing import Annotated, Final
 
 from pydantic import Field, model_validator
 
@@ -126,12 +125,3 @@ class Source(Model):
         if self.topic_ is None:
             raise LookupError("it has several topics: ask its parts")
         return self.topic_
-
-
-def with_source_topic(body: Mapping[str, Any]) -> Mapping[str, Any]:
-    """The spec of an object. A Redrive that names a group gets the topic that was frozen in its status."""
-    spec: Mapping[str, Any] = body.get("spec") or {}
-    topic = (body.get("status") or {}).get("sourceTopic")
-    if topic is None or "deadLettersOf" not in (spec.get("source") or {}):
-        return spec
-    return {**spec, "source": {**spec["source"], "topic": topic}}

@@ -21,8 +21,6 @@ from sluice.api.objects import KINDS, InvalidSpecError, Key, Resource, clusters_
 from sluice.cli.kubectl_flags import fail
 from sluice.kube.client import Kube
 from sluice.kube.errors import AlreadyExistsError, ForbiddenError, KubeError, NotFoundError
-from sluice.plan.doctor.webhook import WEBHOOK_NOT_REACHED
-from sluice.plan.replay.control import control_token
 
 Arguments = TypeVarTuple("Arguments")
 T = TypeVar("T")
@@ -177,6 +175,8 @@ async def require_namespace(kube: Kube, namespace: str) -> None:
 
 def new_request_token(reason: str = "") -> str:
     """A unique annotation value, with the time and the reason. The operator acts once on each such value."""
+    from sluice.plan.replay.control import control_token
+
     return " ".join([control_token(datetime.now(UTC), secrets.token_hex(4)), *reason.split()])
 
 
@@ -188,6 +188,8 @@ async def annotate_resource(kube: Kube, resource: Resource[Any, Any], annotation
 
 def describe_cli_error(error: KubeError) -> str:
     """The error as a message for the user, with the remedy if one is known."""
+    from sluice.plan.doctor.webhook import WEBHOOK_NOT_REACHED
+
     details = error.body.get("details") or {}
     kind, name = details.get("kind"), details.get("name")
     if isinstance(error, AlreadyExistsError) and kind == "replayjobs":

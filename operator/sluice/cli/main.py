@@ -5,10 +5,15 @@ Each command imports what it needs when it runs, so that every command starts fa
 
 from __future__ import annotations
 
+import sys
+from collections.abc import Sequence
+from typing import Any, Final
+
 import typer
 
 from sluice.cli import commands, container_commands
 from sluice.cli.kubectl_flags import KubectlGroup
+from sluice.cli.quick_start import narrow_commands, prepare_quick_start
 
 _HELP = """Sluice: a Kubernetes operator for Apache Kafka with bounded, exactly-once, audited replay.
 
@@ -21,9 +26,23 @@ Something went wrong? After "kubectl sluice":
   group rewind GROUP --to 9h    or have a group read everything since then
   group redrive GROUP           or send its dead letters back
 """
+_IN_CONTAINERS: Final = frozenset({"operator", "replay-worker", "archive-worker", "archive-maintenance"})
 
-app = typer.Typer(
+
+class SluiceProgram(typer.Typer):
+    """The commands, as the installed scripts call them."""
+
+    def __call__(self, args: Sequence[str] | None = None, **options: Any) -> Any:
+        """Run the command of this process. Those of containers care for memory more than for their start."""
+        words = sys.argv[1:] if args is None else args
+        if _IN_CONTAINERS.isdisjoint(words[:1]):
+            prepare_quick_start()
+        return typer.Typer.__call__(narrow_commands(self, words), args, **options)
+
+
+app = SluiceProgram(
     name="sluice",
+    callback=lambda: None,  # so that it stays a group when it is narrowed to one command
     cls=KubectlGroup,
     epilog="-n, --context and --kubeconfig may stand before the command or after it, as with kubectl. An object is"
     " NAME, or NAMESPACE/NAME.",

@@ -10,6 +10,7 @@ import sys
 import kopf
 import uvloop
 
+from sluice.api.base import build_models
 from sluice.engine.runtime.python_gc import THRESHOLDS, ShortCollections, freeze_heap
 from sluice.engine.runtime.settings import Settings
 from sluice.engine.runtime.watched_namespaces import NoNamespaceError, drop_absent_namespaces
@@ -36,6 +37,7 @@ def run_until_signal(operator_type: type[Operator] = Operator) -> int:
 
 
 async def _run(settings: Settings, operator_type: type[Operator]) -> int:
+    build_models()
     # Imported modules stay for ever, so the garbage collector needn't scan them.
     freeze_heap()
     gc.set_threshold(*THRESHOLDS)

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from kafka.protocol.admin import ListGroupsRequest
 from kafka.protocol.metadata import CoordinatorType, MetadataRequest
 
 from sluice.api.reasons import Reason
@@ -77,6 +76,8 @@ async def find_coordinator_error(channel: RequestChannel, kind: CoordinatorType)
     """
     if not channel.settings.read_only:
         return None
+    from kafka.protocol.admin import ListGroupsRequest  # late: a search needs none of that package
+
     name = _COORDINATED_BY[kind]
     topic = MetadataRequest.MetadataRequestTopic(name=name)
     response = await channel.read(MetadataRequest(topics=[topic], allow_auto_topic_creation=False), f"topic {name}")

@@ -34,7 +34,7 @@ PAGE: Final = 250
 """Objects in one page of a LIST."""
 PLURALS: Final[dict[str, tuple[str, bool]]] = {
     # kind: (plural, namespaced)
-    **{name: (kind.plural, True) for name, kind in KINDS.items()},
+    **{name: (f"{name.lower()}s", True) for name in KINDS},
     "Certificate": ("certificates", True),
     "CertificateRequest": ("certificaterequests", True),
     "ConfigMap": ("configmaps", True),

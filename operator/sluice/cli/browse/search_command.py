@@ -7,7 +7,6 @@ from typing import Annotated
 import typer
 
 from sluice.cli.browse.options import AccessFlags, AsUser, ConfigFile, OfCluster, Output, TopicName
-from sluice.cli.browse.quick_start import start_quickly
 from sluice.cli.options import Context, Namespace, add_commands
 from sluice.cli.replay import selection_options as selects
 
@@ -57,13 +56,12 @@ def search(
 
     Exit code 1 if none is found, and 3 if the search stopped early, or couldn't judge some records.
     """
-    with start_quickly():
-        from sluice.cli.browse.search import SearchRequest, run_search
-        from sluice.plan.browse.search_selection import SearchSelection
+    from sluice.cli.browse.search import SearchRequest, run_search
+    from sluice.plan.browse.search_selection import SearchSelection
 
-        selection = SearchSelection(
-            key or (), key_prefix or (), key_regex, key_share, header or (), exclude_replayed, where=where, text=text
-        )
-        form = output.value if output else None
-        request = SearchRequest(topic, start, end, read_to_end, selection, limit, count, form)
-        raise typer.Exit(run_search(request, AccessFlags(cluster, user, config, namespace, context)))
+    selection = SearchSelection(
+        key or (), key_prefix or (), key_regex, key_share, header or (), exclude_replayed, where=where, text=text
+    )
+    form = output.value if output else None
+    request = SearchRequest(topic, start, end, read_to_end, selection, limit, count, form)
+    raise typer.Exit(run_search(request, AccessFlags(cluster, user, config, namespace, context)))

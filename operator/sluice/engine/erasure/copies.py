@@ -10,8 +10,7 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from sluice.api.erasure import Copy
-from sluice.api.objects import Erasure, Key, cluster_key, clusters_of, key_of
-from sluice.api.replay_source import with_source_topic
+from sluice.api.objects import Erasure, Key, cluster_key, clusters_of, key_of, with_source_topic
 from sluice.engine.runtime.bulk import call_each
 from sluice.engine.runtime.reconciler import Context
 from sluice.journal.audit import AuditLog

@@ -11,8 +11,7 @@ from enum import StrEnum
 from typing import Final
 
 from sluice.api.archive import WRITER_GROUPS
-from sluice.api.objects import Body, Key, clusters_of
-from sluice.api.replay_source import with_source_topic
+from sluice.api.objects import Body, Key, clusters_of, with_source_topic
 from sluice.api.user import Operation, PatternType, Permission, ResourceType
 
 

@@ -18,11 +18,10 @@ from dataclasses import dataclass, replace
 from typing import Final, TypeVar
 
 from sluice.api.base import DRY_RUN_OF
-from sluice.api.objects import Key, ReplayJob, parse
+from sluice.api.objects import Key, ReplayJob, parse, with_source_topic
 from sluice.api.reasons import Reason
 from sluice.api.replay import ENDED, Ordering
 from sluice.api.replay_plan import Place, ReplayPlan
-from sluice.api.replay_source import with_source_topic
 from sluice.engine.replay.identity import ledger_key_of, positions_of
 from sluice.engine.runtime import conditions
 from sluice.engine.runtime.errors import WaitingError
