@@ -323,8 +323,9 @@ def test_ten_thousand_topics_stay_live_and_in_place_and_an_outage_is_marked(
         last = page.get_by_role("link", name="orders-09999")
         expect(last).to_be_in_viewport()
         last.focus()
-        for _ in range(60):
-            page.keyboard.press("ArrowUp", delay=30)
+        for number in range(9998, 9938, -1):
+            page.get_by_role("link", name=f"orders-{number:05}").wait_for(state="attached")
+            page.keyboard.press("ArrowUp")
         focused = page.get_by_role("link", name="orders-09939")
         expect(focused).to_be_focused()
 

@@ -16,11 +16,12 @@ import yaml
 
 from sluice.browse.session import BrowseError
 from sluice.cli import dashboard
-from sluice.cli.dashboard import replay_routes
+from sluice.cli.dashboard import kafka_routes, replay_routes
 from sluice.cli.dashboard.answers import encode_answer
 from sluice.cli.dashboard.guards import TOKEN_HEADER
 from sluice.cli.dashboard.server import serve_dashboard
 from sluice.cli.dashboard.sessions import SharedSessions
+from sluice.kafka.errors import KafkaError
 from sluice.kube.errors import ForbiddenError
 
 PAGE = Path(dashboard.__file__).parent / "page"
@@ -188,6 +189,14 @@ async def test_a_plan_that_does_not_come_says_so_and_leaves_no_dry_run(ask, obje
     assert objects.bodies == {}
 
 
+async def test_a_plan_does_not_wait_for_a_topic_that_is_missing(ask, objects, monkeypatch):
+    monkeypatch.setattr(replay_routes, "_PLAN_SECONDS", None)
+    missing = {"type": "Ready", "status": "False", "reason": "TopicNotFound", "message": "create it"}
+    objects.status = {"conditions": [missing | {"observedGeneration": 1, "lastTransitionTime": "2026-01-01T00:00:00Z"}]}
+    assert (await ask("/api/plan", COPY))[:2] == (422, "TopicNotFound: create it")
+    assert objects.bodies == {}
+
+
 async def test_a_dry_run_is_deleted_when_the_page_is_closed_meanwhile(ask, objects):
     planning = asyncio.create_task(ask("/api/plan", COPY))
     await until(lambda: objects.bodies)
@@ -230,6 +239,15 @@ async def test_the_overview_has_archives_and_what_is_wrong_but_no_finished_repla
     overview = json.loads((await ask("/api/overview?namespace=shop"))[1])
     assert [(one["name"], one["troubles"][0]["message"]) for one in overview["troubled"]] == [("vault", "it broke")]
     assert [(one["url"], one["topics"], one["keep"]) for one in overview["archives"]] == [("s3://vault/demo", 3, None)]
+
+
+async def test_refused_credentials_are_a_message_in_a_listing_and_in_a_search(ask, monkeypatch):
+    def refuse(*_):
+        raise KafkaError("the brokers refuse the certificate")
+
+    monkeypatch.setattr(kafka_routes, "open_session", refuse)
+    assert (await ask("/api/topics?namespace=shop&cluster=demo"))[:2] == (422, "the brokers refuse the certificate")
+    assert json.loads((await ask("/api/search", COPY))[1]) == {"error": "the brokers refuse the certificate"}
 
 
 async def test_an_old_session_is_replaced_and_stays_open_until_its_last_request_ends():

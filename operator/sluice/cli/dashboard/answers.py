@@ -13,11 +13,12 @@ from sluice.api.base import problems
 from sluice.api.objects import InvalidSpecError
 from sluice.browse.session import BrowseError
 from sluice.cli.kubernetes import describe_cli_error
+from sluice.kafka.errors import KafkaError
 from sluice.kube.errors import KubeError
 
 Form = TypeVar("Form", bound=BaseModel)
 _LARGEST_EXACT: Final = 2**53 - 1
-EXPLAINED: Final = (BrowseError, KubeError, InvalidSpecError)
+EXPLAINED: Final = (BrowseError, KafkaError, KubeError, InvalidSpecError)
 """Errors whose text is for the person."""
 
 
@@ -56,6 +57,8 @@ def answer_with(value: Any) -> web.Response:
 
 def describe_failure(error: Exception) -> str:
     """The message that a command would print for this error."""
+    if isinstance(error, KafkaError):
+        return error.message
     if isinstance(error, KubeError) and error.code == 401:
         return "Kubernetes doesn't accept your credentials any more: log in, and start the dashboard again"
     return describe_cli_error(error) if isinstance(error, KubeError) else str(error) or type(error).__name__

@@ -12,6 +12,7 @@ from aiohttp import web
 
 from sluice.api.base import API_VERSION, DRY_RUN_OF
 from sluice.api.objects import InvalidSpecError, ReplayJob, parse
+from sluice.api.reasons import Reason
 from sluice.api.replay import Mode, ReplayPhase
 from sluice.browse.session import BrowseError
 from sluice.cli.dashboard.answers import answer_with, read_form
@@ -112,7 +113,7 @@ class ReplayRoutes:
             job = _parse_job(await self._kube.create(body))
             with suppress(TimeoutError):
                 async with asyncio.timeout(_PLAN_SECONDS):
-                    while not is_replay_over(job) and not _is_stalled(job):
+                    while not is_replay_over(job) and not _is_blocked(job):
                         await asyncio.sleep(_POLL_SECONDS)
                         job = _parse_job(await self._read(form.namespace, name))
         finally:
@@ -146,8 +147,10 @@ def _parse_job(body: Mapping[str, Any]) -> ReplayJob:
         raise BrowseError(f"ReplayJob {name} can't be read by this version: {error}") from error
 
 
-def _is_stalled(job: ReplayJob) -> bool:
-    return any(condition.type == "Stalled" and condition.status == "True" for condition in job.status.conditions)
+def _is_blocked(job: ReplayJob) -> bool:
+    """Whether the operator has named an obstacle, such as a missing topic, for which it would wait."""
+    ready = find_ready_condition(job)
+    return ready is not None and ready.status == "False" and ready.reason != Reason.PROGRESSING
 
 
 def _summarise(job: ReplayJob) -> dict[str, Any]:
