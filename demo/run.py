@@ -193,6 +193,8 @@ def next_commands() -> list[str]:
         f"kubectl -n {NAMESPACE} get topics.sluice.dev,users.sluice.dev,consumergroups.sluice.dev",
         f"kubectl sluice -n {NAMESPACE} status",
         f"kubectl sluice -n {NAMESPACE} replay plan {REPLAY_NAME}",
+        f"kubectl sluice -n {NAMESPACE} topic timeline departures",
+        f"kubectl sluice -n {NAMESPACE} dashboard   # find and replay records in a browser",
         f"kubectl apply -k {quickstart.OVERLAY.relative_to(quickstart.ROOT)}   # after you edit examples/quickstart",
         f"kubectl -n {NAMESPACE} delete pod {CLUSTER}-nodes-1-0   # a broker goes, clients don't notice",
         f"kubectl delete namespace {NAMESPACE}   # everything of the quickstart",

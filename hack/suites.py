@@ -74,6 +74,7 @@ CORE: Final = Suite(
         ),
         *_scenarios(
             "test_admission.py",
+            "test_incident.py",
             "test_passwords.py",
             "test_quickstart.py",
             "test_replay.py::test_it_is_exactly_once_though_worker_and_operator_are_killed_and_the_worker_once_more",
@@ -244,7 +245,7 @@ SUITES: Final = (
         minutes=8,
         tests=(
             *_integration("browse/"),
-            *_scenarios("test_browser.py", "test_incident.py", "test_laptop.py", "test_traces.py"),
+            *_scenarios("test_browser.py", "test_laptop.py", "test_traces.py"),
         ),
         sources=(
             *_package("*browse/*", "cli/dashboard/*", "*port_forward*", "*trac*", "cli/status.py"),

@@ -13,7 +13,7 @@ spec:
       name: departures
       operations: [Write]
 ---
-# Reads every topic whose name starts with departures, as group departure-board.
+# Reads every topic whose name starts with departures, as group departure-board, and the audit log.
 apiVersion: sluice.dev/v1alpha1
 kind: User
 metadata:
@@ -31,8 +31,11 @@ spec:
     - resource: Group
       name: departure-board
       operations: [Read]
+    - resource: Topic
+      name: sluice-replay-audit
+      operations: [Read]
 ---
-# The same rights, but with a password: for the listener scram.
+# Reads the same topics, but with a password: for the listener scram.
 apiVersion: sluice.dev/v1alpha1
 kind: User
 metadata:
