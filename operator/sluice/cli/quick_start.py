@@ -9,6 +9,7 @@ import sys
 import threading
 from collections.abc import Sequence
 from copy import copy
+from functools import cache
 from importlib import util
 from typing import Any, Final
 
@@ -27,6 +28,7 @@ _DEFERRED: Final = (
 _OBJECTS_OF_IMPORTS: Final = 500_000
 
 
+@cache
 def prepare_quick_start() -> None:
     """Spare this process the work that a short command doesn't need. One that goes on for long works as usual."""
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")  # numpy would start threads that nothing uses

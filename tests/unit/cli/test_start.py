@@ -14,7 +14,9 @@ from typer.core import TyperGroup
 from sluice import __version__
 from sluice.cli.main import app
 
-HEAVY = {"aiohttp", "cryptography", "kafka", "kopf", "kubernetes", "numpy", "pydantic", "rich", "yaml"}
+_OF_DEFERRED = {"kafka.errors", "kafka.protocol.api_message", "kubernetes.client", "kubernetes.aio.client"}
+"""These stand for their packages, which are known to Python from the start, without being loaded."""
+HEAVY = {"aiohttp", "cryptography", "kopf", "numpy", "pydantic", "rich", "yaml", *_OF_DEFERRED}
 
 SCRIPT = """
 import json, sys
@@ -24,12 +26,12 @@ for words in json.loads(sys.argv[1]):
         app(words)
     except SystemExit as ended:
         assert not ended.code, words
-print(*sorted({name.partition(".")[0] for name in sys.modules}), file=sys.stderr)
+print(*sys.modules, file=sys.stderr)
 """
 
 
 def _run(commands: Sequence[Sequence[str]]) -> tuple[str, set[str]]:
-    """What commands print in one process, and the packages that it has imported by then."""
+    """What commands print in one process, and the modules that it has imported by then."""
     run = subprocess.run([sys.executable, "-c", SCRIPT, json.dumps(commands)], capture_output=True, text=True)
     assert run.returncode == 0, run.stderr
     return run.stdout, set(run.stderr.split())
