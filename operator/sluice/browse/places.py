@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final
 
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Body, InvalidSpecError, Key, Topic, clusters_of, key_of, parse
-from sluice.browse.session import BrowseError
+from sluice.browse.session import BrowseError, KafkaSession
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError
 from sluice.plan.text import join_some
@@ -102,6 +103,20 @@ async def locate_topic(kube: Kube, namespace: str, name: str, cluster: str | Non
         return TopicPlace(chosen, _name_in_kafka(body), parse(body, to_act=False))
     except InvalidSpecError as error:
         raise BrowseError(f"{key_of(body)} can't be read by this version: {error}. Upgrade the command") from error
+
+
+async def require_same_kafka(kube: Kube, session: KafkaSession, cluster: Key) -> None:
+    """Raise `BrowseError` if a file's address leads to another Kafka than the cluster's, whose objects would be used.
+
+    Those who may not read the MessagingCluster can't have it checked.
+    """
+    with suppress(ForbiddenError):
+        wanted = ((await kube.get(API_VERSION, *cluster) or {}).get("status") or {}).get("clusterId")
+        if wanted and wanted != (found := (await session.admin.describe_cluster()).cluster_id):
+            raise BrowseError(
+                f"{session.identity} connects to another Kafka (id {found}) than that of {cluster} (id {wanted}):"
+                " correct --config or --cluster"
+            )
 
 
 async def _list_clusters(kube: Kube, namespace: str) -> list[Key]:

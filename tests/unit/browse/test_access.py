@@ -9,7 +9,9 @@ import subprocess
 import sys
 from collections.abc import Iterator
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -24,6 +26,7 @@ from sluice.browse.access import (
     locate_topic,
     open_session,
 )
+from sluice.browse.places import require_same_kafka
 from sluice.browse.session import BrowseError, NoRouteError, NoUserError
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.kube.errors import ForbiddenError, UnavailableError
@@ -250,6 +253,16 @@ async def test_without_a_route_the_person_learns_cause_and_remedy(kube: Any, for
         await identify(kube)
     await asyncio.sleep(0)
     assert asyncio.all_tasks() == {asyncio.current_task()}
+
+
+async def test_a_file_of_another_kafka_is_not_used_with_the_clusters_objects(kube: Any) -> None:
+    session: Any = SimpleNamespace(identity="the user in production.json", admin=AsyncMock())
+    session.admin.describe_cluster.return_value = SimpleNamespace(cluster_id="production")
+    kube.bodies[0]["status"] = {"clusterId": "production"}
+    await require_same_kafka(kube, session, DEMO)
+    kube.bodies[0]["status"] = {"clusterId": "staging"}
+    with pytest.raises(BrowseError, match=r"another Kafka \(id production\).*correct --config or --cluster"):
+        await require_same_kafka(kube, session, DEMO)
 
 
 def test_a_file_alone_needs_neither_kubernetes_nor_the_models(tmp_path: Path) -> None:

@@ -112,13 +112,19 @@ async def open_config_session(
             raise BrowseError(f"{error.filename or path} can't be read: {error.strerror or error}") from error
         except (ValueError, KafkaRefusedError) as error:
             raise BrowseError(f"{path} can't be used: {error}") from error
-        if (cluster := cluster or await _find_unreachable_cluster(settings)) is not None:
-            from sluice.cli.kubernetes import open_kubernetes
-
-            kube = await stack.enter_async_context(open_kubernetes(context))
-            settings = await stack.enter_async_context(open_route(kube, cluster, settings))
         session = KafkaSession(settings, f"the user in {path}", cluster)
-        stack.push_async_callback(session.close)
+        try:
+            if (routed := cluster or await _find_unreachable_cluster(settings)) is not None:
+                from sluice.browse.places import require_same_kafka
+                from sluice.cli.kubernetes import open_kubernetes
+
+                kube = await stack.enter_async_context(open_kubernetes(context))
+                session.settings = await stack.enter_async_context(open_route(kube, routed, settings))
+            stack.push_async_callback(session.close)
+            if cluster is not None:
+                await require_same_kafka(kube, session, cluster)
+        except KafkaError as error:
+            raise BrowseError(session.describe_error(error)) from error
         yield session
 
 
