@@ -44,6 +44,7 @@ class Objects:
         self.address = address
         self.bodies: list[dict[str, Any]] = []
         self.forbidden: set[str] = set()
+        self.code = 403
         self.away = False
         self.reads = 0
 
@@ -81,7 +82,7 @@ class Objects:
 
     async def list(self, _: str, kind: str, namespace: str | None, labels: Any = None) -> Any:
         if kind in self.forbidden:
-            raise ForbiddenError(403, "Forbidden", kind)
+            raise ForbiddenError(self.code, "Forbidden", kind)
         return [b for b in self.bodies if b["kind"] == kind and namespace in (None, b["metadata"]["namespace"])]
 
     async def get(self, version: str, kind: str, namespace: str, name: str) -> Any:
@@ -253,6 +254,14 @@ async def test_without_a_route_the_person_learns_cause_and_remedy(kube: Any, for
         await identify(kube)
     await asyncio.sleep(0)
     assert asyncio.all_tasks() == {asyncio.current_task()}
+
+
+@pytest.mark.parametrize("kind", ["Secret", "MessagingCluster"])
+async def test_an_expired_kubeconfig_is_not_taken_for_a_missing_right(kube: Any, kind: str) -> None:
+    kube.add_user("reader", "Read")
+    kube.forbidden, kube.code = {kind}, 401
+    with pytest.raises(ForbiddenError):
+        await identify(kube)
 
 
 async def test_a_file_of_another_kafka_is_not_used_with_the_clusters_objects(kube: Any) -> None:
