@@ -21,9 +21,10 @@ from sluice.plan.kafka_types import TopicPartition
 Warn = Callable[[str], None]
 """Takes a sentence about records that are missing."""
 QUIET_SECONDS: Final = 10.0
-"""An open transaction is reported when no record has come for this long."""
+"""An open transaction is reported when its partition has had no record for this long."""
 _POLL_SECONDS: Final = 0.25
 _RECORDS_AT_ONCE: Final = 20_000
+_AWAY: Final = "Kafka doesn't answer. Reading continues at the same offsets when it does"
 
 
 async def last_records(
@@ -31,24 +32,34 @@ async def last_records(
 ) -> list[RawRecord]:
     """Of the last ``count`` records of each partition, the ``count`` latest. Each partition's keep their order."""
     kept: list[RawRecord] = []
+    missing = {span.partition: count for span in within.spans}
+
+    def keep(partition: int, records: Collection[RawRecord]) -> None:
+        missing[partition] -= len(records)
+        kept.extend(records)
+        if len(kept) > count * 1.25:
+            kept[:] = heapq.nlargest(count, kept, key=_order_by_time)
+
     together = max(1, _RECORDS_AT_ONCE // max(1, count))
     for first in range(0, len(within.spans) if count else 0, together):
         left = {span.partition: span for span in within.spans[first : first + together]}
-        missing, width = dict.fromkeys(left, count), count + 1
+        width = count
         # Markers, aborted and compacted records have offsets too, so the window grows until it has enough.
         while left := {n: span for n, span in left.items() if missing[n] and span.start < span.end}:
             windows = [span._replace(start=max(span.start, span.end - width)) for span in left.values()]
             found = {number: deque[RawRecord](maxlen=missing[number]) for number in left}
             async with aclosing(read_range(session, topic, within, windows, warn)) as parts:
                 async for records in parts:
-                    found[records[0].partition].extend(records)
+                    if width == count:  # all are among their partition's last, so no partition has to keep its own
+                        keep(records[0].partition, records)
+                    else:
+                        found[records[0].partition].extend(records)
             for number, start, _ in windows:
                 left[number] = left[number]._replace(end=start)
-                missing[number] -= len(found[number])
-                kept += found[number]
-            kept, width = heapq.nlargest(count, kept, key=_order_by_time), width * 4
+                keep(number, found.pop(number))
+            width *= 4
     by_partition = defaultdict(list)
-    for record in sorted(kept, key=lambda one: one.offset):
+    for record in sorted(heapq.nlargest(count, kept, key=_order_by_time), key=lambda one: one.offset):
         by_partition[record.partition].append(record)
     return list(heapq.merge(*by_partition.values(), key=_order_by_time))
 
@@ -83,6 +94,7 @@ async def follow_records(
         BrowseError: the topic is deleted, or may no longer be read.
     """
     positions, said = {span.partition: span.end for span in after.spans}, set(after.notes)
+    earlier, due = dict(positions), time.monotonic() + QUIET_SECONDS
     while True:
         await _wait_for_change(session, topic, positions, partitions)
         try:
@@ -99,11 +111,15 @@ async def follow_records(
                     positions[records[-1].partition] = records[-1].offset + 1
                     yield records
             positions |= {span.partition: span.end for span in spans}
-            problems = set() if spans else set(now.notes)
+            problems = said - {_AWAY}
+            if time.monotonic() >= due:
+                quiet = [number for number, position in positions.items() if position == earlier.get(number)]
+                problems = set((await resolve_range(session, topic, None, None, quiet)).notes if quiet else ())
+                earlier, due = dict(positions), time.monotonic() + QUIET_SECONDS
         except BrowseError as error:
             if not isinstance(error.__cause__, DoubtError | KafkaUnreachableError):
                 raise
-            problems = {"Kafka doesn't answer. Reading continues at the same offsets when it does"}
+            problems = {_AWAY}
         for problem in problems - said:
             warn(problem)
         said = problems
