@@ -64,12 +64,14 @@ async def _prepare(to: Connected, given: InputFlags) -> tuple[RecordParser, Reco
             f"topic {to.topic} demands transactions (spec.delivery: ExactlyOnce), and this command uses none: write to"
             " another topic, and copy that with kubectl sluice replay create"
         )
-    if spec and spec.schema_ and schemas.value is None:
-        raise BrowseError(f"{schemas.notes[0]}, and values can't be checked: use a client with access to the registry")
-    if resource and spec and spec.schema_ and spec.schema_.definition and (accepted := resource.status.schema_):
+    if resource and (schema := resource.spec.schema_):
         from sluice.plan.schema.compatibility import hash_text
 
-        if accepted.hash not in (None, hash_text(make_text(spec.schema_))):
+        if schemas.value is None:
+            raise BrowseError(f"{schemas.notes[0]}, and values can't be checked: use a client of the registry")
+        accepted = resource.status.schema_
+        is_changed = schema.definition and accepted and accepted.hash not in (None, hash_text(make_text(schema)))
+        if is_changed or (schema.registry and schemas.value.schema_id != (accepted and accepted.id)):
             raise BrowseError(f"{resource.key} hasn't accepted its schema's definition: see its condition SchemaReady")
     described = (await to.session.admin.describe_topics([to.topic])).get(to.topic)
     if described is None:
@@ -88,7 +90,7 @@ async def _write_lines(descriptor: int, parser: RecordParser, producer: RecordPr
         chunk, old = await _read_chunk(descriptor), time.time() * 1000 - _OLD_MS
         try:
             for number, line in splitter.split(chunk):
-                if not line:
+                if not line.strip(" "):
                     notes["Empty lines were left out"] = None
                     continue
                 producer.add(record := parser.parse(number, line))

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import asdict, dataclass
-from typing import Any, Final
+from dataclasses import dataclass
+from typing import Final
 
 from sluice.api.dead_letters import REASON_HEADER, SOURCE_HEADER
 
@@ -37,10 +37,6 @@ class RecordFailure:
     offset: int | None
     reason: str | None
 
-    def as_json(self) -> dict[str, Any]:
-        """The fields by their names."""
-        return asdict(self)
-
 
 def read_failure(headers: Sequence[tuple[str, bytes | None]]) -> RecordFailure | None:
     """The failure that a record's headers describe; None unless they name an origin."""
@@ -53,7 +49,7 @@ def read_failure(headers: Sequence[tuple[str, bytes | None]]) -> RecordFailure |
     oldest, latest = dict(present[::-1]), dict(present)
     parts = (next((latest[name] for name in names if name in latest), None) for names in (_CLASSES, _MESSAGES))
     reason = b": ".join(filter(None, parts)).decode(errors="replace") or None
-    prefix = next((one for one in _ORIGINS if f"{one}topic" in oldest), "")
+    prefix = next((one for name, _ in present for one in _ORIGINS if name == f"{one}topic"), "")
     if prefix:
         topic, *numbers = (oldest.get(prefix + name, b"") for name in ("topic", "partition", "offset"))
     else:

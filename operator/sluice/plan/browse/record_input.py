@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import codecs
 import json
+import re
 from base64 import b64decode
 from collections.abc import Iterator
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import Any, Final
 
 from sluice.plan.browse.decoding import DataForm, RecordSchemas, decode_part, export_value, format_json
@@ -22,6 +23,8 @@ _FIELDS: Final = {"partition", "offset", "time", "timestamp", "headers", "deadLe
     name + end for name in ("key", "value") for end in ("", "Form", "Base64", "SchemaId", "SchemaVersion", "Note")
 }
 _SHAPE: Final = '--input json takes a record a line, such as {"key": "a", "value": "b"}, as topic tail -o json prints'
+_MISREAD: Final = re.compile(r"[\0\ud800-\udfff]")
+"""Characters that come of reading bytes in another encoding than theirs."""
 _NOT_TEXT: Final = "it isn't text in UTF-8: save it in that encoding, or give bytes with --input json"
 
 
@@ -68,7 +71,12 @@ class LineSplitter:
             raise InputLineError(self._count + 1, _NOT_TEXT) from None
         for line in lines + [self._rest] * (is_last and bool(self._rest)):
             self._count += 1
-            yield self._count, line.removesuffix("\r")
+            line = line.removesuffix("\r").removeprefix("\ufeff")  # files that were joined have several marks
+            if "\r" in line:
+                raise InputLineError(self._count, "it has a carriage return inside: end each line with LF or CRLF")
+            if _MISREAD.search(line):
+                raise InputLineError(self._count, _NOT_TEXT)
+            yield self._count, line
         if len(self._rest) > _LONGEST_LINE:
             raise InputLineError(self._count + 1, "it is longer than 32Mi: put each record into a line of its own")
 
@@ -100,15 +108,10 @@ class RecordParser:
 
     def parse(self, number: int, line: str) -> NewRecord:
         """The record in a line. Raises InputLineError."""
-        flags = self._flags
         try:
-            line.encode()
-            record = self._make_record(number, _parse_fields(line) if flags.is_json else self._split(line))
-        except UnicodeError:
-            raise InputLineError(number, _NOT_TEXT) from None
+            return self._make_record(number, _parse_fields(line) if self._flags.is_json else self._split(line))
         except (ValueError, MisfitError) as error:
-            raise InputLineError(number, error) from None
-        return record if flags.partition is None else replace(record, partition=flags.partition)
+            raise InputLineError(number, _NOT_TEXT if isinstance(error, UnicodeError) else error) from None
 
     def _split(self, line: str) -> dict[str, Any]:
         if (separator := self._flags.separator) is None:
@@ -138,7 +141,8 @@ class RecordParser:
             parts.append(_to_bytes(given))
         timestamp = fields.get("timestamp")
         timestamp = -1 if timestamp is None and "timestamp" in fields else timestamp
-        return NewRecord(number, parts[0], parts[1], tuple(headers), fields.get("partition"), timestamp)
+        partition = fields.get("partition") if self._flags.partition is None else self._flags.partition
+        return NewRecord(number, parts[0], parts[1], tuple(headers), partition, timestamp)
 
     def _check_bytes(self, fields: dict[str, Any], name: str, raw: bytes, header: bytes | None) -> None:
         finder = self._finders.get(name)

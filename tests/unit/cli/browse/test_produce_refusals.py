@@ -11,9 +11,12 @@ from sluice.api.topic import TopicSpec, TopicStatus
 from sluice.browse.session import BrowseError
 from sluice.cli.browse import record_produce
 from sluice.cli.browse.connect import Connected
+from sluice.plan.browse.decoding import RecordSchemas
 from sluice.plan.browse.record_input import InputFlags
+from sluice.plan.schema.schema import Schema
 
 AVRO = {"format": "Avro", "definition": '"long"'}
+REGISTERED = AVRO | {"framing": "Confluent", "registry": "Register"}
 
 
 @pytest.mark.parametrize(
@@ -22,6 +25,7 @@ AVRO = {"format": "Avro", "definition": '"long"'}
         ({"delivery": "ExactlyOnce"}, {}, "demands transactions"),
         ({"schema": AVRO}, {"schema": {"hash": "another"}}, "hasn't accepted its schema's definition"),
         ({"schema": {"format": "Avro", "framing": "Confluent", "registry": "Follow"}}, {}, "values can't be checked"),
+        ({"schema": REGISTERED}, {}, "hasn't accepted its schema's definition"),
     ],
 )
 async def test_a_topic_is_refused_before_kafka_is_asked(monkeypatch, tmp_path, spec, status, problem):
@@ -39,7 +43,12 @@ async def test_a_topic_is_refused_before_kafka_is_asked(monkeypatch, tmp_path, s
         place = SimpleNamespace(cluster=("MessagingCluster", "shop", "demo"), name="orders", resource=topic)
         yield Connected(SimpleNamespace(get=get_nothing), "shop", None, place, "orders")
 
+    async def find_another_version(*_):
+        return RecordSchemas(Schema("Avro", '"int"', "Confluent", 7))
+
     monkeypatch.setattr(record_produce, "connect", connect)
+    if spec.get("schema") == REGISTERED:
+        monkeypatch.setattr(record_produce, "find_topic_schemas", find_another_version)
     (file := tmp_path / "lines").write_text("1\n")
     with pytest.raises(BrowseError, match=problem):
         await record_produce.run_produce(None, "orders", file, InputFlags())
