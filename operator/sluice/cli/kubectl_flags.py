@@ -5,6 +5,7 @@ from __future__ import annotations
 import inspect
 import os
 import re
+import signal
 import sys
 from collections.abc import Callable, Sequence
 from functools import wraps
@@ -113,6 +114,17 @@ class QuickCommand:
 
 class PlainCommand(QuickCommand, TyperCommand):
     """A command that takes no flag of kubectl."""
+
+    def invoke(self, ctx: Any) -> Any:
+        """Run the command. A closed pipe ends it without a word, and with the exit code that shells give for that."""
+        try:
+            try:
+                return super().invoke(ctx)
+            finally:
+                sys.stdout.flush()
+        except BrokenPipeError:
+            os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())  # Python flushes once more as it ends
+            raise typer.Exit(128 + signal.SIGPIPE) from None
 
 
 class KubectlGroup(QuickCommand, TyperGroup):

@@ -11,12 +11,13 @@ from sluice.api.archive import VERIFY_ANNOTATION
 from sluice.api.base import PAUSED_ANNOTATION
 from sluice.api.objects import Topic, ready_condition
 from sluice.api.topic_verification import VerificationResult, WriterKind
-from sluice.cli.archive.terminal import INCOMPLETE, escape_controls, print_note, show_progress
+from sluice.cli.archive.terminal import INCOMPLETE, print_note, show_progress
 from sluice.cli.erasure import find_topic
 from sluice.cli.kubectl_flags import fail
 from sluice.cli.kubernetes import annotate_resource, get_resource, new_request_token, with_kubernetes
 from sluice.cli.printing import format_output
 from sluice.kube.client import Kube
+from sluice.plan.browse.safe_text import escape_controls
 from sluice.plan.text import format_count
 
 _POLL_SECONDS: Final = 1.0

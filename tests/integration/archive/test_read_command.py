@@ -40,6 +40,6 @@ async def test_records_are_read_with_only_the_bucket_and_the_root_key(s3: S3Serv
     assert (code, told) == (0, b"")
     assert [json.loads(line)["value"] for line in printed.splitlines()] == values
     code, printed, told = await asyncio.to_thread(run, "read", "--topic", "orders", only_a_line=True)
-    assert (code, printed.startswith(b"orders-0@1 "), told) == (141, True, b"")
+    assert (code, b"  0:1  " in printed, told) == (141, True, b"")
     code, printed, told = await asyncio.to_thread(run, "verify")
     assert (code, b"is sound" in printed, told) == (0, True, b"")

@@ -128,7 +128,7 @@ async def test_lines_are_written_and_shown_as_they_come_and_ctrl_c_ends_both_qui
     topic = await create_topic(2)
     async with start("tail", topic, "-f") as reader, start("produce", topic, "--key-separator", r"\t") as writer:
         assert b"waiting for one" in await reader.stderr.readline()
-        writer.stdin.write(b"k\tfirst\r\n")
+        writer.stdin.write(b"  \nk\tfirst\r\n")
         assert (await reader.stdout.readline()).endswith(b"  key=k  first\n")
         writer.stdin.write(b"k\tsecond\n")
         await reader.stdout.readline()
@@ -203,6 +203,23 @@ async def test_following_finds_a_new_partition_and_ends_with_its_topic(config, s
     assert not said
 
 
+async def test_following_names_a_partition_that_a_transaction_blocks_while_another_is_busy(
+    config, session, create_topic, monkeypatch
+):
+    monkeypatch.setattr(tail, "QUIET_SECONDS", 0)
+    topic, said, busy = await create_topic(2), [], Producer(config)
+    found, hanging = await resolve_range(session, topic, None, None), Producer(config | {"transactional.id": topic})
+    hanging.init_transactions()
+    hanging.begin_transaction()
+    write(hanging, topic, (1, 1, "open"))
+    async with aclosing(tail.follow_records(session, topic, found, None, said.append)) as parts:
+        for _ in range(3):
+            write(busy, topic, (0, 1, "busy"))
+            await anext(parts)
+    hanging.abort_transaction()
+    assert [note.split(":")[0] for note in said] == ["a transaction is open in partition 1"]
+
+
 async def test_following_says_once_that_kafka_is_away_and_goes_on(config, session, create_topic):
     topic, said, settings = await create_topic(1), [], session.settings
     found = await resolve_range(session, topic, None, None)
@@ -225,4 +242,4 @@ async def test_a_closed_pipe_ends_tail_quietly(config, create_topic, start):
     os.close(closed)
     async with start("tail", topic, stdout=pipe) as process:
         os.close(pipe)
-        assert await process.stderr.read() == b""
+        assert (await process.stderr.read(), await process.wait()) == (b"", 141)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import io
 import os
-import signal
 import sys
 from collections.abc import Awaitable, Callable
 from pathlib import Path
@@ -18,9 +17,10 @@ from sluice.archive.root_keys import RootKey, SecretRootKey, VaultAddress, Vault
 from sluice.archive.store import BucketAddress, open_store
 from sluice.archive.verify import verify_archive
 from sluice.cli.archive.commands import BucketFlags
-from sluice.cli.archive.terminal import escape_controls, print_note, show_progress
+from sluice.cli.archive.terminal import print_note, show_progress
 from sluice.cli.kubectl_flags import fail
 from sluice.cli.printing import format_output
+from sluice.plan.browse.safe_text import escape_controls
 from sluice.plan.text import format_count
 
 BucketWork = Callable[[ArchiveRepository], Awaitable[int]]
@@ -41,7 +41,7 @@ _LOGINS: Final[dict[str, list[tuple[str, ...]]]] = {
 
 
 def run_on_bucket(url: str, flags: BucketFlags, work: BucketWork) -> int:
-    """Open the archive at a URL, and return the exit code of ``work``. A closed pipe ends it without a word."""
+    """Open the archive at a URL, and return the exit code of ``work``."""
 
     async def open_and_work() -> int:
         address, root_key = _build_address(url, flags), _build_root_key(flags)
@@ -50,15 +50,9 @@ def run_on_bucket(url: str, flags: BucketFlags, work: BucketWork) -> int:
     if isinstance(sys.stdout, io.TextIOWrapper):
         sys.stdout.reconfigure(errors="backslashreplace")
     try:
-        try:
-            return asyncio.run(open_and_work())
-        finally:
-            sys.stdout.flush()
+        return asyncio.run(open_and_work())
     except ArchiveError as error:
         return print_note(str(error), 1)
-    except BrokenPipeError:
-        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())  # Python flushes once more as it ends
-        return 128 + signal.SIGPIPE
 
 
 def read_small_file(path: Path, what: str) -> bytes:

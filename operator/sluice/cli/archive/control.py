@@ -11,11 +11,12 @@ from typing import Final
 from sluice.api.archive import VERIFY_ANNOTATION
 from sluice.api.base import PAUSED_ANNOTATION, Condition, ConditionType
 from sluice.api.objects import Archive
-from sluice.cli.archive.terminal import INCOMPLETE, escape_controls, print_note, show_progress
+from sluice.cli.archive.terminal import INCOMPLETE, print_note, show_progress
 from sluice.cli.kubectl_flags import fail
 from sluice.cli.kubernetes import annotate_resource, get_resource, new_request_token, with_kubernetes
 from sluice.cli.printing import format_duration, format_output
 from sluice.kube.client import Kube
+from sluice.plan.browse.safe_text import escape_controls
 from sluice.plan.times import format_time
 
 _POLL_SECONDS: Final = 1.0

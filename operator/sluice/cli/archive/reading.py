@@ -3,33 +3,31 @@
 from __future__ import annotations
 
 import asyncio
-import base64
-import json
-import sys
 import time
 from collections import deque
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import aclosing
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
-from functools import partial
 from typing import Final, NamedTuple
 
-import yaml
 from rich.table import Table
 
 from sluice.api.duration import milliseconds
 from sluice.archive.catalog import MAX_OFFSET, OffsetRanges, PartitionExtent
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.summaries import ArchivedTopic
+from sluice.browse.reading import build_record
 from sluice.cli.archive.bucket import BucketWork
 from sluice.cli.archive.terminal import INCOMPLETE, print_note
+from sluice.cli.browse.record_output import RecordPrinter, format_entry
 from sluice.cli.kubectl_flags import fail
-from sluice.cli.printing import format_documents, print_table
-from sluice.kafka.records.records import Record, headers_of, key_and_value
+from sluice.cli.printing import print_table
+from sluice.kafka.records.records import Record
 from sluice.plan.archive.commits import GapCause, PartitionId
 from sluice.plan.archive.health import GAP_CAUSES
 from sluice.plan.bounds import EARLIEST, LATEST, names_snapshot, parse_copy_bound
+from sluice.plan.browse.decoding import RecordDecoder, format_timestamp
 from sluice.plan.text import format_bytes, format_count, join_some
 
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
@@ -84,11 +82,7 @@ def _parse_bound(flag: str, text: str, named: str, now: datetime) -> ReadBound:
 
 def _write_time(time_ms: int) -> str:
     """A time to the millisecond. Producers may write none, which is -1, or any other number."""
-    try:
-        moment = _EPOCH + time_ms * _MILLISECOND
-    except OverflowError:
-        return str(time_ms)
-    return "-" if time_ms == -1 else moment.isoformat(timespec="milliseconds").replace("+00:00", "Z")
+    return "-" if time_ms == -1 else format_timestamp(time_ms) or str(time_ms)
 
 
 async def _list_topics(repository: ArchiveRepository, output: str | None) -> int:
@@ -99,7 +93,7 @@ async def _list_topics(repository: ArchiveRepository, output: str | None) -> int
         if output:
             parts = [_describe_extent(number, extent) for number, extent in extents.items()]
             entry = {"topic": topic.name, "id": topic.topic_id, "timeline": topic.timeline, "partitions": parts}
-            print(_format_entry(entry, output))
+            print(format_entry(entry, output))
             continue
         records, size = sum(e.records for e in extents.values()), sum(e.size for e in extents.values())
         times = [at for e in extents.values() for at in (e.min_ms, e.max_ms) if at >= 0] or [-1]
@@ -139,7 +133,7 @@ async def _list_points(repository: ArchiveRepository, start: ReadBound, end: Rea
             facts = {"commit": commit.number, "timeline": commit.timeline, "kafkaId": commit.kafka_id}
             facts |= {"topics": len(point.topics), "groups": len(point.groups)}
             text = " ".join([at, *(f"{name}={value}" for name, value in facts.items())])
-            print(_format_entry({"time": at, **facts}, output) if output else text)
+            print(format_entry({"time": at, **facts}, output) if output else text)
     return code if listed else print_note("the archive has no restore point in this range", code)
 
 
@@ -195,7 +189,7 @@ async def _print_topic(
         lacks.append(f"{topic.name} is archived until {_write_time(topic.last_ms)}, not until {_write_time(latest)}")
     for lack in lacks:
         print_note(lack)
-    await _print_records(repository, topic.name, {p: at for p, at in ranges.items() if at[0] < at[1]}, output)
+    await _print_records(repository, {p: at for p, at in ranges.items() if at[0] < at[1]}, output)
     return INCOMPLETE if lacks else 0
 
 
@@ -212,14 +206,14 @@ def _describe_lacks(extent: PartitionExtent, start: int, end: int) -> Iterator[s
         yield f"the offsets from {extent.end} on aren't archived"
 
 
-async def _print_records(repository: ArchiveRepository, topic: str, ranges: OffsetRanges, output: str | None) -> None:
+async def _print_records(repository: ArchiveRepository, ranges: OffsetRanges, output: str | None) -> None:
     positions = {place: first for place, (first, _) in ranges.items()}
     ahead: deque[tuple[int, asyncio.Task[Iterator[Record]]]] = deque()
-    format_record, looked = partial(_format_record, output) if output else _format_text, time.monotonic()
+    decoder, printer, looked = RecordDecoder(), RecordPrinter(output), time.monotonic()
 
     async def print_chunk() -> None:
         partition, task = ahead.popleft()
-        sys.stdout.writelines(format_record(topic, partition, record) + "\n" for record in await task)
+        printer.print(decoder.decode(build_record(partition, *record)) for record in await task)
 
     try:
         async with aclosing(repository.catalog.chunks(ranges)) as chunks:
@@ -238,40 +232,3 @@ async def _print_records(repository: ArchiveRepository, topic: str, ranges: Offs
         for _, task in ahead:
             task.cancel()
         await asyncio.gather(*(task for _, task in ahead), return_exceptions=True)
-
-
-def _decode(data: bytes) -> str | bytes:
-    try:
-        return data.decode()
-    except UnicodeDecodeError:
-        return data
-
-
-def _format_text(topic: str, partition: int, record: Record) -> str:
-    def quote(data: bytes | None) -> str:
-        return "null" if data is None else repr(_decode(data))  # which escapes all that isn't printable
-
-    key, value = key_and_value(record.content)
-    headers = ", ".join(f"{quote(name)}: {quote(data)}" for name, data in headers_of(record.content))
-    line = f"{topic}-{partition}@{record.offset} {_write_time(record.timestamp)} key={quote(key)} value={quote(value)}"
-    return f"{line} headers=[{headers}]" if headers else line
-
-
-def _format_record(output: str, topic: str, partition: int, record: Record) -> str:
-    def encode(data: bytes | None) -> object:
-        found = None if data is None else _decode(data)
-        return {"base64": base64.b64encode(found).decode()} if isinstance(found, bytes) else found
-
-    key, value = key_and_value(record.content)
-    headers = [{"name": encode(name), "value": encode(data)} for name, data in headers_of(record.content)]
-    place = {"topic": topic, "partition": partition, "offset": record.offset, "timestamp": record.timestamp}
-    return _format_entry({**place, "key": encode(key), "value": encode(value), "headers": headers}, output)
-
-
-def _format_entry(entry: Mapping[str, object], output: str) -> str:
-    if output == "json":
-        return json.dumps(entry)
-    # Only text in quotes has escapes, and the plain form would print some controls as they are.
-    if not json.dumps(entry, ensure_ascii=False).isprintable():
-        return yaml.safe_dump(entry, explicit_start=True, sort_keys=False, default_style='"').rstrip("\n")
-    return format_documents([entry]).rstrip("\n")

@@ -1,4 +1,4 @@
-"""Progress and notes of the commands for archives, on standard error."""
+"""Progress and notes of commands, on standard error."""
 
 from __future__ import annotations
 
@@ -9,13 +9,10 @@ from typing import Final
 
 import typer
 
+from sluice.plan.browse.safe_text import escape_controls
+
 INCOMPLETE: Final = 3
 """Exit code of a command that has done a part of what was asked for."""
-
-
-def escape_controls(text: str) -> str:
-    """The text with escapes for all characters that a terminal could act on."""
-    return "".join(character if character.isprintable() else repr(character)[1:-1] for character in text)
 
 
 def print_note(message: str, code: int = 0) -> int:

@@ -5,10 +5,10 @@ from __future__ import annotations
 import json
 import re
 import sys
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import Final
 
-from sluice.plan.browse.decoding import DataForm, DecodedPart, DecodedRecord, format_json
+from sluice.plan.browse.decoding import DataForm, DecodedPart, DecodedRecord, format_json, format_timestamp
 from sluice.plan.browse.record_failure import FAILURE_PREFIXES
 from sluice.plan.browse.safe_text import escape_controls, quote_text
 from sluice.plan.text import format_count
@@ -26,33 +26,23 @@ class RecordPrinter:
     def __init__(self, output: str | None) -> None:
         self._output = output
         self._cuts = sys.stdout.isatty()
-        self._is_unicode = (sys.stdout.encoding or "").lower().startswith("utf")
 
     def print(self, records: Iterable[DecodedRecord]) -> None:
         """Print the records, and flush them, so that the next command of a pipe has them at once."""
         for record in records:
-            text = self._format(record)
-            sys.stdout.write(text if self._is_unicode else text.encode("ascii", "backslashreplace").decode())
+            text = format_entry(record.as_json(), self._output) if self._output else self._format_line(record)
+            print(text if _prints_unicode() else text.encode("ascii", "backslashreplace").decode())
         sys.stdout.flush()
 
-    def _format(self, record: DecodedRecord) -> str:
-        if self._output is None:
-            return self._format_line(record) + "\n"
-        if self._output == "json":
-            line = json.dumps(record.as_json(), ensure_ascii=not self._is_unicode, separators=(",", ":"))
-            return escape_controls(line) + "\n"
-        import yaml
-
-        from sluice.cli.printing import format_documents
-
-        document = record.as_json()
-        if self._is_unicode and format_json(document).isprintable():
-            return format_documents([document])
-        return yaml.safe_dump(document, explicit_start=True, sort_keys=False, default_style='"', width=sys.maxsize)
-
     def _format_line(self, record: DecodedRecord) -> str:
-        time = record.time or ("no time" if record.timestamp is None else f"time={record.timestamp}")
-        fields = [time, f"{record.partition}:{record.offset}", f"key={_format_key(record.key)}"]
+        time = (
+            "no time" if record.timestamp is None else format_timestamp(record.timestamp) or f"time={record.timestamp}"
+        )
+        fields = [
+            time,
+            f"{record.partition}:{record.offset}",
+            f"key={self._cut(_format_key(record.key), _LONGEST_VALUE)}",
+        ]
         if failure := record.failure:
             place = ":".join(str(number) for number in (failure.partition, failure.offset) if number is not None)
             fields.append(f"from={self._cut(_quote(failure.topic), _LONGEST_HEADER)}/{place}")
@@ -62,15 +52,34 @@ class RecordPrinter:
             for name, part in record.headers
             if not (failure and name.startswith(FAILURE_PREFIXES))
         ]
-        fields += [f"[{' '.join(headers)}]"] if headers else []
+        fields += [f"[{self._cut(' '.join(headers), _LONGEST_VALUE)}]"] if headers else []
         fields.append(self._cut(_format_part(record.value), _LONGEST_VALUE))
-        parts = (("key", record.key), ("value", record.value))
-        return "  ".join(fields + [f"({name}: {escape_controls(part.note)})" for name, part in parts if part.note])
+        for name, note in (("key", record.key.note), ("value", record.value.note)):
+            fields += [f"({name}: {self._cut(escape_controls(note), _LONGEST_HEADER)})"] if note else []
+        return "  ".join(fields)
 
     def _cut(self, text: str, most: int) -> str:
         if not self._cuts or len(text) <= most:
             return text
         return f"{text[:most]}... ({format_count(len(text) - most, 'more character')}: see -o json)"
+
+
+def format_entry(entry: Mapping[str, object], output: str) -> str:
+    """One entry of a stream as a line of ``json`` or a document of ``yaml``, with escapes for control characters."""
+    line = format_json(entry) if _prints_unicode() else json.dumps(entry)
+    if output == "json":
+        return escape_controls(line)
+    import yaml
+
+    from sluice.cli.printing import format_output
+
+    if _prints_unicode() and line.isprintable():
+        return f"---\n{format_output(entry, output)}"
+    return yaml.safe_dump(entry, explicit_start=True, sort_keys=False, default_style='"', width=sys.maxsize).rstrip()
+
+
+def _prints_unicode() -> bool:
+    return (sys.stdout.encoding or "").lower().startswith("utf")
 
 
 def _quote(text: str) -> str:

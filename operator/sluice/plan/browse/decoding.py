@@ -7,7 +7,7 @@ import math
 import re
 from base64 import b64encode
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import asdict, dataclass, replace
 from datetime import datetime, timedelta
 from decimal import Decimal
 from enum import StrEnum
@@ -63,11 +63,6 @@ class DecodedPart:
     schema_version: int | None = None
     note: str | None = None
 
-    @property
-    def text(self) -> str | None:
-        """``data`` as text, which isn't escaped for a terminal; None for null."""
-        return self.data if self.form in (DataForm.TEXT, DataForm.HEX, DataForm.NULL) else format_json(self.data)
-
     def as_json(self, name: str, *, as_text: bool = False) -> dict[str, Any]:
         """The part under the key ``name``, and further keys that begin with it.
 
@@ -81,7 +76,7 @@ class DecodedPart:
             "Note": self.note,
             "Base64": None if is_exact else b64encode(self.raw or b"").decode(),
         }
-        shown = {name: self.text if as_text else self.data, f"{name}Form": self.form.value}
+        shown = {name: format_json(self.data) if as_text and not plain else self.data, f"{name}Form": self.form.value}
         return shown | {name + end: value for end, value in optional.items() if value is not None}
 
 
@@ -97,26 +92,17 @@ class DecodedRecord:
     headers: tuple[tuple[str, DecodedPart], ...] = ()
     failure: RecordFailure | None = None
 
-    @property
-    def time(self) -> str | None:
-        """The timestamp as RFC 3339; None if there is none, or it is beyond the year 9999."""
-        if self.timestamp is not None:
-            with suppress(OverflowError):
-                time = FIRST_TIME + timedelta(milliseconds=self.timestamp)
-                return time.isoformat(timespec="milliseconds").replace("+00:00", "Z")
-        return None
-
     def as_json(self, *, as_text: bool = False) -> dict[str, Any]:
         """The record without a loss. ``as_text``: key and value are strings, so that JavaScript rounds no number."""
         return {
             "partition": self.partition,
             "offset": self.offset,
-            "time": self.time,
+            "time": format_timestamp(self.timestamp),
             "timestamp": self.timestamp,
             **self.key.as_json("key", as_text=as_text),
             **self.value.as_json("value", as_text=as_text),
             "headers": [{"name": name, **part.as_json("value")} for name, part in self.headers],
-            "deadLetter": self.failure.as_json() if self.failure else None,
+            "deadLetter": asdict(self.failure) if self.failure else None,
         }
 
 
@@ -141,6 +127,15 @@ class RecordDecoder:
         )
 
 
+def format_timestamp(time_ms: int | None) -> str | None:
+    """Unix milliseconds as RFC 3339; None if there are none, or they are beyond the year 9999."""
+    if time_ms is not None:
+        with suppress(OverflowError):
+            time = FIRST_TIME + timedelta(milliseconds=time_ms)
+            return time.isoformat(timespec="milliseconds").replace("+00:00", "Z")
+    return None
+
+
 def format_json(data: Any) -> str:
     """A value as JSON without blanks."""
     return json.dumps(data, ensure_ascii=False, separators=(",", ":"))
@@ -152,7 +147,8 @@ def decode_plainly(raw: bytes | None, *, guess_json: bool = False) -> DecodedPar
         return DecodedPart(DataForm.NULL, None, None)
     if guess_json and raw.lstrip()[:1] in (b"{", b"["):
         with suppress(MisfitError):
-            return DecodedPart(DataForm.JSON, export_value(parse_exactly(raw)), raw)
+            if export_value(data := parse_exactly(raw)) == data:  # or else a number would become a string
+                return DecodedPart(DataForm.JSON, data, raw)
     with suppress(UnicodeDecodeError):
         if not _BINARY.search(text := raw.decode()):
             return DecodedPart(DataForm.TEXT, text, raw)

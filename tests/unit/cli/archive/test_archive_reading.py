@@ -61,10 +61,11 @@ async def test_json_tells_binary_from_text_null_from_empty_and_keeps_repeated_he
     archive.append(archive.add_topic("orders"), 0, records, codec=4)
     await archive.commit()
     first, *others = map(json.loads, (await run("--topic orders --json")).stdout.splitlines())
-    listed = [{"name": "h", "value": "1"}, {"name": "h", "value": None}, {"name": {"base64": "/w=="}, "value": ""}]
-    place = {"topic": "orders", "partition": 0, "offset": 0, "timestamp": 5}
-    assert first == {**place, "key": None, "value": "", "headers": listed}
-    assert [(one["key"], one["value"]) for one in others] == [("", None), ("é", {"base64": "AP8="})]
+    headers = [(one["name"], one["value"]) for one in first["headers"]]
+    assert headers == [("h", "1"), ("h", None), ("\ufffd", "")]
+    assert [first[name] for name in ("partition", "offset", "timestamp", "key", "value")] == [0, 0, 5, None, ""]
+    shown = [(one["key"], one["value"], one["valueForm"]) for one in others]
+    assert shown == [("", None, "null"), ("é", "00ff", "hex")]
 
 
 async def test_no_control_character_reaches_the_terminal(archive):
@@ -83,8 +84,8 @@ async def test_no_control_character_reaches_the_terminal(archive):
     assert documents.replace("\n", "").isprintable()
     assert list(yaml.safe_load_all(documents)) == list(map(json.loads, lines.splitlines()))
     first, _, last = text.splitlines()
-    assert first == r"orders-0@0 2027-01-01T12:00:00.000Z key='null' value=b'\x00\xff' headers=['trace': null]"
-    assert last == "orders-0@2 - key=null value=null"
+    assert first == '2027-01-01T12:00:00.000Z  0:0  key="null"  [trace=null]  0x00ff'
+    assert last == "no time  0:2  key=null  null"
 
 
 @pytest.mark.parametrize(
@@ -118,14 +119,14 @@ async def test_an_erased_key_stays_hidden_also_from_a_read_that_has_begun(archiv
         archive.append(orders, 0, [(b"ann", b"1"), (b"bob", b"2"), (b"cy", b"3")])
         await archive.commit()
     await archive.erase(orders, b"ann")
-    loop, format_json = asyncio.get_running_loop(), reading._format_record
+    loop, build_record = asyncio.get_running_loop(), reading.build_record
 
-    def erase_at_the_first_record(output, topic, partition, record):
-        if record.offset == 1:
+    def erase_at_the_first_record(partition, offset, *rest):
+        if offset == 1:
             asyncio.run_coroutine_threadsafe(archive.erase(orders, b"bob", "another"), loop).result()
-        return format_json(output, topic, partition, record)
+        return build_record(partition, offset, *rest)
 
-    monkeypatch.setattr(reading, "_format_record", erase_at_the_first_record)
+    monkeypatch.setattr(reading, "build_record", erase_at_the_first_record)
     monkeypatch.setattr(reading, "_AMENDMENTS_SECONDS", 0)
     code, offsets, _ = await read_offsets()
     assert (code, offsets[:2], offsets[-2:]) == (0, [1, 2], [56, 59])

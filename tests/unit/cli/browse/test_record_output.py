@@ -64,6 +64,12 @@ def test_a_dead_letter_shows_origin_and_reason_in_place_of_their_headers(capsys)
     assert 'from=orders/1:2  reason="no stock"  [a=b]  v' in print_record(capsys, headers=headers)
 
 
+def test_no_part_of_a_record_floods_a_terminal(capsys, monkeypatch):
+    monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
+    large = b"x" * 100_000
+    assert len(print_record(capsys, None, large, large, (("h", large),) * 100)) < 7000
+
+
 def test_only_a_terminal_gets_a_large_value_cut(capsys, monkeypatch):
     assert "x" * 5000 in print_record(capsys, value=b"x" * 5000)
     monkeypatch.setattr(sys.stdout, "isatty", lambda: True)

@@ -69,8 +69,9 @@ def parse(line, schemas=None, flags=AS_JSON):
         (b"[" * 500 + b"]" * 500, "text", "[" * 500 + "]" * 500),
         (b"\0\0\0\5", "hex", "00000005"),
         (b"\xff", "hex", "ff"),
+        (b"[0.10000000000000001]", "text", "[0.10000000000000001]"),
     ],
-    ids=range(8),
+    ids=range(9),
 )
 def test_a_value_without_a_schema_is_json_text_or_hex(raw, form, value):
     shown = show(raw)
@@ -199,11 +200,23 @@ def test_a_short_first_line_is_not_kept_waiting():
     assert list(LineSplitter().split(b"a\n")) == [(1, "a")]
 
 
-def test_latin_1_is_refused_in_its_own_line():
-    lines = list(LineSplitter().split("fine\ncafé\n".encode("latin-1")))
-    assert parse(lines[0][1], flags=InputFlags()).value == b"fine"
-    with pytest.raises(InputLineError, match="isn't text in UTF-8"):
-        parse(lines[1][1], flags=InputFlags())
+@pytest.mark.parametrize(
+    ("second", "problem"),
+    [
+        ("café\n".encode("latin-1"), "isn't text in UTF-8"),
+        ("appended\n".encode("utf-16-le"), "isn't text in UTF-8"),
+        (b"one\rtwo\r", "has a carriage return inside"),
+    ],
+)
+def test_a_line_that_would_be_misread_is_refused_after_those_before_it(second, problem):
+    lines = LineSplitter().split(b"fine\n" + second + b"\n")
+    assert next(lines) == (1, "fine")
+    with pytest.raises(InputLineError, match=f"line 2: it {problem}"):
+        next(lines)
+
+
+def test_joined_files_leave_no_byte_order_mark_in_a_key():
+    assert list(LineSplitter().split("a:1\n".encode("utf-8-sig") * 2)) == [(1, "a:1"), (2, "a:1")]
 
 
 def name_place(prefix, topic=b"orders", partition=b"2", offset=b"17"):
@@ -223,6 +236,11 @@ def name_place(prefix, topic=b"orders", partition=b"2", offset=b"17"):
             ("kafka_dlt-exception-fqcn", b"Wrapper"),
             ("kafka_dlt-exception-cause-fqcn", b"Bad"),
             ("kafka_dlt-exception-message", b"card"),
+        ],
+        [
+            *name_place("kafka_original-", partition=(2).to_bytes(4), offset=(17).to_bytes(8)),
+            *name_place("kafka_dlt-original-", b"retry", bytes(4), bytes(8)),
+            ("kafka_dlt-exception-message", b"Bad: card"),
         ],
         [
             *name_place("dead-letter-", b"retry"),
