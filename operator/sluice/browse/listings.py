@@ -12,11 +12,12 @@ from typing import TYPE_CHECKING
 
 from sluice.api.objects import Body, InvalidSpecError, Key, parse
 from sluice.browse.listings_groups import read_group_facts, read_group_rows
-from sluice.browse.listings_sources import ListingSources
+from sluice.browse.listings_sources import OBJECTS_ALONE, ListingSources
 from sluice.browse.session import BrowseError, KafkaSession
 from sluice.concurrent_tasks import iterate_cooperatively
 from sluice.kafka.admin.client import KafkaAdmin
-from sluice.plan.browse.group_views import GroupDetails, GroupListing, detail_group
+from sluice.kafka.errors import KafkaError
+from sluice.plan.browse.group_views import GroupAnswers, GroupDetails, GroupListing, detail_group
 from sluice.plan.browse.topic_views import (
     PartitionRow,
     SettingRow,
@@ -60,14 +61,15 @@ async def describe_topic(
     body = (await sources.list_objects("Topic", needed=True)).get(name)
     (row,), partitions = await _read_topics(sources, {name: body}, [name])
     if body is None and not row.in_kafka:
-        cause = "Kafka has no such topic" if row.in_kafka is False else sources.notes[-1]
+        cause = "Kafka has no such topic" if row.in_kafka is False else sources.notes[-1].replace(OBJECTS_ALONE, "")
         raise BrowseError(f"topic {name} has no Topic, and {cause}. kubectl sluice topic list shows the topics")
     settings = None
     if sources.session is not None and row.in_kafka:
         with sources.optional("the topic's settings"):
             values = (await sources.session.admin.describe_topic_configs({name: None})).get(name, {})
             settings = tuple(SettingRow(key, value.value, value.overridden) for key, value in sorted(values.items()))
-    groups = tuple(group for group in await read_group_rows(sources, name) if not group.internal)
+    readers = await read_group_rows(sources, await sources.list_objects("ConsumerGroup"), name)
+    groups = tuple(group for group in readers if not group.internal)
     access = await _read_access(sources, name)
     return sources.sign(TopicDetails(row, partitions.get(name), settings, summarise_schema(body), groups, access))
 
@@ -77,22 +79,28 @@ async def list_groups(
 ) -> GroupListing:
     """All groups of a cluster, with their lag and dead letters."""
     sources = ListingSources(kube, session, namespace, cluster)
-    return sources.sign(GroupListing(await read_group_rows(sources)))
+    bodies = await sources.list_objects("ConsumerGroup", needed=True)
+    return sources.sign(GroupListing(await read_group_rows(sources, bodies)))
 
 
-async def describe_group(session: KafkaSession, name: str) -> GroupDetails:
-    """Members, and the lag in each partition, of the group that has this id.
+async def describe_group(sources: ListingSources, name: str, body: Body | None) -> GroupDetails:
+    """Members, and the lag in each partition, of the group that has this id and this ConsumerGroup.
 
     Raises:
-        BrowseError: Kafka has no such group, or doesn't show it.
+        BrowseError: it has no ConsumerGroup, and Kafka doesn't show it.
     """
-    sources = ListingSources(None, session, "", session.cluster)
-    facts = await read_group_facts(sources, session.admin, {name: None}, ages=True)
-    if name not in facts.memberships:
-        raise BrowseError(sources.notes[0])
-    if facts.memberships[name] == DEAD:
-        raise BrowseError(f"Kafka has no group {name}: kubectl sluice group list shows the groups")
-    return sources.sign(detail_group(name, facts, datetime.now(UTC)))
+    facts = GroupAnswers()
+    if sources.session is not None:
+        with sources.surviving_kafka():
+            facts = await read_group_facts(sources, sources.session.admin, {name: body}, ages=True)
+    if body is None and facts.memberships.get(name, DEAD) == DEAD:
+        cause = "Kafka has no such group" if name in facts.memberships else sources.notes[-1].replace(OBJECTS_ALONE, "")
+        raise BrowseError(
+            f"you can see no ConsumerGroup for group {name}, and {cause}. kubectl sluice group list shows the groups."
+            " Name the namespace with -n, also for an id with a slash, or have kubectl sluice import CLUSTER write an"
+            " object for the group"
+        )
+    return sources.sign(detail_group(name, body, facts, datetime.now(UTC)))
 
 
 async def _read_topics(
@@ -147,7 +155,13 @@ async def _read_access(sources: ListingSources, topic: str) -> tuple[TopicAccess
         declared |= desired_acls(user.spec, name)
     if sources.session is not None:
         with sources.optional("its ACLs"):
-            access = list_access(topic, await sources.session.admin.describe_acls(), users)
+            try:
+                access = list_access(topic, await sources.session.admin.describe_acls(), users)
+            except KafkaError as error:
+                if error.code != "SECURITY_DISABLED":
+                    raise
+                sources.notes.append("Kafka has no authorizer, so every client that connects may read and write")
+                return (TopicAccess("User:*", None, ("*",), ("*",)),)
             sources.notes.append("readers and writers are from Kafka's ACLs: super users, such as Sluice, need none")
             return access
     sources.notes.append("readers and writers are from the Users' specs: Kafka may have other ACLs, and super users")

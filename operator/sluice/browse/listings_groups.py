@@ -22,18 +22,20 @@ from sluice.plan.browse.group_views import (
 )
 from sluice.plan.group.members import CLASSIC, CONSUMER, DEAD
 from sluice.plan.kafka_types import SHARE, TopicPartition
+from sluice.plan.text import name_items
 
-MOST_BATCHES: Final = 200
+MOST_BATCHES: Final = 500
 """Batches that one listing fetches to tell records from commit markers, and for the records' age."""
 
 
-async def read_group_rows(sources: ListingSources, topic: str | None = None) -> tuple[GroupRow, ...]:
-    """All groups, or those of one topic, by their ids."""
-    bodies = await sources.list_objects("ConsumerGroup", needed=topic is None)
+async def read_group_rows(
+    sources: ListingSources, bodies: Mapping[str, Body], topic: str | None = None, *, others: bool = True
+) -> tuple[GroupRow, ...]:
+    """The groups of these ConsumerGroups and, with ``others``, all else in Kafka; with ``topic``, only its readers."""
     names, facts = set(bodies), GroupAnswers()
     if (session := sources.session) is not None:
         with sources.surviving_kafka():
-            wanted = dict.fromkeys(await session.admin.list_groups()) | bodies
+            wanted = dict.fromkeys(await session.admin.list_groups() if others else ()) | dict(bodies)
             facts = await read_group_facts(sources, session.admin, wanted, only=topic)
             names = set(wanted)
     now = datetime.now(UTC)
@@ -73,7 +75,16 @@ async def read_group_facts(
     positions |= {at for body in groups.values() for at in find_letter_positions(body, facts).items()}
     starts = {(place, max(offset, facts.ends[place].start)) for place, offset in positions if place in facts.ends}
     behind = {at: left for at in starts if (left := facts.ends[at[0]].end - at[1]) > 0}
-    await _read_batches(sources, admin, facts, [at for at, left in behind.items() if ages or left <= MARKS_PASSED])
+    near = {at for at, left in behind.items() if left <= MARKS_PASSED}
+    await _read_batches(admin, facts, sorted(behind if ages else near, key=behind.__getitem__)[:MOST_BATCHES])
+    counted_here = {at for name in groups.keys() - facts.share_lags for at in facts.committed.get(name, {}).items()}
+    facts.unread = {at for at in near & counted_here - facts.batches.keys() if at[1] > 0}  # offset 0 is no marker
+    if facts.unread:
+        sources.note_gap(
+            f"the lag in {name_items('partition', sorted({str(place) for place, _ in facts.unread}))} is unknown: at"
+            f" most {MARKS_PASSED} offsets follow, which may all be commit markers. Telling them from records needs a"
+            f" User with Read on the topic, and is done in {MOST_BATCHES} partitions at most"
+        )
     return facts
 
 
@@ -97,19 +108,10 @@ async def _read_positions(admin: KafkaAdmin, groups: Collection[str]) -> tuple[G
     return facts, errors | commits.errors | shares.errors
 
 
-async def _read_batches(
-    sources: ListingSources, admin: KafkaAdmin, facts: GroupAnswers, positions: list[tuple[TopicPartition, int]]
-) -> None:
+async def _read_batches(admin: KafkaAdmin, facts: GroupAnswers, left: list[tuple[TopicPartition, int]]) -> None:
     """Read the first batch at each position. A group that has read all records stands before a commit marker."""
-    positions = sorted(positions, key=lambda at: facts.ends[at[0]].end - at[1])
-    unread, left = len(positions) > MOST_BATCHES, positions[:MOST_BATCHES]
     while left:
         turn = dict(left)  # one position of each partition
         left = [(place, offset) for place, offset in left if turn[place] != offset]
         answers = await admin.each_batch_time(turn, facts.topics)
         facts.batches |= {(place, turn[place]): batch for place, batch in answers.found.items()}
-        unread |= bool(answers.errors)
-    if unread:
-        sources.notes.append(
-            "Sluice didn't read the next record of each partition, so a small lag may consist of commit markers"
-        )

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, TypeVar
@@ -39,7 +39,7 @@ class ListingSources:
             self.notes.append(f"Kafka wasn't asked{OBJECTS_ALONE}")
 
     async def list_objects(self, kind: str, *, needed: bool = False) -> dict[str, Body]:
-        """The cluster's objects of a kind, by their names in Kafka. Of two with one name, the ready one counts.
+        """The cluster's objects of a kind, by their names in Kafka.
 
         ``needed``: without a session, nothing could be shown without them, so a refusal is raised.
         """
@@ -54,9 +54,7 @@ class ListingSources:
                 if error.code == 401 or (scope is not None and self.session is None and needed):
                     raise
                 self.notes.append(f"you may not list the {kind}s of {lack}, so these objects are missing")
-        own = (body for body in bodies if next(clusters_of(body), None) == self._cluster)
-        ordered = sorted(own, key=lambda body: ready_condition(body).get("status") == "True")
-        return {name_in_kafka(body): body for body in ordered}
+        return index_by_kafka_name(body for body in bodies if next(clusters_of(body), None) == self._cluster)
 
     @contextmanager
     def surviving_kafka(self) -> Iterator[None]:
@@ -76,7 +74,7 @@ class ListingSources:
             yield
         except KafkaError as error:
             self.notes.append(f"Kafka didn't tell {what}: {self._explain(error)}")
-            self._complete &= _is_denied(error) or error.code == "SECURITY_DISABLED"
+            self._complete &= _is_denied(error)
 
     def note_gap(self, note: str) -> None:
         """Record that the listing is incomplete."""
@@ -91,7 +89,7 @@ class ListingSources:
 
     def _explain(self, error: KafkaError) -> str:
         if self.session is not None and _is_denied(error):
-            return f"{self.session.identity} lacks the right ({error.code}). Name another User with --user"
+            return f"{self.session.identity} lacks the right ({error.code}). Use another User, or add that right"
         return error.message if self.session is None else self.session.describe_error(error)
 
     async def read_ends(
@@ -111,6 +109,12 @@ class ListingSources:
         cluster = None if self._cluster is None else f"{self._cluster.namespace}/{self._cluster.name}"
         notes = tuple(dict.fromkeys([*own, *self.notes]))
         return replace(view, cluster=cluster, seen_by=who, complete=self._complete, notes=notes)
+
+
+def index_by_kafka_name(bodies: Iterable[Body]) -> dict[str, Body]:
+    """Objects by their names in Kafka. Of two with one name, the ready one counts."""
+    ordered = sorted(bodies, key=lambda body: ready_condition(body).get("status") == "True")
+    return {name_in_kafka(body): body for body in ordered}
 
 
 def _is_denied(error: KafkaError) -> bool:

@@ -1,6 +1,7 @@
 """``sluice group show``: the operator measures a ConsumerGroup's lag on request, so that a kubeconfig is enough.
 
-A group without an object is looked up in Kafka, with a User's credentials.
+That request is an annotation, so ``-w`` asks Kafka instead, with a User's credentials. So does a group without an
+object.
 """
 
 from __future__ import annotations
@@ -12,22 +13,21 @@ from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
 from datetime import UTC, datetime
-from typing import Final
+from typing import Any, Final
 
 import typer
 
 from sluice.api.base import API_VERSION, ConditionType
 from sluice.api.group import ConsumerGroupStatus
-from sluice.api.group_dead_letters import DeadLettersReport
 from sluice.api.group_lag import REPORT_ANNOTATION, LagReport, MembershipStatus
-from sluice.api.objects import ConsumerGroup, Key, cluster_key, parse
+from sluice.api.objects import Body, ConsumerGroup, Key, cluster_key, parse
 from sluice.api.reasons import Reason
 from sluice.browse.listings import describe_group
+from sluice.browse.listings_sources import ListingSources
 from sluice.browse.session import BrowseError
 from sluice.cli.browse.listing_session import ListingTarget, run_listing
-from sluice.cli.browse.live import keep_live
 from sluice.cli.browse.options import AccessFlags
-from sluice.cli.kubectl_flags import describe_bad_name, fail
+from sluice.cli.kubectl_flags import describe_bad_name, fail, split_namespace
 from sluice.cli.kubernetes import annotate_resource, get_resource, with_kubernetes
 from sluice.cli.printing import format_duration, format_fields, format_line, format_output, format_rows, join_sections
 from sluice.kube.client import Kube
@@ -39,10 +39,7 @@ from sluice.plan.group.lag import condition_of, unknown_since
 from sluice.plan.group.start_positions import group_id
 from sluice.plan.text import format_count
 
-WATCH_SECONDS: Final = 5.0
-"""Pause between the measurements of ``-w``, each of which the operator writes to the object."""
 ANSWER_SECONDS: Final = 30.0
-_MISSING: Final = "the lag of each partition is missing"
 _POLL_SECONDS: Final = 0.2
 _RECOVERY_SECONDS: Final = 1.0
 """Time to wait for a report although Ready says that the cluster is down: it may have recovered since."""
@@ -56,94 +53,97 @@ _NO_CLUSTER: Final = (
 
 def run_show(name: str, flags: AccessFlags, output: str | None = None, *, watch: bool = False) -> int:
     """Print a consumer group's lag and members; return exit code 1 if the operator couldn't measure the lag."""
+    group = None
     if flags.config is None or flags.cluster is not None:
-        shown = _show_object(name, flags, output, watch, flags.namespace, flags.context)
-        if isinstance(shown, int):
-            return shown
-        name, flags = shown
+        name, flags, group = _look_up(name, flags, flags.namespace, flags.context)
+    if group is not None:
+        if not watch and flags.user is None and flags.config is None:
+            return _show_report(group, output, group.namespace, flags.context)
+        name, flags = group_id(group), replace(flags, cluster=_name_cluster(group))
 
     async def read(target: ListingTarget) -> GroupDetails:
-        if target.session is None:
-            raise BrowseError(
-                f"you can see no ConsumerGroup {target.namespace}/{name}, and Kafka can't be asked. Name another"
-                " namespace with -n, or have kubectl sluice import CLUSTER write an object for the group"
-            )
-        return await describe_group(target.session, name)
+        body = await _read_body(target.kube, group.key) if group and target.kube else None
+        return await describe_group(ListingSources(*target[:4]), name, body)
 
     return run_listing(flags, None, read, _format_details, output, watch=watch)
 
 
 @with_kubernetes
-async def _show_object(
-    kube: Kube, name: str, flags: AccessFlags, output: str | None, watch: bool, namespace: str
-) -> int | tuple[str, AccessFlags]:
-    """Show a ConsumerGroup, and return the exit code. If Kafka has to be asked, return the group's id and flags."""
-    group = await _find_group(kube, namespace, name)
-    if group is None:
-        return name, flags
-    cluster = cluster_key(group.spec.cluster_ref, namespace)
-    place = f"{cluster.namespace}/{cluster.name}"
-    if flags.cluster not in (None, cluster.name, place):
-        return name, flags
-    if flags.user is not None or flags.config is not None:
-        return group_id(group), replace(flags, cluster=place)
+async def _look_up(
+    kube: Kube, text: str, flags: AccessFlags, namespace: str
+) -> tuple[str, AccessFlags, ConsumerGroup | None]:
+    """The group that a person means: its name or id, the flags with its namespace, and its ConsumerGroup.
 
-    async def render() -> str:
-        measured, missing = await request_report(kube, await _read_group(kube, group.key))
-        lack = "" if missing is None or output else format_line("", f"{_MISSING}: {missing}")
-        return join_sections(_format_group(measured, output, measured=missing is None), lack)
+    ``a/b`` is ``b`` in namespace ``a`` if that object exists, or without ``-n`` that namespace. Otherwise it is an id.
+    """
+    home, name = split_namespace(text)
+    group = await _find_group(kube, home, name) if home and flags.namespace in (None, home) else None
+    if group or (home and flags.namespace is None and await _is_namespace(kube, home, namespace)):
+        text, flags = name, replace(flags, namespace=home)
+    else:
+        group = await _find_group(kube, namespace, text)
+    is_meant = group and flags.cluster in (None, group.spec.cluster_ref.name, _name_cluster(group))
+    return text, flags, group if is_meant else None
 
-    try:
-        if watch:
-            await keep_live(render, output=output, seconds=WATCH_SECONDS)
-        measured, missing = await request_report(kube, group)
-    except BrowseError as error:
-        fail(str(error))
-    print(_format_group(measured, output, measured=missing is None))
-    if missing:
-        typer.echo(f"{_MISSING}: {missing}", err=True)
-    return 1 if missing else 0
+
+async def _is_namespace(kube: Kube, name: str, current: str) -> bool:
+    with suppress(ForbiddenError):
+        return await kube.get("v1", "Namespace", None, name) is not None
+    return name == current
 
 
 async def _find_group(kube: Kube, namespace: str, name: str) -> ConsumerGroup | None:
     """The namespace's ConsumerGroup with this name, or else with this group id."""
+    kind = "ConsumerGroup"
     with suppress(ForbiddenError):  # then only Kafka can tell
-        if describe_bad_name("ConsumerGroup", name) or not await kube.get(
-            API_VERSION, "ConsumerGroup", namespace, name
-        ):
-            bodies = await kube.list(API_VERSION, "ConsumerGroup", namespace)
-            owner = next((body["metadata"]["name"] for body in bodies if body["spec"].get("groupId") == name), None)
-            if owner is None:
-                return None
-            typer.echo(f"{escape_controls(name)} is the groupId of ConsumerGroup {owner}", err=True)
-            name = owner
-        return await get_resource(kube, "ConsumerGroup", namespace, name)
+        if not describe_bad_name(kind, name) and await kube.get(API_VERSION, kind, namespace, name):
+            return await get_resource(kube, kind, namespace, name)
+        for body in await kube.list(API_VERSION, kind, namespace):
+            if body["spec"].get("groupId") == name:
+                owner = body["metadata"]["name"]
+                typer.echo(f"{escape_controls(name)} is the groupId of ConsumerGroup {owner}", err=True)
+                return await get_resource(kube, kind, namespace, owner)
     return None
 
 
-async def _read_group(kube: Kube, key: Key) -> ConsumerGroup:
+def _name_cluster(group: ConsumerGroup) -> str:
+    return "/".join(cluster_key(group.spec.cluster_ref, group.namespace)[1:])
+
+
+@with_kubernetes
+async def _show_report(kube: Kube, group: ConsumerGroup, output: str | None, _namespace: str) -> int:
+    """Print a ConsumerGroup as the operator measures it now, and return the exit code."""
+    try:
+        group, missing = await _request_report(kube, group)
+    except BrowseError as error:
+        fail(str(error))
+    status = group.status.model_copy(update={"lag_report": None}) if missing else group.status
+    print(format_output(status.manifest(), output) if output else _format_group(replace(group, status=status)))
+    if missing:
+        typer.echo(f"the lag of each partition is missing: {missing}", err=True)
+    return 1 if missing else 0
+
+
+async def _read_body(kube: Kube, key: Key) -> Body:
     if (body := await kube.get(API_VERSION, *key)) is None:
         raise BrowseError(f"{key} has been deleted")
-    return parse(body, to_act=False, to_stop=True)
+    return body
 
 
-def _format_group(group: ConsumerGroup, output: str | None, *, measured: bool) -> str:
-    status = group.status if measured else group.status.model_copy(update={"lag_report": None})
-    if output is not None:
-        return format_output(status.manifest(), output)
-    lines = group_summary_lines(group, status.lag_report, datetime.now(UTC))
-    return join_sections("\n".join(format_line(line[:15], line[15:]) for line in lines), *_format_tables(status))
+def _format_group(group: ConsumerGroup, waiting: int | None = None) -> str:
+    lines = group_summary_lines(group, group.status.lag_report, datetime.now(UTC), waiting)
+    return join_sections("\n".join(format_line(line[:15], line[15:]) for line in lines), *_format_tables(group.status))
 
 
 def _format_details(group: GroupDetails) -> str:
+    live: dict[str, Any] = {"membership": group.membership, "lag_report": group.lag_report}
+    if (own := group.resource) is not None:
+        return _format_group(replace(own, status=own.status.model_copy(update=live)), group.waiting_letters)
     fields = [("Group", group.group_id + _describe_members(group.membership)), ("Lag", _describe_lag(group.lag_report))]
-    status = ConsumerGroupStatus(membership=group.membership, lag_report=group.lag_report)
-    return join_sections(format_fields(fields), *_format_tables(status, with_stuck=False))
+    return join_sections(format_fields(fields), *_format_tables(ConsumerGroupStatus(**live), with_stuck=False))
 
 
-async def request_report(
-    kube: Kube, group: ConsumerGroup, seconds: float = ANSWER_SECONDS
-) -> tuple[ConsumerGroup, str | None]:
+async def _request_report(kube: Kube, group: ConsumerGroup) -> tuple[ConsumerGroup, str | None]:
     """Ask the operator to measure the lag; return the ConsumerGroup, and the reason if it has no new report.
 
     Raises:
@@ -159,25 +159,25 @@ async def request_report(
             " kubectl sluice group list asks Kafka instead, and so does group show with --user"
         )
     try:
-        return await _await_report(kube, group, seconds)
+        return await _await_report(kube, group)
     finally:
         patch = {"metadata": {"annotations": {REPORT_ANNOTATION: None}}}
         with suppress(NotFoundError):  # the annotation has gone with the object
             await kube.patch(API_VERSION, *group.key, patch)
 
 
-async def _await_report(kube: Kube, before: ConsumerGroup, seconds: float) -> tuple[ConsumerGroup, str | None]:
+async def _await_report(kube: Kube, before: ConsumerGroup) -> tuple[ConsumerGroup, str | None]:
     began = time.monotonic()
     while True:
-        group = await _read_group(kube, before.key)
+        group = parse(await _read_body(kube, before.key), to_act=False, to_stop=True)
         if group.status.lag_report not in (None, before.status.lag_report):
             return group, None
         waited = time.monotonic() - began
         if waited >= _RECOVERY_SECONDS and (cause := _explain_no_cluster(group)) is not None:
             return group, cause
-        if waited > seconds:
+        if waited > ANSWER_SECONDS:
             return group, (
-                f"the operator didn't answer within {seconds:g} s. The condition Ready says whether it can read"
+                f"the operator didn't answer within {ANSWER_SECONDS:g} s. The condition Ready says whether it can read"
                 " the group; if it can, the operator may not be running, or be an earlier release"
             )
         if REPORT_ANNOTATION not in group.annotations:  # another user's ``group show`` has removed it
@@ -193,11 +193,12 @@ def _explain_no_cluster(group: ConsumerGroup) -> str | None:
     return escape_controls(ready.message or ready.reason)
 
 
-def group_summary_lines(group: ConsumerGroup, report: LagReport | None, now: datetime) -> Iterator[str]:
-    """The summary of ``group show``: state, lag, objective, error budget and dead letters."""
+def group_summary_lines(
+    group: ConsumerGroup, report: LagReport | None, now: datetime, waiting: int | None = None
+) -> Iterator[str]:
+    """The summary of ``group show``: state, lag, objective, error budget, and the ``waiting`` dead letters."""
     yield f"Group:         {group_id(group)}{_describe_members(group.status.membership)}"
-    if report is not None:
-        yield f"Lag:           {_describe_lag(report)}"
+    yield f"Lag:           {_describe_lag(report)}"
     objective = group.spec.lag_objective
     if objective is not None:
         limits = {"maxRecords": objective.max_records, "maxSeconds": objective.max_seconds}
@@ -211,7 +212,7 @@ def group_summary_lines(group: ConsumerGroup, report: LagReport | None, now: dat
         rates = ", ".join(f"{rate:.1f} ({window})" for window, rate in budget.rates.items())
         yield f"Error budget:  {max(budget.left, 0):.1%} of {describe_budget(objective.target_percent)} is left"
         yield f"Burn rate:     {rates}"
-    yield from dead_letter_lines(group, measured=report is not None)
+    yield from dead_letter_lines(group, measured=report is not None, waiting=waiting)
 
 
 def _format_tables(status: ConsumerGroupStatus, *, with_stuck: bool = True) -> Iterator[str]:
@@ -253,13 +254,17 @@ def _describe_members(membership: MembershipStatus | None) -> str:
     return f": {membership.state}{members}{listed}, protocol {membership.protocol}"
 
 
-def _describe_lag(report: LagReport) -> str:
+def _describe_lag(report: LagReport | None) -> str:
+    if report is None:
+        return "unknown"
     known = [part.records for part in report.partitions if part.records is not None]
     unknown, partitions = len(report.partitions) - len(known), format_count(report.count, "partition")
     if report.records is not None:
         text = f"{format_count(report.records, 'record')} in {partitions}"
     elif len(report.partitions) < report.count:
         text = f"unknown in at least {max(unknown, 1):,} of {partitions}"
+    elif not unknown:
+        return f"unknown in some topics, and {format_count(sum(known), 'record')} in the rest" if known else "unknown"
     elif known:
         text = f"unknown in {unknown:,} of {partitions}, and {format_count(sum(known), 'record')} in the rest"
     else:
@@ -272,21 +277,19 @@ def _describe_lag(report: LagReport) -> str:
     return text
 
 
-def find_letters_report(group: ConsumerGroup) -> DeadLettersReport | None:
-    """The numbers of a group's dead letters, if the operator has measured them together with its lag."""
-    lag, letters = group.status.lag_report, group.status.dead_letters
-    return letters.report if lag and letters and letters.report and letters.report.request == lag.request else None
+def dead_letter_lines(group: ConsumerGroup, *, measured: bool, waiting: int | None = None) -> Iterator[str]:
+    """The lines on a group's dead letters: number, age and reasons.
 
-
-def dead_letter_lines(group: ConsumerGroup, *, measured: bool) -> Iterator[str]:
-    """The lines on a group's dead letters: number, age and reasons. ``measured``: the status has a fresh report."""
+    ``measured``: the status has a fresh report of the lag. ``waiting``: their number, if Kafka was asked instead.
+    """
     letters, status = group.spec.dead_letters, group.status.dead_letters
     if letters is None:
         return
-    report = find_letters_report(group) if measured else None
-    if report is None:
+    lag, report = group.status.lag_report, status.report if status and measured else None
+    if report is None or lag is None or report.request != lag.request:
+        count = "an unknown number" if waiting is None else f"{format_count(waiting, 'record', 'are')} waiting"
         oldest = f"; the oldest is from {status.oldest}" if status is not None and status.oldest else ""
-        yield f"Dead letters:  an unknown number in {letters.topic}{oldest}"
+        yield f"Dead letters:  {count} in {letters.topic}{oldest}"
     else:
         text = f"{format_count(report.records, 'record', 'are')} waiting in {letters.topic}"
         text += f", {report.last_hour:,} of them from the last hour" if report.records else ""

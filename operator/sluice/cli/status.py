@@ -1,34 +1,40 @@
-"""``sluice status``: each cluster, every object with its trouble, and the groups' lag, by Kubernetes alone."""
+"""``sluice status``: each cluster, every object with its trouble, and the groups' lag. It changes nothing."""
 
 from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Final
 
 from sluice.api.base import API_VERSION
-from sluice.api.objects import KINDS, Body, InvalidSpecError, clusters_of, key_of, parse, ready_condition
+from sluice.api.objects import KINDS, Body, Key, clusters_of, key_of, ready_condition
 from sluice.api.reasons import Reason
-from sluice.browse.session import BrowseError
-from sluice.cli.browse.listing_output import format_lag
-from sluice.cli.browse.live import keep_live
-from sluice.cli.group_show import WATCH_SECONDS, find_letters_report, request_report
+from sluice.browse.access import KafkaAction, KafkaNeed, open_session
+from sluice.browse.listings_groups import read_group_rows
+from sluice.browse.listings_sources import ListingSources, index_by_kafka_name
+from sluice.browse.session import BrowseError, KafkaSession
+from sluice.cli.browse.listing_output import format_groups
+from sluice.cli.browse.listing_session import Printout, print_or_watch
 from sluice.cli.kubernetes import current_namespace, open_kubernetes, require_namespace
-from sluice.cli.printing import format_duration, format_fields, format_line, format_output, format_rows, join_sections
+from sluice.cli.printing import format_fields, format_output, format_rows, join_sections
+from sluice.kafka.errors import KafkaError
 from sluice.kube.client import Kube
 from sluice.kube.errors import ForbiddenError, KubeError, NotFoundError
 from sluice.kube.pki import certificate_expiry
 from sluice.manifests.metadata import decode_secret
 from sluice.plan.browse.cluster_view import ClusterSummary, summarise_cluster
+from sluice.plan.browse.group_views import GroupListing
 from sluice.plan.browse.object_views import summarise_object
 from sluice.plan.doctor.object_advice import is_finished
-from sluice.plan.text import format_count, join_some
+from sluice.plan.text import format_count
 
-MOST_MEASURED: Final = 20
-"""ConsumerGroups whose lag the operator is asked for; each request is written to the object."""
-_ANSWER_SECONDS: Final = 5.0
+LAG_SECONDS: Final = 5.0
+"""Time that Kafka has to tell the lag of all groups."""
+_SESSIONS_AT_ONCE: Final = 8
+_WATCH_SECONDS: Final = 5.0
 
 
 def run_status(
@@ -39,32 +45,33 @@ def run_status(
 
     async def show() -> int:
         async with open_kubernetes(context) as kube:
-
-            async def render() -> str:
-                return await _format_status(kube, await _list_objects(kube, scope), scope, output)
-
-            if watch:
-                await keep_live(render, output=output, seconds=WATCH_SECONDS)
-            bodies = await _list_objects(kube, scope)
-            print(await _format_status(kube, bodies, scope, output))
-        return 0 if all(is_finished(body) or ready_condition(body).get("status") == "True" for body in bodies) else 1
+            return await print_or_watch(
+                lambda: _read_status(kube, scope, output), output, watch=watch, seconds=_WATCH_SECONDS
+            )
 
     return asyncio.run(show())
 
 
-async def _format_status(kube: Kube, bodies: Sequence[Body], scope: str | None, output: str | None) -> str:
+async def _read_status(kube: Kube, scope: str | None, output: str | None) -> Printout:
+    where = "anywhere" if scope is None else f"in namespace {scope}"
+    bodies, hidden = await _list_objects(kube, scope)
+    notes = [f"you may not list {', '.join(hidden)} {where}, so these objects are missing"] if hidden else []
+    running = [body for body in bodies if not is_finished(body)]
+    code = 0 if not hidden and all(ready_condition(body).get("status") == "True" for body in running) else 1
     if output is not None:
         items = [_without_managed_fields(body) for body in bodies]
-        return format_output({"apiVersion": "v1", "kind": "List", "items": items}, output)
+        return Printout(format_output({"apiVersion": "v1", "kind": "List", "items": items}, output), notes, code)
     if not bodies:
-        return "no object of Sluice " + ("anywhere" if scope is None else f"in namespace {scope}")
+        return Printout(f"no object of Sluice {where}" + " that you may list" * bool(hidden), notes, code)
+    listings = await _read_lags(kube, [body for body in bodies if body["kind"] == "ConsumerGroup"])
     finished = format_objects([body for body in bodies if is_finished(body)], with_namespace=scope is None)
-    return join_sections(
+    text = join_sections(
         *await _format_clusters(kube, bodies),
-        format_objects([body for body in bodies if not is_finished(body)], with_namespace=scope is None),
-        await _format_lags(kube, [body for body in bodies if body["kind"] == "ConsumerGroup"]),
+        format_objects(running, with_namespace=scope is None),
+        format_groups(row for listing in listings for row in listing.groups),
         finished and f"Finished jobs:\n{finished}",
     )
+    return Printout(text, [*notes, *dict.fromkeys(note for listing in listings for note in listing.notes)], code)
 
 
 def format_objects(bodies: Sequence[Body], *, with_namespace: bool) -> str:
@@ -72,7 +79,7 @@ def format_objects(bodies: Sequence[Body], *, with_namespace: bool) -> str:
     rows, now = [], datetime.now(UTC)
     for body in bodies:
         one, ready = summarise_object(body, now), ready_condition(body).get("status", "Unknown")
-        own, troubles = (one.reason, one.message), [(trouble.reason, trouble.message) for trouble in one.troubles]
+        own, troubles = (one.reason, one.message or ""), [(each.reason, each.message or "") for each in one.troubles]
         says_nothing = own in troubles or (troubles and own == (Reason.READY, ""))
         rows += [(one.namespace, one.kind, one.name, ready, *why) for why in ([] if says_nothing else [own]) + troubles]
     first = 0 if with_namespace else 1
@@ -128,42 +135,36 @@ def _describe_cluster(cluster: ClusterSummary, *, with_troubles: bool) -> Iterat
         ],
         "Addresses": [f"{listener.name}: {listener.bootstrap_servers}" for listener in cluster.listeners],
         "Expiry": ends or ([] if cluster.external else ["unknown"]),
-        "Trouble": [f"{trouble.reason}: {trouble.message}" for trouble in own.troubles if with_troubles],
+        "Trouble": [str(trouble) for trouble in own.troubles if with_troubles],
     }
     yield from (("" if number else name, line) for name, lines in lists.items() for number, line in enumerate(lines))
 
 
-async def _format_lags(kube: Kube, groups: Sequence[Body]) -> str:
-    """The lag and the dead letters of ConsumerGroups as the operator measures them now, those with troubles first."""
-    now = datetime.now(UTC)
-    chosen = sorted(groups, key=lambda body: not summarise_object(body, now).troubles)[:MOST_MEASURED]
-    answers = await asyncio.gather(*(_measure_group(kube, body) for body in chosen))
-    rows = [("/".join(key_of(body)[1:]), *cells) for body, (cells, _) in zip(chosen, answers, strict=True)]
-    unknown: dict[str, list[str]] = {}
-    for body, (_, cause) in zip(chosen, answers, strict=True):
-        if cause is not None:
-            unknown.setdefault(cause, []).append(body["metadata"]["name"])
-    notes = [f"the lag of {join_some(names)} is unknown: {cause}" for cause, names in unknown.items()]
-    if left := len(groups) - len(chosen):
-        notes.append(f"{format_count(left, 'more group', 'are')} left out: kubectl sluice group list shows them all")
-    table = format_rows(("GROUP", "LAG", "OLDEST", "DEAD LETTERS"), rows)
-    return "\n".join([table, *(format_line("note: ", note) for note in notes)])
+async def _read_lags(kube: Kube, groups: Sequence[Body]) -> list[GroupListing]:
+    """The groups of each namespace and cluster, as a User of that namespace sees them, or else as their objects do."""
+    places: dict[tuple[str, Key], list[Body]] = {}
+    for body in groups:
+        places.setdefault((body["metadata"]["namespace"], next(clusters_of(body))), []).append(body)
+    turns = asyncio.Semaphore(_SESSIONS_AT_ONCE)
 
+    async def read(session: KafkaSession | None, namespace: str, cluster: Key) -> GroupListing:
+        sources = ListingSources(kube, session, namespace, cluster)
+        rows = await read_group_rows(sources, index_by_kafka_name(places[namespace, cluster]), others=False)
+        return sources.sign(GroupListing(rows))
 
-async def _measure_group(kube: Kube, body: Body) -> tuple[tuple[str | None, ...], str | None]:
-    """A group's lag, the age of its oldest next record, and its dead letters; and the reason if there is no report."""
-    unknown = (None, None, None if "deadLetters" in body["spec"] else "-")
-    try:
-        group, missing = await request_report(kube, parse(body, to_act=False), _ANSWER_SECONDS)
-    except (BrowseError, InvalidSpecError, KubeError) as error:
-        return unknown, str(error)
-    if missing or (report := group.status.lag_report) is None:
-        return unknown, missing
-    lag = format_lag(report.records, sum(part.records or 0 for part in report.partitions))
-    ages = [part.seconds for part in report.partitions if part.seconds is not None]
-    oldest = None if not ages else ">=" * (len(ages) < len(report.partitions)) + format_duration(max(ages))
-    letters = find_letters_report(group)
-    return (lag, oldest, unknown[2] if letters is None else f"{letters.records:,}"), None
+    async def try_kafka(namespace: str, cluster: Key) -> GroupListing:
+        need = KafkaNeed(KafkaAction.DESCRIBE)
+        try:
+            async with asyncio.timeout(LAG_SECONDS), turns, open_session(kube, namespace, cluster, need, None) as one:
+                return await read(one, namespace, cluster)
+        except TimeoutError:
+            cause = f"{cluster} didn't answer within {LAG_SECONDS:g} s. kubectl sluice group list waits longer"
+        except (BrowseError, KafkaError, KubeError) as error:
+            cause = str(error).split(", or name one with --user")[0]  # a flag that this command lacks
+        note = f"the lag is unknown: {cause}. kubectl sluice group show GROUP has the operator measure one group"
+        return replace(await read(None, namespace, cluster), notes=(note,))
+
+    return await asyncio.gather(*(try_kafka(*place) for place in places))
 
 
 def _without_managed_fields(body: Body) -> Body:
@@ -171,15 +172,20 @@ def _without_managed_fields(body: Body) -> Body:
     return {**body, "metadata": {name: value for name, value in body["metadata"].items() if name != "managedFields"}}
 
 
-async def _list_objects(kube: Kube, namespace: str | None) -> list[Body]:
-    # One after the other: a few small lists, in the order of the kinds.
+async def _list_objects(kube: Kube, namespace: str | None) -> tuple[list[Body], list[str]]:
+    """Sluice's objects in the order of their kinds, and the kinds that the person may not list."""
     bodies: list[Body] = []
+    hidden: list[str] = []
     for kind in KINDS:
         try:
             bodies += await kube.list(API_VERSION, kind, namespace)
         except NotFoundError:
             if kind != "Archive":  # which the CRDs of earlier releases lack
                 raise
+        except ForbiddenError as error:
+            hidden.append(f"{kind}s")
+            if error.code == 401 or len(hidden) == len(KINDS):
+                raise
     if not bodies and namespace is not None:
         await require_namespace(kube, namespace)
-    return bodies
+    return bodies, hidden

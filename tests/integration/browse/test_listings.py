@@ -12,8 +12,10 @@ from typing import Any
 import pytest
 from typer.testing import CliRunner
 
+from sluice.api.base import API_VERSION
 from sluice.browse import listings
 from sluice.browse.access import KafkaAction, KafkaNeed, open_session
+from sluice.browse.listings_sources import ListingSources
 from sluice.browse.session import BrowseError, KafkaSession
 from sluice.cli.main import app
 from sluice.kafka.settings import ConnectionSettings
@@ -81,8 +83,8 @@ async def test_topics_and_groups_are_listed_with_or_without_an_object(here: Worl
         assert [(one.read, one.write) for one in details.access if one.user == f"{own}/viewer"] == [(("*",), ())]
         with pytest.raises(BrowseError, match="Kafka has no such topic"):
             await listings.describe_topic(*where, f"{own}.nope")
-        with pytest.raises(BrowseError, match="Kafka has no group"):
-            await listings.describe_group(session, f"{own}.nope")
+        with pytest.raises(BrowseError, match="Kafka has no such group"):
+            await listings.describe_group(ListingSources(*where), f"{own}.nope", None)
 
 
 async def test_what_rights_hide_is_unknown_and_not_missing(here: World, guarded: KafkaCluster) -> None:
@@ -103,7 +105,34 @@ async def test_what_rights_hide_is_unknown_and_not_missing(here: World, guarded:
         details = await listings.describe_topic(*where, f"{own}.open")
         assert (details.settings, [group.lag for group in details.groups]) == (None, [None])
         with pytest.raises(BrowseError, match="lacks the right"):
-            await listings.describe_group(session, own)
+            await listings.describe_group(ListingSources(*where), own, None)
+
+
+async def test_a_user_who_cant_tell_a_marker_from_a_record_sees_no_lag(here: World, guarded: KafkaCluster) -> None:
+    own = here.namespace
+    await topic(here, own, 1)
+    await asyncio.to_thread(produce, guarded, own, 4, THEN_MS, **{"transactional.id": own})
+    await commit(here, own, {TopicPartition(own, 0): 4})
+    await here.apply("ConsumerGroup", "new", {"groupId": f"{own}.new", "topics": [own]})
+
+    async def has_marker() -> bool:
+        return list((await here.admin.latest_offsets([TopicPartition(own, 0)])).values()) == [5]
+
+    await eventually(has_marker)
+    async with session_with(here, allow("Topic", own, "Describe"), allow("Group", own, "Describe")) as session:
+        where = here.kube, session, own, here.cluster
+        listing = await listings.list_groups(*where)
+        assert [(row.state, row.lag, row.known_lag) for row in listing.groups] == [
+            ("Empty", None, 0),
+            ("Dead", None, 0),
+        ]
+        assert not listing.complete
+        assert "Read on the topic" in listing.notes[-1]
+
+        body = await here.kube.get(API_VERSION, "ConsumerGroup", own, "new")
+        report = (await listings.describe_group(ListingSources(*where), f"{own}.new", body)).lag_report
+        assert report is not None
+        assert [(part.committed, part.end, part.records) for part in report.partitions] == [(None, 5, None)]
 
 
 async def test_a_kafka_that_cant_be_asked_leaves_the_objects(here: World, guarded: KafkaCluster) -> None:
@@ -122,7 +151,7 @@ async def test_a_kafka_that_cant_be_asked_leaves_the_objects(here: World, guarde
 async def test_a_file_of_credentials_shows_a_group_whose_clients_chose_odd_names(
     here: World, guarded: KafkaCluster, tmp_path: Path
 ) -> None:
-    name, group = f"{here.namespace}.orders", f"{here.namespace} Billing\x1b[2J"
+    name, group = f"{here.namespace}.orders", f"{here.namespace}/Billing\x1b[2J"
     await topic(here, name, 1)
     await asyncio.to_thread(produce, guarded, name, 30, THEN_MS)
     await commit(here, group, {TopicPartition(name, 0): 12})

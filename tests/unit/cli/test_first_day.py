@@ -32,7 +32,7 @@ def test_jobs_that_were_refused_or_found_nothing_leave_status_and_doctor_green(s
     assert "KeyNotFound" in shop.command("erasure", "watch", "shop/REQ-4712", "--timeout", "1m").output
 
     status = shop.command("status", "-n", "shop")
-    active, finished = status.output.split("Finished jobs:")
+    active, finished = status.stdout.split("Finished jobs:")
     assert status.exit_code == 0
     assert "orders" in active
     assert [line.split()[1] for line in finished.strip().splitlines()[1:]] == ["back", "req-4712"]

@@ -12,4 +12,4 @@ class OlderApiServer:
 
 
 async def test_it_shows_the_other_kinds():
-    assert await status._list_objects(OlderApiServer(), "shop") == [{"kind": "Topic"}]
+    assert await status._list_objects(OlderApiServer(), "shop") == ([{"kind": "Topic"}], [])

@@ -3,13 +3,22 @@
 from __future__ import annotations
 
 from typing import Annotated
+from urllib.parse import quote, unquote
 
 import typer
 
 from sluice.cli.browse.options import AccessFlags, AsUser, ConfigFile, OfCluster, Output, TopicName, Watch
 from sluice.cli.options import Context, Everywhere, ManifestFormat, Namespace, add_commands
 
-GroupName = Annotated[str, typer.Argument(metavar="GROUP", help="Name of the ConsumerGroup, or the group's id.")]
+
+def _keep_whole(text: str) -> str:
+    """Quote the slash, at which an argument is otherwise split into namespace and name: a group's id may have one."""
+    return quote(text, safe="", errors="replace")
+
+
+GroupName = Annotated[
+    str, typer.Argument(metavar="GROUP", callback=_keep_whole, help="Name of the ConsumerGroup, or the group's id.")
+]
 WithInternal = Annotated[bool, typer.Option("--all", help="Also list those of Kafka and Sluice themselves.")]
 
 
@@ -45,7 +54,8 @@ def status(
 ) -> None:
     """Show each cluster, every object with its trouble, and the groups' lag and dead letters.
 
-    Exit code 1 if an object isn't ready, or the namespace doesn't exist. Finished replays and erasures don't count.
+    Exit code 1 if an object isn't ready, a kind can't be listed, or the namespace doesn't exist.
+    Finished replays and erasures don't count.
     """
     from sluice.cli.status import run_status
 
@@ -74,7 +84,6 @@ def list_topics(
 
 def show_topic(
     topic: TopicName,
-    defaults: Annotated[bool, typer.Option("--all", help="Also show the settings that are brokers' defaults.")] = False,
     cluster: OfCluster = None,
     user: AsUser = None,
     config: ConfigFile = None,
@@ -90,7 +99,7 @@ def show_topic(
     from sluice.cli.browse.listing_output import run_topic_show
 
     flags = AccessFlags(cluster, user, config, namespace, context)
-    raise typer.Exit(run_topic_show(topic, flags, output and output.value, watch=watch, defaults=defaults))
+    raise typer.Exit(run_topic_show(topic, flags, output and output.value, watch=watch))
 
 
 def list_groups(
@@ -125,12 +134,12 @@ def show_group(
 ) -> None:
     """Show a group's lag in each partition, its objective, members and stuck partitions.
 
-    The operator measures a ConsumerGroup. Kafka is asked about other groups, and with --user or --config.
+    The operator measures a ConsumerGroup. Kafka is asked about other groups, and with -w, --user or --config.
     """
     from sluice.cli.group_show import run_show
 
     flags = AccessFlags(cluster, user, config, namespace, context)
-    raise typer.Exit(run_show(name, flags, output and output.value, watch=watch))
+    raise typer.Exit(run_show(unquote(name), flags, output and output.value, watch=watch))
 
 
 def list_users(

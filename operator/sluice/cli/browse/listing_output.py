@@ -41,22 +41,15 @@ def run_group_list(flags: AccessFlags, output: str | None, *, watch: bool, inter
         shown = tuple(row for row in listing.groups if internal or not row.internal)
         return replace(listing, groups=shown, notes=listing.notes + _note_hidden(len(listing.groups), shown, "group"))
 
-    return run_listing(flags, None, read, lambda listing: _format_groups(listing.groups), output, watch=watch)
+    return run_listing(flags, None, read, lambda listing: format_groups(listing.groups), output, watch=watch)
 
 
-def run_topic_show(topic: str, flags: AccessFlags, output: str | None, *, watch: bool, defaults: bool) -> int:
+def run_topic_show(topic: str, flags: AccessFlags, output: str | None, *, watch: bool) -> int:
     """Print all about a topic, and return the exit code."""
-    return run_listing(
-        flags,
-        topic,
-        lambda target: describe_topic(*target),
-        lambda details: _format_topic(details, defaults=defaults),
-        output,
-        watch=watch,
-    )
+    return run_listing(flags, topic, lambda target: describe_topic(*target), _format_topic, output, watch=watch)
 
 
-def _format_topic(details: TopicDetails, *, defaults: bool) -> str:
+def _format_topic(details: TopicDetails) -> str:
     topic, schema = details.topic, details.schema
     about = schema.as_json() if schema else {}
     fields = [
@@ -69,7 +62,7 @@ def _format_topic(details: TopicDetails, *, defaults: bool) -> str:
         ("Size", _size(topic.bytes) or "unknown"),
         ("Schema", ", ".join(f"{name} {value}" for name, value in about.items() if value is not None)),
         ("Trouble", _list_faults(replace(topic, object=None))),
-        *(("Trouble", f"{one.reason}: {one.message}") for one in (topic.object.troubles if topic.object else ())),
+        *(("Trouble", str(one)) for one in (topic.object.troubles if topic.object else ())),
     ]
     partitions = (
         (
@@ -86,20 +79,20 @@ def _format_topic(details: TopicDetails, *, defaults: bool) -> str:
     settings = (
         (one.name, "topic" if one.own else "default", one.value)
         for one in details.settings or ()
-        if one.own or defaults or one.name in ("cleanup.policy", "retention.ms", "min.insync.replicas")
+        if one.own or one.name in ("cleanup.policy", "retention.ms", "min.insync.replicas")
     )
     access = ((one.principal, one.user or "-", _hosts(one.read), _hosts(one.write)) for one in details.access)
     return join_sections(
         format_fields(fields),
         format_rows(("PARTITION", "LEADER", "REPLICAS", "IN SYNC", "START", "END", "SIZE"), partitions),
         format_rows(("SETTING", "SOURCE", "VALUE"), settings),
-        _format_groups(details.groups, topic.name) or "No group is known to read it.",
+        format_groups(details.groups, topic.name) or "No group is known to read it.",
         format_rows(("PRINCIPAL", "USER", "READ", "WRITE"), access)
         or "No ACL is known that lets a user read or write it.",
     )
 
 
-def _format_groups(groups: Iterable[GroupRow], topic: str | None = None) -> str:
+def format_groups(groups: Iterable[GroupRow], topic: str | None = None) -> str:
     """The table of groups, with their whole lag, or with that in one topic."""
     rows = (
         (
@@ -134,13 +127,9 @@ def _list_reasons(owner: ObjectSummary | None) -> list[str]:
     return [trouble.reason for trouble in owner.troubles] if owner else []
 
 
-def format_lag(total: int | None, known: int) -> str | None:
-    """A lag as a number. If that of some partitions is unknown, it is at least the ``known`` rest."""
-    return f">={known:,}" if total is None and known else _number(total)
-
-
 def _lag(of: GroupRow | TopicLag) -> str | None:
-    return format_lag(of.lag, of.known_lag)
+    """A lag as a number. If that of some partitions is unknown, it is at least that of the rest."""
+    return f">={of.known_lag:,}" if of.lag is None and of.known_lag else _number(of.lag)
 
 
 def _hosts(hosts: tuple[str, ...]) -> str:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import AsyncExitStack
 from dataclasses import replace
 from typing import NamedTuple
@@ -15,7 +15,7 @@ from sluice.browse.access import KafkaAction, KafkaNeed, locate_cluster, locate_
 from sluice.browse.listings_sources import OBJECTS_ALONE, View
 from sluice.browse.session import BrowseError, KafkaSession, NoRouteError, NoUserError
 from sluice.cli.browse.connect import open_config_session
-from sluice.cli.browse.live import keep_live
+from sluice.cli.browse.live import INTERVAL_SECONDS, keep_live
 from sluice.cli.browse.options import AccessFlags
 from sluice.cli.kubectl_flags import fail
 from sluice.cli.kubernetes import current_namespace, open_kubernetes
@@ -33,6 +33,38 @@ class ListingTarget(NamedTuple):
     namespace: str
     cluster: Key | None
     topic: str
+
+
+class Printout(NamedTuple):
+    """A command's output, the notes on it, and its exit code."""
+
+    text: str
+    notes: Sequence[str] = ()
+    code: int = 0
+
+
+async def print_or_watch(
+    read: Callable[[], Awaitable[Printout]], output: str | None, *, watch: bool, seconds: float = INTERVAL_SECONDS
+) -> int:
+    """Print what ``read`` returns, with its notes on standard error, and return the exit code; or keep it live."""
+    said: list[str] = []
+
+    async def render() -> str:
+        text, notes, _ = await read()
+        lines = [format_line("note: ", note) for note in notes]
+        if output and lines and lines != said:
+            typer.echo("\n".join(lines), err=True)
+        said[:] = lines
+        return text if output else join_sections(text, "\n".join(lines))
+
+    if watch:
+        await keep_live(render, output=output, seconds=seconds)
+    text, notes, code = await read()
+    if text:
+        print(text, flush=True)
+    for note in notes:
+        typer.echo(format_line("note: ", note), err=True)
+    return code
 
 
 def run_listing(
@@ -53,19 +85,12 @@ def run_listing(
             target = await _locate(stack, flags, topic)
             reader = _ListingReader(await stack.enter_async_context(AsyncExitStack()), flags, target)
 
-            async def render() -> str:
+            async def read_and_draw() -> Printout:
                 view = await reader.read(read)
-                notes = "\n".join(format_line("note: ", note) for note in view.notes)
-                return format_output(view.as_json(), output) if output else join_sections(draw(view), notes)
+                text = format_output(view.as_json(), output) if output else draw(view)
+                return Printout(text, view.notes, 0 if view.complete else 3)
 
-            if watch:
-                await keep_live(render, output=output)
-            view = await reader.read(read)
-            if text := format_output(view.as_json(), output) if output else draw(view):
-                print(text, flush=True)
-            for note in view.notes:
-                typer.echo(format_line("note: ", note), err=True)
-            return 0 if view.complete else 3
+            return await print_or_watch(read_and_draw, output, watch=watch)
 
     try:
         return asyncio.run(show())
@@ -114,15 +139,13 @@ class _ListingReader:
         await self._sessions.aclose()
         (kube, _, namespace, cluster, topic), flags = self._target, self._flags
         if flags.config is not None:
-            self._session = await self._sessions.enter_async_context(open_config_session(flags.config))
-            self._session.cluster = cluster
+            opening = open_config_session(flags.config, flags.context, cluster)
         elif kube is not None and cluster is not None:
-            need = KafkaNeed(KafkaAction.DESCRIBE, topic or None)
-            try:
-                opening = open_session(kube, namespace, cluster, need, flags.user)
-                self._session = await self._sessions.enter_async_context(opening)
-            except (NoUserError, NoRouteError) as error:
-                if flags.user is not None and isinstance(error, NoUserError):
-                    raise
-                return [str(error)]
+            opening = open_session(kube, namespace, cluster, KafkaNeed(KafkaAction.DESCRIBE, topic or None), flags.user)
+        try:
+            self._session = await self._sessions.enter_async_context(opening)
+        except (NoUserError, NoRouteError, KafkaError) as error:
+            if kube is None or (flags.user is not None and isinstance(error, NoUserError)):
+                raise BrowseError(str(error)) from error
+            return [str(error)]
         return []

@@ -75,7 +75,7 @@ def _format_user(user: UserDetails, now: datetime) -> str:
         ("Workloads", ", ".join(f"{one.workload} ({one.state})" for one in user.workloads)),
         ("Limits", f"{own}, on each broker" if own else "none of its own"),
         ("Slowed", slowed and f"writes are limited to {slowed} on each broker now"),
-        *(("Trouble", f"{trouble.reason}: {trouble.message}") for trouble in user.object.troubles),
+        *(("Trouble", str(trouble)) for trouble in user.object.troubles),
     ]
     rights = (
         (

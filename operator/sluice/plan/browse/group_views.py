@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import datetime
+from typing import Any
 
 from sluice.api.group_lag import LagReport, MembershipStatus
-from sluice.api.objects import Body
+from sluice.api.objects import Body, ConsumerGroup, parse
 from sluice.plan.browse.object_views import JsonView, ObjectSummary, SourcedView, summarise_object
 from sluice.plan.group.dead_letters import measure_waiting
 from sluice.plan.group.lag import UNKNOWN, BatchTime, Lag, PartitionEnds, lag_report
@@ -62,7 +63,15 @@ class GroupDetails(SourcedView):
 
     group_id: str
     membership: MembershipStatus | None
-    lag_report: LagReport
+    lag_report: LagReport | None
+    waiting_letters: int | None
+    resource: ConsumerGroup | None
+
+    def as_json(self) -> dict[str, Any]:
+        """The status of the ConsumerGroup, if there is one, with the other fields in place of its own."""
+        fields = super().as_json()
+        del fields["resource"]
+        return (self.resource.status.manifest() if self.resource else {}) | fields
 
 
 @dataclass
@@ -72,6 +81,7 @@ class GroupAnswers:
     Attributes:
         share_lags: the lag of share groups as Kafka counts it, without records that were finished out of order.
         batches: the first batch with records at some positions.
+        unread: positions so near the end that only commit markers may follow, where no batch could be read.
     """
 
     memberships: dict[str, Membership] = field(default_factory=dict)
@@ -80,6 +90,7 @@ class GroupAnswers:
     topics: Mapping[str, TopicDescription] = field(default_factory=dict)
     ends: dict[TopicPartition, PartitionEnds] = field(default_factory=dict)
     batches: dict[tuple[TopicPartition, int], BatchTime] = field(default_factory=dict)
+    unread: set[tuple[TopicPartition, int]] = field(default_factory=set)
 
     def list_partitions(self, topic: str) -> list[TopicPartition]:
         """The partitions of a topic; none if Kafka didn't describe it."""
@@ -119,10 +130,15 @@ def measure_lag(place: TopicPartition, position: int | None, facts: GroupAnswers
 
 
 def _measure_topic(name: str, topic: str, facts: GroupAnswers, now: datetime) -> dict[TopicPartition, Lag]:
-    if name not in facts.committed:
-        return dict.fromkeys(facts.list_partitions(topic), UNKNOWN)
-    lags = {at: measure_lag(at, facts.committed[name].get(at), facts, now) for at in facts.list_partitions(topic)}
-    return lags | {at: Lag(lag, None) for at, lag in facts.share_lags.get(name, {}).items() if at in lags}
+    places = facts.list_partitions(topic)
+    if (committed := facts.committed.get(name)) is None:
+        return dict.fromkeys(places, UNKNOWN)
+    lags = {
+        at: UNKNOWN if (at, committed.get(at)) in facts.unread else measure_lag(at, committed.get(at), facts, now)
+        for at in places
+    }
+    counted = {at: lag for at, lag in facts.share_lags.get(name, {}).items() if at in lags}
+    return lags | {at: Lag(lag, 0.0 if lag == 0 else lags[at].seconds) for at, lag in counted.items()}
 
 
 def _add_up(counts: list[int | None]) -> int | None:
@@ -156,12 +172,14 @@ def summarise_group(name: str, body: Body | None, facts: GroupAnswers, now: date
     )
 
 
-def detail_group(name: str, facts: GroupAnswers, now: datetime) -> GroupDetails:
-    """Members and partitions of a group without a ConsumerGroup."""
-    topics = list_group_topics(name, None, facts)
+def detail_group(name: str, body: Body | None, facts: GroupAnswers, now: datetime) -> GroupDetails:
+    """Members and partitions of a group. If Kafka didn't tell them, it has the members that the operator recorded."""
+    resource: ConsumerGroup | None = None if body is None else parse(body, to_act=False, to_stop=True)
+    if (membership := facts.memberships.get(name)) is None:
+        return GroupDetails(name, resource.status.membership if resource else None, None, None, resource)
+    topics, row = list_group_topics(name, body, facts), summarise_group(name, body, facts, now)
     lags = {at: lag for topic in topics for at, lag in _measure_topic(name, topic, facts, now).items()}
-    membership = facts.memberships[name]
     report = lag_report("", now, lags, facts.committed.get(name, {}), facts.ends, membership.members)
-    if not topics or any(topic not in facts.topics for topic in topics):
-        report = report.model_copy(update={"records": None})
-    return GroupDetails(name, membership_status(membership, now), report)
+    report = report.model_copy(update={"records": row.lag})  # None if a whole topic is hidden
+    waiting = row.dead_letters.waiting if row.dead_letters else None
+    return GroupDetails(name, membership_status(membership, now), report, waiting, resource)

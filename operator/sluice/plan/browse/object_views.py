@@ -58,7 +58,10 @@ class ObjectTrouble(JsonView):
     """Something that is wrong with an object."""
 
     reason: str
-    message: str
+    message: str | None
+
+    def __str__(self) -> str:
+        return f"{self.reason}: {self.message}" if self.message else self.reason
 
 
 @dataclass(frozen=True)
@@ -70,7 +73,7 @@ class ObjectSummary(JsonView):
     name: str
     ready: bool | None
     reason: str
-    message: str
+    message: str | None
     troubles: tuple[ObjectTrouble, ...]
     """The reason that it isn't ready, and all else that the doctor warns of in this object."""
 
@@ -81,7 +84,7 @@ def summarise_object(body: Body, now: datetime) -> ObjectSummary:
     own = ObjectTrouble("Waiting", "the operator hasn't looked at it yet")
     others = []
     if condition:
-        own = ObjectTrouble(condition.get("reason", Reason.READY.value), condition.get("message", ""))
+        own = ObjectTrouble(condition.get("reason", Reason.READY.value), condition.get("message") or None)
         others = [
             ObjectTrouble(finding.reason, finding.what)
             for finding in diagnose_object(body, now)

@@ -1,16 +1,17 @@
 """The views that need only Kubernetes, and the listings of a person who can use no User."""
 
+import asyncio
 import base64
 import json
 from datetime import UTC, datetime, timedelta
-from unittest.mock import AsyncMock
+from unittest.mock import AsyncMock, MagicMock
 
 import pytest
 
-from sluice.api.group_lag import REPORT_ANNOTATION
-from sluice.api.objects import Key
+from sluice.api.reasons import Reason
 from sluice.cli import status
 from sluice.cli.browse.listing_users import _format_user
+from sluice.kafka.errors import KafkaRefusedError, error_from_code
 from sluice.kube.errors import ForbiddenError
 from sluice.kube.pki import make_authority
 from sluice.plan.browse.user_view import detail_user
@@ -57,15 +58,101 @@ def test_without_a_user_listings_have_the_objects_and_say_that_kafka_is_missing(
     assert (user["principal"], user["login"], user["slowedBytesPerSecond"]) == ("User:app", None, None)
 
 
-def test_status_opens_with_the_cluster_and_has_the_operators_numbers(shop, monkeypatch):
-    shown = shop.command("status", "-n", "shop")
-    assert shown.exit_code == 0
-    assert shown.stdout.startswith(f"Cluster:       {CLUSTER.namespace}/{CLUSTER.name}: ready, external")
-    assert shown.stdout.splitlines()[-1].split() == ["shop/billing", "0", "0", "s", "0"]
-    assert REPORT_ANNOTATION not in shop.get(Key("ConsumerGroup", "shop", "billing"))["metadata"].get("annotations", {})
+def add_viewer(shop):
+    acls = [{"resource": kind, "name": "*", "operations": ["Describe"]} for kind in ("Topic", "Group")]
+    shop.apply("User", "shop", "viewer", {"clusterRef": CLUSTER_REF, "authentication": "SCRAM-SHA-512", "acls": acls})
+    shop.wait(5)
 
-    monkeypatch.setattr(status, "MOST_MEASURED", 0)
-    assert "1 more group is left out" in shop.command("status", "-n", "shop").stdout
+
+def look(shop, *words, **options):
+    """Run a command as somebody who may change nothing, and check that it doesn't try to."""
+    verbs = set()
+
+    def allows(user, request):
+        verbs.update([request["verb"]] if user["username"] == "guest" else [])
+        return True
+
+    shop.kubernetes.allows = allows
+    result = shop.command(*words, "-n", "shop", user="guest", **options)
+    assert verbs <= {"get", "list"}
+    return result
+
+
+def last_row(result):
+    return result.stdout.splitlines()[-1].split()
+
+
+def test_status_opens_with_the_cluster_and_has_the_lag_if_a_user_can_ask_kafka(shop):
+    shown = look(shop, "status")
+    assert shown.stdout.startswith(f"Cluster:       {CLUSTER.namespace}/{CLUSTER.name}: ready, external")
+    assert (shown.exit_code, last_row(shown)[3:]) == (0, ["unknown", "unknown", "shop/billing"])
+    assert "Create a User" in shown.stderr
+    assert "--user" not in shown.stderr
+
+    add_viewer(shop)
+    shown = look(shop, "status")
+    assert (shown.exit_code, last_row(shown)) == (0, ["billing", "Empty", "0", "0", "0", "shop/billing"])
+    assert "User shop/viewer" in shown.stderr
+
+
+def test_status_gives_up_on_a_silent_kafka_and_keeps_its_exit_code(shop, monkeypatch):
+    add_viewer(shop)
+    monkeypatch.setattr("sluice.browse.listings_groups.read_group_facts", lambda *_, **__: asyncio.Event().wait())
+    shown = look(shop, "status")
+    assert (shown.exit_code, last_row(shown)[3]) == (0, "unknown")
+    assert "didn't answer within 5 s" in shown.stderr
+
+
+def test_status_shows_the_kinds_that_may_be_listed_and_isnt_green(shop):
+    shop.kubernetes.allows = lambda user, request: user["username"] != "guest" or request["resource"] != "erasures"
+    for flags in ((), ("-o", "json")):
+        shown = shop.command("status", "-n", "shop", *flags, user="guest")
+        assert (shown.exit_code, "orders" in shown.stdout) == (1, True)
+        assert "you may not list Erasures in namespace shop" in shown.stderr
+
+
+def test_a_watched_group_is_read_from_kafka_or_else_from_its_object(shop):
+    shown = look(shop, "group", "show", "billing", "-w", ctrl_c=7)
+    assert "Lag:           unknown" in shown.stdout
+    assert "Create a User" in shown.stdout
+
+    add_viewer(shop)
+    shown = look(shop, "group", "show", "billing", "-w", ctrl_c=7)
+    assert "0 records in 2 partitions" in shown.stdout
+    assert "0 records are waiting in letters" in shown.stdout
+    data = json.loads(look(shop, "group", "show", "billing", "--user", "viewer", "-o", "json").stdout)
+    assert (data["lagReport"]["records"], data["waitingLetters"], data["conditions"][0]["type"]) == (0, 0, "Ready")
+
+
+def test_a_slash_belongs_to_the_groups_id_unless_it_follows_a_namespace(shop):
+    spec = {"clusterRef": CLUSTER_REF, "topics": ["orders"], "groupId": "team/50%25"}
+    shop.apply("ConsumerGroup", "shop", "odd", spec)
+    shop.apply("ConsumerGroup", "shop", "team", spec | {"groupId": "kafka/team"})
+    shop.wait(10)
+    for words, name in (
+        ("team/50%25 -n shop", "team/50%25"),
+        ("kafka/team -n shop", "kafka/team"),
+        ("shop/billing -n shop", "billing"),
+        ("shop/billing", "billing"),
+    ):
+        assert shop.command("group", "show", *words.split()).stdout.startswith(f"Group:         {name}:"), words
+
+
+def test_credentials_that_kafka_refuses_leave_the_objects(shop, monkeypatch):
+    refusal = KafkaRefusedError(Reason.KAFKA_REFUSED, "the password is wrong")
+    refusing = MagicMock(**{"return_value.__aenter__.side_effect": refusal})
+    monkeypatch.setattr("sluice.cli.browse.listing_session.open_session", refusing)
+    listed = shop.command("topic", "list", "-n", "shop")
+    assert (listed.exit_code, "orders" in listed.stdout, "the password is wrong" in listed.stderr) == (3, True, True)
+
+
+def test_without_an_authorizer_everybody_may_read_and_write(shop, monkeypatch):
+    add_viewer(shop)
+    refusal = AsyncMock(side_effect=error_from_code(54, "ACLs"))  # SECURITY_DISABLED
+    monkeypatch.setattr("sluice.kafka.admin.client.KafkaAdmin.describe_acls", refusal)
+    shown = shop.command("topic", "show", "shop/orders")
+    assert last_row(shown) == ["User:*", "-", "yes", "yes"]
+    assert "no authorizer" in shown.stderr
 
 
 def test_a_user_shows_who_still_uses_a_former_login_and_its_present_limit():

@@ -108,11 +108,11 @@ def test_an_object_that_nobody_has_looked_at_is_not_called_ready() -> None:
 def test_the_overview_shows_messages_as_they_are(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    async def objects(*_: object) -> list[dict[str, Any]]:
+    async def objects(*_: object) -> tuple[list[dict[str, Any]], list[str]]:
         message = {"type": "Ready", "status": "False", "reason": "Refused", "message": "[/b] :bank:"}
         return [
             {"kind": "Topic", "metadata": {"name": "orders", "namespace": "n"}, "status": {"conditions": [message]}}
-        ]
+        ], []
 
     monkeypatch.setattr(status, "open_kubernetes", nullcontext)
     monkeypatch.setattr(status, "_list_objects", objects)
@@ -182,8 +182,8 @@ def test_a_plan_is_printed_for_programs_as_the_status_has_it(
 def test_objects_are_printed_for_programs_as_kubectl_does(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    async def objects(*_: object) -> list[dict[str, Any]]:
-        return [{"kind": "Topic", "metadata": {"name": "orders", "managedFields": []}}]
+    async def objects(*_: object) -> tuple[list[dict[str, Any]], list[str]]:
+        return [{"kind": "Topic", "metadata": {"name": "orders", "managedFields": []}}], []
 
     monkeypatch.setattr(status, "open_kubernetes", nullcontext)
     monkeypatch.setattr(status, "_list_objects", objects)

@@ -6,6 +6,7 @@ import pytest
 
 from sluice.plan.browse.cluster_view import summarise_cluster
 from sluice.plan.browse.group_views import GroupAnswers, summarise_group
+from sluice.plan.browse.object_views import summarise_object
 from sluice.plan.browse.topic_views import list_access, list_partition_rows, summarise_topic
 from sluice.plan.group.lag import BatchTime, PartitionEnds
 from sluice.plan.group.members import AssignedMember, Membership
@@ -40,6 +41,7 @@ def facts(committed, **more):
         pytest.param(
             facts({FIRST: 99, SECOND: 50}, batches={(FIRST, 99): BatchTime(99, 99, 0, True)}), 0, 0, id="only a marker"
         ),
+        pytest.param(facts({FIRST: 99, SECOND: 50}, unread={(FIRST, 99)}), None, 0, id="perhaps only a marker"),
         pytest.param(facts({FIRST: 40, SECOND: 50}, share_lags={"g": {FIRST: 2}}), 2, 2, id="a share group"),
     ],
 )
@@ -94,6 +96,13 @@ def acl(who, operation, name="orders", pattern="Literal", permission="Allow", ho
 def test_a_denial_wins_and_hosts_are_named(acls, expected):
     rows = list_access("orders", acls, {})
     assert {row.principal.removeprefix("User:"): (row.read, row.write) for row in rows} == expected
+
+
+def test_an_object_without_a_message_has_null():
+    body = manifest(
+        "Topic", {}, {"conditions": [{"type": "Ready", "status": "True", "reason": "Ready", "message": ""}]}
+    )
+    assert summarise_object(body, NOW).as_json()["message"] is None
 
 
 def test_a_cluster_lists_the_certificate_first_that_ends_first():
