@@ -166,6 +166,7 @@ async def test_an_open_transaction_ends_the_range_and_is_named(searched: Searche
     await raw_producer.end(admin, producer, commit=False)
     assert found.stdout == "200\n"
     assert "a transaction is open in partition 1" in found.stderr
+    assert "may have more matches" in found.stderr
 
 
 async def test_records_that_expire_during_a_search_are_counted(searched: Searched) -> None:

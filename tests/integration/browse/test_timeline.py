@@ -151,7 +151,7 @@ async def test_a_partition_without_timestamps_is_said_to_be_left_out(
 
 async def test_an_open_transaction_is_not_counted_and_is_named(kafka: KafkaCluster, session: KafkaSession) -> None:
     topic = await make_topic(session, 1)
-    write(kafka, topic, [START])
+    write(kafka, topic, [START, START + HOUR // 2])
     producer = Producer({"bootstrap.servers": kafka.bootstrap, "transactional.id": topic})
     producer.init_transactions()
     producer.begin_transaction()
@@ -159,7 +159,7 @@ async def test_an_open_transaction_is_not_counted_and_is_named(kafka: KafkaClust
     producer.flush(30)
     found = await read(session, topic)
     producer.abort_transaction()
-    assert found.counts == [1]
+    assert (found.counts[0], found.counts[-1], sum(found.counts)) == (1, 1, 2)
     assert any("open transaction" in note for note in found.notes)
 
 
