@@ -8,3 +8,12 @@ def test_a_second_redrive_of_a_groups_dead_letters_waits_for_the_first():
         simulation.redrives.redrive_side_by_side(kind="spring", then=60)
         records = simulation.kafka.topics["tasks-spring"].partitions[0].records()
         assert len(records) == 2 * len({record.value for record in records})
+
+
+def test_group_redrive_sends_what_waits_and_then_nothing():
+    with story("redrives", 1) as simulation:
+        simulation.redrives.redrive_by_command(kind="spring")
+        simulation.redrives.redrive_by_command(kind="spring")
+        first, second = (one for one in simulation.notices if one.source == "command")
+        assert (first.type, second.type) == ("0", "0")
+        assert "no dead letters are waiting" in second.text
