@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import ctypes
 from collections.abc import AsyncGenerator, Iterator, Sequence
 from contextlib import aclosing
 from dataclasses import dataclass, replace
@@ -15,6 +14,7 @@ from sluice.kafka.record_errors import CorruptBatchError
 from sluice.kafka.records.batch import HEADER_BYTES, RecordBatch
 from sluice.kafka.records.compression import inspect_decompressed
 from sluice.kafka.records.records import varint
+from sluice.kafka.records.sieve import RecordSieve
 from sluice.plan.browse.raw_record import RawRecord
 from sluice.plan.browse.search_progress import SearchProgress
 from sluice.plan.browse.search_range import ResolvedRange
@@ -26,14 +26,9 @@ if TYPE_CHECKING:
 __all__ = ["SearchProgress", "SearchSelection", "SearchStep", "search_topic"]
 
 Unpacked = tuple[RecordBatch, bytes | memoryview]
-"""A batch, and its records without compression."""
+"""Some records of a batch without compression, and its header with their number."""
 _RECORDS_TOGETHER: Final = 4096
 _BYTES_TOGETHER: Final = 2 * 1024 * 1024
-_MOST_NEEDLES: Final = 8
-"""Looking for more alternatives than these costs more than parsing."""
-_MEMMEM: Final = ctypes.PyDLL(None).memmem
-_MEMMEM.argtypes = (ctypes.c_void_p, ctypes.c_size_t, ctypes.c_char_p, ctypes.c_size_t)
-_MEMMEM.restype = ctypes.c_void_p
 
 
 @dataclass(frozen=True)
@@ -62,14 +57,14 @@ async def search_topic(
         selection.check()
     except ValueError as error:
         raise BrowseError(str(error)) from error
-    needles, judge = _list_needles(selection), None
+    sieve, judge = RecordSieve(_list_needles(selection)), None
     progress = SearchProgress(resolved_range.offsets, pinned=resolved_range.pinned)
     reading = read_batches(session, topic, resolved_range.spans, topic_id=resolved_range.topic_id)
     async with aclosing(reading) as parts:
         async for span, batches, deleted in parts:
             before = progress.read
             try:
-                for group in _group_candidates(batches, needles, resolved_range.from_ms):
+                for group in _group_candidates(batches, sieve, resolved_range.from_ms):
                     await asyncio.sleep(0)
                     if not group:
                         continue
@@ -100,50 +95,41 @@ async def search_topic(
 
 
 def _list_needles(selection: SearchSelection) -> list[list[bytes]]:
-    """For each condition that has them, bytes of which a matching record contains at least one."""
+    """For each condition, bytes of which a matching record contains at least one."""
 
     def with_length(text: str) -> bytes:
         return varint(len(text.encode())) + text.encode()
 
     headers = (header.partition("=") for header in selection.headers)
-    needles = [
+    return [
         [selection.text.encode()] if selection.text else [],
         [with_length(key) for key in selection.keys],
         [prefix.encode() for prefix in selection.key_prefixes],
         *([with_length(name) + (with_length(value) if equals else b"")] for name, equals, value in headers),
     ]
-    return [some for some in needles if 0 < len(some) <= _MOST_NEEDLES]
 
 
 def _group_candidates(
-    batches: Sequence[RecordBatch], needles: Sequence[Sequence[bytes]], from_ms: int | None
+    batches: Sequence[RecordBatch], sieve: RecordSieve, from_ms: int | None
 ) -> Iterator[list[Unpacked]]:
-    """The batches that may have a match, in groups to be parsed together. An empty group only marks a pause."""
+    """The records that may match, in groups to be parsed together. An empty group only marks a pause."""
     group: list[Unpacked] = []
-    records = size = 0
+    records = size = sifted = 0
 
-    def keep_candidate(data: bytes | memoryview) -> tuple[int, bytes | memoryview | None]:
-        if not all(_contains_any(data, some) for some in needles):
-            return len(data), None
-        return len(data), bytes(data) if batch.codec else data  # the next batch is decompressed into the same memory
+    def sift(data: bytes | memoryview) -> tuple[int, bytes, int]:
+        return len(data), *sieve.sift(data, batch.records)
 
     for batch in batches:
         if from_ms is not None and batch.max_timestamp < from_ms:
             continue
-        length, data = inspect_decompressed(batch.codec, batch.view[HEADER_BYTES:], keep_candidate)
-        size += length
-        if data is not None:
-            group.append((batch, data))
-            records += batch.records
+        length, data, count = inspect_decompressed(batch.codec, batch.view[HEADER_BYTES:], sift)
+        if data or count:
+            group.append((replace(batch, records=count), data))
+        records, size, sifted = records + count, size + len(data), sifted + length
         if records >= _RECORDS_TOGETHER or size >= _BYTES_TOGETHER:
             yield group
-            group, records, size = [], 0, 0
+            group, records, size, sifted = [], 0, 0, 0
+        elif sifted >= _BYTES_TOGETHER:
+            yield []
+            sifted = 0
     yield group
-
-
-def _contains_any(data: bytes | memoryview, needles: Sequence[bytes]) -> bool:
-    """The C library searches a view without a copy, and several times as fast as Python searches bytes."""
-    if not data:
-        return True  # parsing says what is wrong with it
-    begin = data if isinstance(data, bytes) else ctypes.byref(ctypes.c_char.from_buffer(data))
-    return any(_MEMMEM(begin, len(data), needle, len(needle)) for needle in needles)

@@ -8,9 +8,10 @@ import os
 import sys
 import threading
 from collections.abc import Sequence
+from contextlib import suppress
 from copy import copy
 from functools import cache
-from importlib import util
+from importlib import import_module, util
 from typing import Any, Final
 
 import typer
@@ -35,6 +36,20 @@ def prepare_quick_start() -> None:
     _postpone_collection()
     for name in _DEFERRED:
         defer_package(name)
+
+
+def import_ahead(*packages: str) -> None:
+    """Import packages in a thread, which works while the command waits for servers.
+
+    It also takes what needs no interpreter to another core: aiohttp reads the system's certificates twice.
+    """
+
+    def load() -> None:
+        for name in packages:
+            with suppress(ImportError):  # the command's own import reports it
+                import_module(name)
+
+    threading.Thread(target=load, name="imports").start()
 
 
 def narrow_commands(app: typer.Typer, words: Sequence[str]) -> typer.Typer:

@@ -10,6 +10,7 @@ from sluice.browse.search import _group_candidates, _list_needles
 from sluice.browse.search_judge import JudgedRecords, RecordJudge
 from sluice.kafka.records.batch import split_batches
 from sluice.kafka.records.records import Record, content_of, write_batch
+from sluice.kafka.records.sieve import RecordSieve
 from sluice.plan.browse.search_range import PartitionSpan, ResolvedRange
 from sluice.plan.browse.search_selection import SearchSelection
 from sluice.plan.schema.schema import Schema
@@ -21,7 +22,7 @@ def judge(
     pairs: Pairs, selection: SearchSelection, schema: Schema | None = None, codec: int = 0
 ) -> list[JudgedRecords]:
     view = write_batch([Record(0, -1, content_of(*pair)) for pair in pairs], codec)
-    groups = _group_candidates(list(split_batches(view, "a batch")), _list_needles(selection), None)
+    groups = _group_candidates(list(split_batches(view, "a batch")), RecordSieve(_list_needles(selection)), None)
     chosen, span = RecordJudge(selection, schema, ResolvedRange("", ())), PartitionSpan(0, 0, len(pairs))
     return [chosen.select(group, span, None, count_only=False) for group in groups if group]
 

@@ -8,6 +8,7 @@ import typer
 
 from sluice.cli.browse.options import AccessFlags, AsUser, ConfigFile, OfCluster, Output, TopicName
 from sluice.cli.options import Context, Namespace, add_commands
+from sluice.cli.quick_start import import_ahead
 from sluice.cli.replay import selection_options as selects
 
 SearchStart = Annotated[
@@ -56,6 +57,7 @@ def search(
 
     Exit code 1 if none is found, and 3 if the search stopped early, or couldn't judge some records.
     """
+    import_ahead(*(["aiohttp"] if config is None else []), "numpy")
     from sluice.cli.browse.search import SearchRequest, run_search
     from sluice.plan.browse.search_selection import SearchSelection
 

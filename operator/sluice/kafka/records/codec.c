@@ -1,6 +1,7 @@
 /* Batches and records of message format v2 (KIP-98), many at once: where their parts are, and new ones made of parts.
  * Lengths and places come from others' data: nothing is read or added before it is compared with what is there. */
 
+#define _GNU_SOURCE /* memmem */
 #include <stdint.h>
 #include <string.h>
 #if defined(__x86_64__)
@@ -165,6 +166,55 @@ int64_t time_span(const uint8_t *data, int64_t size, int64_t records, int64_t *f
     }
     found[0] = earliest;
     found[1] = latest;
+    return at == stop;
+}
+
+enum { MOST_NEEDLES = 8, BLOCK = 128 };
+
+/* Where a needle first begins, or `stop`. Compilers make vector instructions of the inner loop, which passes a block
+ * by four bytes of the needle, several times as fast as memmem. */
+static const uint8_t *find(const uint8_t *at, const uint8_t *stop, const uint8_t *needle, int64_t size)
+{
+    const int64_t last = size - 1, early = size / 3, late = 2 * size / 3;
+    const uint8_t *found;
+    for (; stop - at >= BLOCK + last; at += BLOCK) {
+        uint8_t maybe = 0;
+        for (int64_t i = 0; i < BLOCK; i++)
+            maybe |= (at[i] == needle[0]) & (at[i + early] == needle[early]) & (at[i + late] == needle[late]) &
+                     (at[i + last] == needle[last]);
+        if (maybe && (found = memmem(at, (size_t)(BLOCK + last), needle, (size_t)size)))
+            return found;
+    }
+    return (found = memmem(at, (size_t)(stop - at), needle, (size_t)size)) ? found : stop;
+}
+
+/* Copies the records of a batch in which one of `count` needles begins. `amount` has the number and the bytes of all
+ * records, and gets those of the copied ones. Returns 0 if a needle is there, and `data` isn't so many whole records. */
+int sift(const uint8_t *data, int64_t *amount, int count, const uint8_t **needles, const int64_t *sizes, uint8_t *to)
+{
+    const uint8_t *at = data, *stop = data + amount[1], *next[MOST_NEEDLES], *nearest = stop, *end;
+    int64_t left = amount[0], length;
+    amount[0] = amount[1] = 0;
+    for (int index = 0; index < count; index++)
+        if ((next[index] = find(at, stop, needles[index], sizes[index])) < nearest)
+            nearest = next[index];
+    if (nearest == stop)
+        return 1;
+    for (; left > 0; left--, at = end) {
+        if (!(end = number(at, stop, &length)) || length < 1 || length > stop - end)
+            return 0;
+        if (nearest >= (end += length))
+            continue;
+        memcpy(to + amount[1], at, (size_t)(end - at));
+        amount[0]++;
+        amount[1] += end - at;
+        nearest = stop;
+        for (int index = 0; index < count; index++) {
+            if (next[index] < end)
+                next[index] = find(end, stop, needles[index], sizes[index]);
+            nearest = next[index] < nearest ? next[index] : nearest;
+        }
+    }
     return at == stop;
 }
 
