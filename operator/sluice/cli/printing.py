@@ -55,8 +55,10 @@ def print_table(table: RenderableType) -> None:
     console = make_console()
     if console.is_terminal:
         console.print(table)
-    else:
-        print(format_plain(table))
+        return
+    console.width = _UNLIMITED
+    for line in console.render_lines(table, pad=False):
+        print("".join(segment.text for segment in line).rstrip())
 
 
 def make_console() -> Console:
@@ -64,14 +66,6 @@ def make_console() -> Console:
     from rich.console import Console
 
     return Console(markup=False, emoji=False, highlight=False)
-
-
-def format_plain(shown: RenderableType) -> str:
-    """A table or the like as text for a pipe, in which no line wraps."""
-    console = make_console()
-    console.width = _UNLIMITED
-    lines = console.render_lines(shown, pad=False)
-    return "\n".join("".join(segment.text for segment in line).rstrip() for line in lines)
 
 
 def format_rows(headers: Sequence[str], rows: Iterable[Sequence[object]]) -> str:

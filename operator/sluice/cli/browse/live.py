@@ -9,13 +9,13 @@ from datetime import UTC, datetime
 from typing import Final, NoReturn
 
 import typer
-from rich.console import Console, Group, RenderableType
+from rich.console import Console, Group
 from rich.live import Live
 from rich.segment import SegmentLines
 from rich.text import Text
 
 from sluice.browse.session import BrowseError
-from sluice.cli.printing import format_plain, make_console
+from sluice.cli.printing import make_console
 from sluice.kafka.errors import KafkaError
 from sluice.kube.errors import KubeError
 from sluice.plan.times import format_time
@@ -24,14 +24,14 @@ INTERVAL_SECONDS: Final = 2.0
 PATIENCE_SECONDS: Final = 10.0
 """A view is marked as stale if its successor takes longer than this."""
 
-Draw = Callable[[RenderableType, str, str | None], None]
+Draw = Callable[[str, str, str | None], None]
 """Shows a view, given the time at which it was read, and the reason if it is stale."""
 
 
 async def keep_live(
-    render: Callable[[], Awaitable[RenderableType]], *, output: str | None = None, seconds: float = INTERVAL_SECONDS
+    render: Callable[[], Awaitable[str]], *, output: str | None = None, seconds: float = INTERVAL_SECONDS
 ) -> NoReturn:
-    """Show what ``render`` returns, again and again, until Ctrl-C. A string is shown without markup.
+    """Show what ``render`` returns, again and again, until Ctrl-C. It is shown without markup.
 
     An error of the first call is raised. After a later one, the last view stays, and is marked as stale.
 
@@ -67,7 +67,7 @@ def _describe_stale(read_at: str, cause: str) -> str:
 def _redraw(console: Console) -> Iterator[Draw]:
     """Draw each view over the one before, cut to the terminal's height."""
 
-    def draw(view: RenderableType, read_at: str, cause: str | None) -> None:
+    def draw(view: str, read_at: str, cause: str | None) -> None:
         foot = Text(f"Read at {read_at}. Ctrl-C ends.", "dim")
         if cause is not None:
             foot = Text(_describe_stale(read_at, cause), "bold red")
@@ -86,14 +86,13 @@ def _append(output: str | None) -> Iterator[Draw]:
     printed: str | None = None
     stale = False
 
-    def draw(view: RenderableType, read_at: str, cause: str | None) -> None:
+    def draw(view: str, read_at: str, cause: str | None) -> None:
         nonlocal printed, stale
         if stale != (cause is not None):
             typer.echo(f"up to date again at {read_at}" if cause is None else _describe_stale(read_at, cause), err=True)
         stale = cause is not None
-        text = view if isinstance(view, str) else format_plain(view)
-        if text != printed:
-            print({None: f"--- {read_at}\n", "yaml": "---\n"}.get(output, "") + text, flush=True)
-        printed = text
+        if view != printed:
+            print({None: f"--- {read_at}\n", "yaml": "---\n"}.get(output, "") + view, flush=True)
+        printed = view
 
     yield draw
