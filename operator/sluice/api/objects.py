@@ -14,8 +14,16 @@ from sluice.api.base import API_VERSION, PAUSED_ANNOTATION, ClusterReference, Co
 from sluice.api.kind import Kind
 from sluice.api.reading import read, read_what_is_known, unknown_fields
 
-if TYPE_CHECKING:
-    pass
+if TYPE_CHECKING:  # for the aliases of `Resource`, in whose strings the linter sees no use
+    from sluice.api.archive import ArchiveSpec, ArchiveStatus  # noqa: F401
+    from sluice.api.cluster import MessagingClusterSpec, MessagingClusterStatus  # noqa: F401
+    from sluice.api.deleted_topic import DeletedTopicSpec, DeletedTopicStatus  # noqa: F401
+    from sluice.api.erasure import ErasureSpec, ErasureStatus  # noqa: F401
+    from sluice.api.group import ConsumerGroupSpec, ConsumerGroupStatus  # noqa: F401
+    from sluice.api.replay import ReplayJobSpec, ReplayJobStatus  # noqa: F401
+    from sluice.api.retention_hold import RetentionHoldSpec, RetentionHoldStatus  # noqa: F401
+    from sluice.api.topic import TopicSpec, TopicStatus  # noqa: F401
+    from sluice.api.user import UserSpec, UserStatus  # noqa: F401
 
 Body = Mapping[str, Any]
 """A Kubernetes object, or a part of one, as unparsed JSON."""

@@ -34,6 +34,8 @@ def asked(monkeypatch: pytest.MonkeyPatch) -> Asked:
     monkeypatch.setenv("KUBECONFIG", "/of/the/shell")
     monkeypatch.setattr(status, "run_status", called)
     monkeypatch.setattr(plan_output, "run_plan", called)
+    monkeypatch.setattr("sluice.cli.browse.timeline.run_timeline", called)
+    monkeypatch.setattr("sluice.cli.dashboard.server.run_dashboard", called)
     return calls
 
 
@@ -71,7 +73,7 @@ def test_everywhere_and_output_may_come_first_too(asked: Asked) -> None:
 def test_what_the_demo_says_to_try_is_understood(asked: Asked, line: str) -> None:
     words = shlex.split(line, comments=True)[2:]
     assert CliRunner().invoke(app, words).exit_code == 0
-    assert "sluice-demo" in asked[0]
+    assert "'sluice-demo'" in repr(asked[0])
 
 
 @pytest.mark.parametrize(
