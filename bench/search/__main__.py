@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import argparse
 import asyncio
+import compileall
 import json
 import os
 import shlex
@@ -168,7 +169,8 @@ def main() -> None:
     arguments = parser.parse_args()
     if shutil.which("kcat") is None:
         subprocess.run([ROOT / "hack" / "setup.sh", "peers"], check=True)
-    os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # an installed package is compiled
+    os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # an installed package is compiled, and so are its libraries
+    compileall.compile_dir(ROOT / "operator", quiet=1)
     with tempfile.TemporaryDirectory(prefix="sluice-bench-") as name:
         folder = Path(name)
         (folder / "api").mkdir()
