@@ -107,6 +107,9 @@ class _OffsetCounter:
         )
         # The newest record may have come just now, or be in an open transaction. Its time bounds the others even so.
         latest_ms = max((at.timestamp_ms or 0 for at in newest.values()), default=0)
+        for number, start in starts.items():  # Kafka also names a newest record that it has deleted
+            if number in newest and (newest[number].offset or 0) < (start.offset or 0):
+                newest[number] = OffsetAndTime(None, None)
         edges = plan.choose_edges(self._join([oldest, newest], ends), start_ms, end_ms, buckets, latest_ms)
         answers = dict(zip([0, *edges], [oldest, *await self._look_up(edges)], strict=True))
         curves = self._join([newest, *answers.values()], ends)

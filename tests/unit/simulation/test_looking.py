@@ -29,3 +29,10 @@ def test_a_timeline_has_all_records_while_the_files_of_deleted_ones_are_still_th
             simulation.traffic.write(name="orders", age=age, end=None)
         simulation.counts.draw_timeline(name="orders", meanwhile=("deletion", 1))
         assert [one.type for one in simulation.notices if one.source == "command"] == ["0"]
+
+
+def test_a_timeline_counts_no_deleted_record_although_kafka_names_it_as_the_newest():
+    with story("looking", 1) as simulation:
+        simulation.traffic.happen(name="orders", event="deletion")
+        simulation.counts.draw_timeline(name="orders")
+        assert [one.type for one in simulation.notices if one.source == "command"] == ["0"]
