@@ -4,21 +4,11 @@ from __future__ import annotations
 
 import json
 import shlex
-from datetime import UTC, datetime, timedelta
 
 from e2e.support import kafka, objects
 from e2e.support.cluster import KafkaCluster
+from e2e.support.flights import FLIGHTS, MISHANDLED
 from e2e.support.kubectl import Kubectl
-
-MIDNIGHT = datetime(2013, 3, 2, tzinfo=UTC)
-CARRIERS = ("UA", "B6", "DL", "AA", "EV")
-EACH_HOUR = 180
-
-
-def make_flight(number: int) -> kafka.Write:
-    time = MIDNIGHT + timedelta(hours=number / EACH_HOUR)
-    value = json.dumps({"carrier": CARRIERS[number % 5], "flight": number})
-    return kafka.Write(f"N{number % 97}".encode(), value.encode(), round(time.timestamp() * 1000))
 
 
 def test_one_airlines_mishandled_hours_are_found_looked_at_and_replayed(solo: KafkaCluster, space: Kubectl) -> None:
@@ -31,11 +21,9 @@ def test_one_airlines_mishandled_hours_are_found_looked_at_and_replayed(solo: Ka
     space.apply(objects.user(user, solo.reference, acls=acls))
     for kind, name in (("topic", source), ("topic", target), ("user.sluice.dev", user)):
         space.wait_ready(kind, name)
-    flights = [make_flight(number) for number in range(24 * EACH_HOUR)]
-    solo.produce(source, flights)
+    solo.produce(source, FLIGHTS)
     # The consumer has no ConsumerGroup. It has committed every record, and dropped UA's from 02:00 to 06:00.
     assert kafka.consume_as_group(solo.client() | {"auto.offset.reset": "earliest"}, group, source, 4320) == 4320
-    dropped = [one for one in flights[2 * EACH_HOUR : 6 * EACH_HOUR] if b'"UA"' in one.value]
 
     (listed,) = json.loads(space.run("sluice", "group", "list", "-o", "json"))["groups"]
     assert (listed["name"], listed["lag"]) == (group, 0)
@@ -50,13 +38,13 @@ def test_one_airlines_mishandled_hours_are_found_looked_at_and_replayed(solo: Ka
     assert search.returncode == 0, search.stderr
     assert "(100%)" in search.stderr
     shown = [json.loads(line)["value"] for line in search.stdout.splitlines()]
-    assert sorted(shown, key=lambda value: value["flight"]) == [json.loads(one.value) for one in dropped]
+    assert sorted(shown, key=lambda value: value["flight"]) == [json.loads(one.value) for one in MISHANDLED]
 
     (command,) = (line for line in search.stderr.splitlines() if "kubectl sluice replay create" in line)
     space.run(*({"NAME": "united", "TARGET": target}.get(word, word) for word in shlex.split(command)[1:]))
     assert "Completed, 144 records" in space.run("sluice", "replay", "watch", "united", timeout=300)
 
     assert sorted(one.content for one in solo.read(target)) == sorted(
-        (one.key, one.value, one.timestamp, one.headers) for one in dropped
+        (one.key, one.value, one.timestamp, one.headers) for one in MISHANDLED
     )
     assert f"{space.namespace}/united" in space.run("sluice", "topic", "timeline", source)

@@ -5,25 +5,14 @@ from __future__ import annotations
 import json
 import signal
 import subprocess
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
-import yaml
 
 from e2e.support import objects
 from e2e.support.cluster import KafkaCluster, numbered
 from e2e.support.kubectl import SCRIPTS, Body, Kubectl
 from e2e.support.waiting import wait_until
-
-
-def impersonate(space: Kubectl, name: str, folder: Path) -> Kubectl:
-    """kubectl with a kubeconfig that acts as this person."""
-    config = yaml.safe_load(space.kubeconfig.read_text())
-    for user in config["users"]:
-        user["user"]["as"] = name
-    (folder / name).write_text(yaml.safe_dump(config))
-    return replace(space, kubeconfig=folder / name)
 
 
 def allow(space: Kubectl, person: str, verbs: str, resource: str) -> None:
@@ -47,7 +36,7 @@ def test_a_tenant_is_told_each_right_that_is_missing_and_then_reads(
     solo: KafkaCluster, space: Kubectl, tmp_path: Path
 ) -> None:
     topic, name = add_letters(solo, space), f"ann-{space.namespace[-4:]}"
-    ann = impersonate(space, name, tmp_path)
+    ann = space.impersonate(name, tmp_path)
 
     said = [""]
 

@@ -48,6 +48,14 @@ class Kubectl:
         """The same, in another namespace."""
         return replace(self, namespace=namespace)
 
+    def impersonate(self, person: str, folder: Path) -> Kubectl:
+        """The same, with a kubeconfig in ``folder`` that acts as this person."""
+        config = yaml.safe_load(self.kubeconfig.read_text())
+        for user in config["users"]:
+            user["user"]["as"] = person
+        (path := folder / f"{person}.kubeconfig").write_text(yaml.safe_dump(config))
+        return replace(self, kubeconfig=path)
+
     def command(self, *arguments: str) -> list[str]:
         """The whole command line, for showing it or for running it in another way."""
         if arguments[0] == "sluice":  # a plugin: kubectl lets no flag stand before its name
