@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 import asyncio
-import json
 import re
 import socket
 from collections.abc import Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager
-from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -20,16 +18,15 @@ from playwright.sync_api import Browser, Locator, Page, expect
 from e2e.support import artifacts, kafka, objects
 from e2e.support.browser import drag_over_timeline, open_browser, open_page, run_dashboard
 from e2e.support.cluster import KafkaCluster, numbered
+from e2e.support.flights import FLIGHTS, HOUR, MIDNIGHT, MISHANDLED
 from e2e.support.kubectl import Body, Kubectl
 from e2e.support.replays import completed
 from sluice.browse.session import BrowseError
 from sluice.cli.dashboard import kafka_routes
+from sluice.cli.dashboard.object_routes import summarise_archive
 from sluice.cli.dashboard.server import serve_dashboard
 from sluice.kube.client import Kube
 from sluice.plan.browse.topic_views import TopicListing, TopicRow
-
-MIDNIGHT = round(datetime(2013, 3, 2, tzinfo=UTC).timestamp() * 1000)
-HOUR = 3_600_000
 
 
 @pytest.fixture(scope="module")
@@ -51,16 +48,6 @@ def make_topics(space: Kubectl, solo: KafkaCluster, *stems: str, **spec: object)
     for kind, name in (*(("topic", name) for name in names), ("user.sluice.dev", f"{prefix}reader")):
         space.wait_ready(kind, name)
     return names
-
-
-def act_as(space: Kubectl, name: str, role: str, folder: Path) -> Kubectl:
-    """kubectl of a person who has this ClusterRole in the namespace, and no right elsewhere."""
-    space.run("create", "rolebinding", f"{name}-{role}", f"--clusterrole={role}", f"--user={name}")
-    config = yaml.safe_load(space.kubeconfig.read_text())
-    for user in config["users"]:
-        user["user"]["as"] = name
-    (path := folder / f"{name}.kubeconfig").write_text(yaml.safe_dump(config))
-    return replace(space, kubeconfig=path)
 
 
 def photograph(page: Page, name: str) -> None:
@@ -87,17 +74,7 @@ def test_one_airlines_mishandled_hours_are_found_looked_at_and_replayed(
     browser: Browser, solo: KafkaCluster, space: Kubectl
 ) -> None:
     source, target = make_topics(space, solo, "departures", "retry")
-    carriers = ("UA", "B6", "DL", "AA", "EV")
-    flights = [
-        kafka.Write(
-            f"N{number % 97}".encode(),
-            json.dumps({"carrier": carriers[number % 5], "flight": number}).encode(),
-            MIDNIGHT + number * 20_000,
-            (("carrier", carriers[number % 5].encode()),),
-        )
-        for number in range(24 * 180)
-    ]
-    solo.produce(source, flights)
+    solo.produce(source, FLIGHTS)
     board = source.replace("departures", "board")
     space.apply(objects.group(board, solo.reference, [source]))
     space.wait_ready("consumergroup", board)
@@ -132,21 +109,25 @@ def test_one_airlines_mishandled_hours_are_found_looked_at_and_replayed(
         page.get_by_label("Target topic").fill(target)
         button(page, "Plan").click()
         expect(button(page, "Start replay")).to_be_visible()
+        page.get_by_role("textbox", name="Name").fill("another")
+        expect(button(page, "Start replay")).to_have_count(0)
+        page.get_by_role("textbox", name="Name").fill("united")
+        button(page, "Plan").click()
+        expect(button(page, "Start replay")).to_be_visible()
         photograph(page, "incident")
         button(page, "Copy manifest").click()
         expect(button(page, "Copied")).to_be_visible()
         manifest = yaml.safe_load(page.evaluate("navigator.clipboard.readText()"))
         assert "created" in space.apply(manifest, "--dry-run=server")
-        button(page, "Start replay").click()
+        button(page, "Start replay").dblclick()
         expect(card(page, "State")).to_contain_text("Completed, 144 records")
         photograph(page, "replay")
 
         page.go_back()
         expect(card(page, "Timeline").get_by_role("img", name="united")).to_be_visible()
 
-    wanted = [one for one in flights[2 * 180 : 6 * 180] if one.headers[0][1] == b"UA"]
     assert sorted(one.content for one in solo.read(target)) == sorted(
-        (one.key, one.value, one.timestamp, one.headers) for one in wanted
+        (one.key, one.value, one.timestamp, one.headers) for one in MISHANDLED
     )
     assert [body["metadata"]["name"] for body in space.list("replayjobs")] == ["united"]
 
@@ -198,11 +179,11 @@ def test_records_stay_text_and_the_keyboard_selects_a_range(
         plot.press("Escape")
         page.get_by_label("Expression").fill("value.id >")
         page.keyboard.press("Enter")
-        expect(page.get_by_role("alert")).to_contain_text("isn't a valid CEL expression")
+        expect(page.get_by_role("alert")).to_contain_text("the expression isn't a valid CEL expression")
         page.get_by_label("Expression").fill("value.id > 1")
         page.keyboard.press("Enter")
         expect(card(page, "Records")).to_contain_text("can't be evaluated for 3 records")
-        expect(card(page, "Replay")).to_contain_text("1 record")
+        expect(card(page, "Replay")).to_contain_text("at least 1 record")
         page.get_by_label("Target topic").fill(topic)
         button(page, "Plan").click()
         expect(card(page, "Manifest")).to_contain_text("onError: Exclude")
@@ -221,8 +202,9 @@ def test_an_approver_approves_the_plan_on_the_screen_and_reads_no_record(
         return str(waiting["status"]["plan"]["hash"])
 
     first = request_replay({"offset": 5})
-    act_as(space, "bob", "view", tmp_path)
-    bob = act_as(space, "bob", "sluice-replay-approver", tmp_path)
+    for role in ("view", "sluice-replay-approver"):
+        space.run("create", "rolebinding", f"bob-{role}", f"--clusterrole={role}", "--user=bob")
+    bob = space.impersonate("bob", tmp_path)
     with run_dashboard(space) as address, open_page(browser, address) as page:
         page.goto(f"{address.partition('#')[0]}#/replays/{space.namespace}/night")
         button(page, f"Approve plan {first}").click()
@@ -245,6 +227,8 @@ def test_an_approver_approves_the_plan_on_the_screen_and_reads_no_record(
         expect(page.get_by_role("button", name="Approve")).to_have_count(0)
         button(page, "I have read the new plan").click()
         expect(card(page, "Plan")).to_contain_text("at most 60 records")
+        page.get_by_text("All fields of the plan").click()
+        expect(card(page, "Plan").get_by_text("sourceTopicId")).to_be_visible()
         photograph(page, "approval")
         button(page, f"Approve plan {second}").click()
         approval = completed(space, "night")["status"]["approval"]
@@ -348,3 +332,23 @@ def test_ten_thousand_topics_stay_live_and_in_place_and_an_outage_is_marked(
         photograph(page, "topics")
         page.keyboard.type("x")
         expect(page.get_by_text("Nothing matches")).to_be_visible()
+
+        # Another tab stores the token of a later start, which may serve another Kubernetes.
+        page.evaluate("localStorage.setItem('token', 'of a later start')")
+        with page.expect_request("**/api/groups?*") as asked:
+            go_to(page, "Groups")
+        assert asked.value.headers["x-sluice-token"] == address.partition("#token=")[2]
+
+
+def test_an_archive_shows_its_restore_point_and_a_failed_verification(browser: Browser, space: Kubectl) -> None:
+    failed = {"type": "Verified", "status": "False", "reason": "VerificationFailed", "message": "it has 1 problem"}
+    status = {"topics": 12, "restorePoint": "2013-03-02T00:00:00Z", "conditions": [failed]}
+    spec = {"clusterRef": {"name": "demo"}, "storage": {"url": "s3://vault/demo"}, "keep": "30d"}
+    body = {"kind": "Archive", "metadata": {"namespace": "shop", "name": "vault"}, "spec": spec, "status": status}
+    archives = [summarise_archive(body, datetime.now(UTC))]
+    with run_dashboard(space) as address, open_page(browser, address) as page:
+        overview = {"clusters": [], "archives": archives, "troubled": [], "notes": []}
+        page.route("**/api/overview?*", lambda route: route.fulfill(json=overview))
+        expect(card(page, "Archive shop/vault")).to_contain_text(re.compile("d ago.*12.*30d.*s3://vault/demo"))
+        expect(page.get_by_role("alert")).to_have_text("it has 1 problem")
+        photograph(page, "archive")

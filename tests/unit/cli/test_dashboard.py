@@ -8,21 +8,25 @@ import re
 import socket
 from contextlib import asynccontextmanager
 from copy import deepcopy
+from datetime import UTC, datetime
 from pathlib import Path
 
 import aiohttp
 import pytest
 import yaml
 
+from sluice.api.archive import ArchiveRetention, ArchiveStatus, VerificationStatus
 from sluice.browse.session import BrowseError
 from sluice.cli import dashboard
 from sluice.cli.dashboard import kafka_routes, replay_routes
 from sluice.cli.dashboard.answers import encode_answer
 from sluice.cli.dashboard.guards import TOKEN_HEADER
+from sluice.cli.dashboard.object_routes import ObjectRoutes, summarise_archive
 from sluice.cli.dashboard.server import serve_dashboard
 from sluice.cli.dashboard.sessions import SharedSessions
 from sluice.kafka.errors import KafkaError
 from sluice.kube.errors import ForbiddenError
+from sluice.plan.browse.user_choice import KafkaAction, KafkaNeed, describe_missing_user
 
 PAGE = Path(dashboard.__file__).parent / "page"
 COPY = {"namespace": "shop", "cluster": "shop/demo", "topic": "orders", "target": "again", "name": "night"}
@@ -85,6 +89,11 @@ async def ask(objects):
             yield send
 
 
+async def start(ask, form, headers=None):
+    shown = json.loads((await ask("/api/manifest", form))[1])
+    return await ask("/api/start", form | shown, headers)
+
+
 async def until(condition):
     while not condition():  # noqa: ASYNC110 - the double has no events
         await asyncio.sleep(0.001)
@@ -111,9 +120,33 @@ async def test_another_host_or_origin_is_refused_even_with_the_token(ask, object
     ):
         assert [(await ask("/", headers=headers))[0], (await ask("/api/start", COPY, headers))[0]] == [403, 403]
     assert objects.created == []
-    assert (await ask("/api/start", COPY, {"Host": f"localhost:{port}", "Origin": f"http://localhost:{port}"}))[
-        0
-    ] == 200
+    assert (await start(ask, COPY, {"Host": f"localhost:{port}", "Origin": f"http://localhost:{port}"}))[0] == 200
+
+
+async def test_every_route_has_all_guards(ask):
+    parts = (ObjectRoutes(None, "shop"), replay_routes.ReplayRoutes(None), kafka_routes.KafkaRoutes(None, None))
+    for route in (route for part in parts for route in part.routes()):
+        body, wrong = (
+            COPY if route.method == "POST" else None,
+            ({TOKEN_HEADER: None}, {"Host": "a"}, {"Origin": "null"}),
+        )
+        assert [(await ask(route.path, body, headers))[0] for headers in wrong] == [401, 403, 403], route.path
+
+
+@pytest.mark.parametrize(
+    "path",
+    [
+        "replay?namespace=shop&name=../secrets",
+        "replay?namespace=..&name=night",
+        "overview?namespace=shop/secrets",
+        "topics?namespace=shop&cluster=shop/..",
+        "topics?namespace=shop&cluster=demo&user=a/secrets/b",
+        "timeline?namespace=shop&cluster=demo&topic=orders&buckets=0",
+    ],
+)
+async def test_a_name_or_number_that_cannot_be_is_refused_before_any_request(ask, objects, path):
+    objects.get = objects.list = None
+    assert (await ask(f"/api/{path}"))[0] in (400, 422)
 
 
 async def test_only_the_pages_own_files_are_served_and_every_answer_has_the_policy(ask):
@@ -154,8 +187,27 @@ async def test_the_manifest_has_the_range_and_the_selection_and_is_what_is_start
             "value": {"cel": "value.a > 1", "onError": "Exclude"},
         },
     }
-    await ask("/api/start", form)
+    await start(ask, form)
     assert [body["spec"] for body in objects.created] == [manifest["spec"]]
+
+
+@pytest.mark.parametrize("changed", [{"target": "other"}, {"namespace": "bank"}, {"cluster": "b"}, {"from": "6h"}])
+async def test_nothing_is_started_but_the_manifest_on_the_screen(ask, objects, changed):
+    shown = json.loads((await ask("/api/manifest", COPY))[1])
+    status, text, _ = await ask("/api/start", COPY | changed | shown)
+    assert (status, "press Plan again" in text, objects.created) == (422, True, [])
+
+
+def test_shared_messages_name_the_pages_controls_and_leave_commands_alone():
+    notes = [
+        describe_missing_user("shop", "demo", KafkaNeed(KafkaAction.READ, "a--to"), []),
+        "the records lie outside of this range: leave out --from and --to to see them",
+        "--read-to-end also finds records; kubectl sluice status -n shop --topic x",
+    ]
+    user, outside, late = json.loads(encode_answer({"notes": notes}))["notes"]
+    assert re.search(r"topic a--to\..* or name one in the menu User$", user)
+    assert outside.endswith("range: press All to see them")
+    assert late == '"Read to end" also finds records; kubectl sluice status -n shop --topic x'
 
 
 @pytest.mark.parametrize(
@@ -163,6 +215,7 @@ async def test_the_manifest_has_the_range_and_the_selection_and_is_what_is_start
     [
         ({"name": "Last Night"}, "such as last-night"),
         ({"from": "yesterday"}, "is neither an offset"),
+        ({"to": "tomorrow"}, "To tomorrow"),
         ({"namespace": "../x"}, "namespace"),
         ({"target": None}, "target"),
     ],
@@ -190,7 +243,7 @@ async def test_a_plan_that_does_not_come_says_so_and_leaves_no_dry_run(ask, obje
 
 
 async def test_a_plan_does_not_wait_for_a_topic_that_is_missing(ask, objects, monkeypatch):
-    monkeypatch.setattr(replay_routes, "_PLAN_SECONDS", None)
+    monkeypatch.setattr(replay_routes, "_PLAN_SECONDS", float("inf"))
     missing = {"type": "Ready", "status": "False", "reason": "TopicNotFound", "message": "create it"}
     objects.status = {"conditions": [missing | {"observedGeneration": 1, "lastTransitionTime": "2026-01-01T00:00:00Z"}]}
     assert (await ask("/api/plan", COPY))[:2] == (422, "TopicNotFound: create it")
@@ -200,14 +253,35 @@ async def test_a_plan_does_not_wait_for_a_topic_that_is_missing(ask, objects, mo
 async def test_a_dry_run_is_deleted_when_the_page_is_closed_meanwhile(ask, objects):
     planning = asyncio.create_task(ask("/api/plan", COPY))
     await until(lambda: objects.bodies)
-    assert json.loads((await ask("/api/replays?namespace=shop"))[1])["replays"] == []
+    (listed,) = json.loads((await ask("/api/replays?namespace=shop"))[1])["replays"]
+    assert listed["mode"] == "Copy (dry run)"  # so that one that stays is seen
     planning.cancel()
     await until(lambda: not objects.bodies)
 
 
+async def test_the_server_ends_only_after_it_has_deleted_a_dry_run_that_was_being_created(objects):
+    create, asked, ending = objects.create, asyncio.Event(), asyncio.Event()
+
+    async def create_late(body, *, dry_run=False):
+        if not dry_run:
+            asked.set()
+            await ending.wait()
+        return await create(body, dry_run=dry_run)
+
+    objects.create = lambda *body, **more: asyncio.shield(create_late(*body, **more))  # a sent request arrives
+    async with serve_dashboard(objects, "shop", socket.create_server(("127.0.0.1", 0))) as address:
+        origin, _, token = address.partition("/#token=")
+        async with aiohttp.ClientSession(origin, headers={TOKEN_HEADER: token}) as client:
+            planning = asyncio.ensure_future(client.post("/api/plan", json=COPY))
+            await asked.wait()
+            planning.cancel()
+        ending.set()
+    assert (len(objects.created), objects.bodies) == (1, {})
+
+
 async def test_an_approval_is_only_for_the_plan_and_the_object_on_the_screen(ask, objects):
     objects.status = {"phase": "AwaitingApproval", "plan": PLAN}
-    await ask("/api/start", COPY)
+    await start(ask, COPY)
     approval = {"namespace": "shop", "name": "night", "uid": "uid-0", "act": "approve", "plan": "abc"}
     assert "you named plan old" in (await ask("/api/act", approval | {"plan": "old"}))[1]
     assert (await ask("/api/act", approval | {"plan": ""}))[0] == 422
@@ -218,7 +292,7 @@ async def test_an_approval_is_only_for_the_plan_and_the_object_on_the_screen(ask
 
 
 async def test_what_the_person_may_not_list_is_noted_or_refused(ask, objects):
-    await ask("/api/start", COPY)
+    await start(ask, COPY)
     objects.forbidden = {None, "Namespace", "MessagingCluster"}
     listed = json.loads((await ask("/api/replays?namespace=shop"))[1])
     assert (len(listed["replays"]), listed["notes"]) == (1, ["you may not list the ReplayJobs of other namespaces"])
@@ -232,13 +306,28 @@ async def test_what_the_person_may_not_list_is_noted_or_refused(ask, objects):
 async def test_the_overview_has_archives_and_what_is_wrong_but_no_finished_replay(ask, objects):
     not_ready = {"conditions": [{"type": "Ready", "status": "False", "reason": "Failed", "message": "it broke"}]}
     objects.status = not_ready | {"phase": "Failed"}
-    await ask("/api/start", COPY)
+    await start(ask, COPY)
     objects.status = not_ready | {"topics": 3, "restorePoint": "2026-01-01T00:00:00Z"}
     spec = {"clusterRef": {"name": "demo"}, "storage": {"url": "s3://vault/demo"}}
     await objects.create({"kind": "Archive", "metadata": {"namespace": "shop", "name": "vault"}, "spec": spec})
     overview = json.loads((await ask("/api/overview?namespace=shop"))[1])
     assert [(one["name"], one["troubles"][0]["message"]) for one in overview["troubled"]] == [("vault", "it broke")]
     assert [(one["url"], one["topics"], one["keep"]) for one in overview["archives"]] == [("s3://vault/demo", 3, None)]
+
+
+def test_an_archive_has_the_keep_in_force_and_the_result_of_its_verification():
+    now = datetime(2026, 1, 2, tzinfo=UTC)
+    failed = {"type": "Verified", "status": "False", "reason": "VerificationFailed", "message": "it has 1 problem"}
+    status = ArchiveStatus(
+        retention=ArchiveRetention(keep="90d", checked_at=now),
+        verification=VerificationStatus(start_time=now, completion_time=now),
+    )
+    spec = {"clusterRef": {"name": "demo"}, "storage": {"url": "s3://vault/demo"}, "keep": "30d"}
+    body = {"kind": "Archive", "metadata": {"namespace": "shop", "name": "vault"}, "spec": spec}
+    new = summarise_archive(body, now)
+    assert (new["keep"], new["sound"], new["restorePoint"]) == ("30d", None, None)
+    old = summarise_archive(body | {"status": status.manifest() | {"conditions": [failed]}}, now)
+    assert (old["keep"], old["sound"], old["verifiedAt"]) == ("90d", False, "2026-01-02T00:00:00Z")
 
 
 async def test_refused_credentials_are_a_message_in_a_listing_and_in_a_search(ask, monkeypatch):

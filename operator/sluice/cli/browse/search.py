@@ -22,7 +22,7 @@ from sluice.cli.browse.record_output import RecordPrinter
 from sluice.cli.kubectl_flags import fail
 from sluice.plan.browse.decoding import RecordDecoder
 from sluice.plan.browse.safe_text import escape_controls
-from sluice.plan.browse.search_progress import SearchProgress, list_replay_flags
+from sluice.plan.browse.search_progress import OTHER_SCHEMAS, SearchProgress, list_replay_flags
 from sluice.plan.browse.search_range import ResolvedRange
 from sluice.plan.browse.search_selection import SearchSelection
 
@@ -114,7 +114,7 @@ async def _search(request: SearchRequest, flags: AccessFlags) -> int:
     elif request.count:
         typer.echo(progress.matches)
     if schemas.notes and progress.unjudged:
-        found = found.with_note("a replay may read schemas that this command doesn't know, and select more records")
+        found = found.with_note(OTHER_SCHEMAS)
     _note(*found.notes, *progress.list_gaps(), *([advice, f"  {command}"] if progress.matches else []))
     _note(progress.describe())
     return 3 if not progress.complete else 0 if progress.matches else 1

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Any, Final, TypeVar
 
 import orjson
@@ -20,6 +21,26 @@ Form = TypeVar("Form", bound=BaseModel)
 _LARGEST_EXACT: Final = 2**53 - 1
 EXPLAINED: Final = (BrowseError, KafkaError, KubeError, InvalidSpecError)
 """Errors whose text is for the person."""
+_CONTROLS: Final = {
+    "leave out --from and --to": "press All",
+    "with --user [NAMESPACE/]NAME": "in the menu User",
+    "with --cluster NAMESPACE/NAME": "in the menu Cluster",
+    "with --cluster": "in the menu Cluster",
+    "with -n": "in the menu Namespace",
+    "needs --config": "needs a command with --config",
+    "name a file that has them with --config": "choose another User",
+    "add another --run-id": "add a spec.runId to its manifest",
+    "leave the flag out": "leave it empty",
+    "--from": "From",
+    "--to": "To",
+    "--read-to-end": '"Read to end"',
+    "--header": "Header",
+    "--key-regex": "the key",
+    "--text": '"Value contains"',
+    "--where": "the expression",
+}
+"""The page's words for the flags in messages that it shares with the commands. Longer phrases come first."""
+_FLAGS: Final = re.compile(rf"(?<!\S)({'|'.join(map(re.escape, _CONTROLS))})(?![\w-])")
 
 
 async def read_form(request: web.Request, form: type[Form]) -> Form:
@@ -32,8 +53,15 @@ async def read_form(request: web.Request, form: type[Form]) -> Form:
         raise web.HTTPBadRequest(text="; ".join(problems(error))) from error
 
 
-def encode_answer(value: Any) -> bytes:
-    """JSON in which integers that JavaScript would round are strings."""
+def name_controls(message: str) -> str:
+    """The message with the page's controls in place of the commands' flags."""
+    return _FLAGS.sub(lambda found: _CONTROLS[found[0]], message)
+
+
+def encode_answer(value: dict[str, Any]) -> bytes:
+    """JSON in which integers that JavaScript would round are strings, and ``notes`` name the page's controls."""
+    if "notes" in value:
+        value = value | {"notes": [name_controls(note) for note in value["notes"]]}
     try:
         return orjson.dumps(value, option=orjson.OPT_STRICT_INTEGER)
     except orjson.JSONEncodeError:
@@ -50,18 +78,18 @@ def _keep_exact(value: Any) -> Any:
     return str(value) if isinstance(value, int) and abs(value) > _LARGEST_EXACT else value
 
 
-def answer_with(value: Any) -> web.Response:
+def answer_with(value: dict[str, Any]) -> web.Response:
     """A response with this value as JSON."""
     return web.Response(body=encode_answer(value), content_type="application/json")
 
 
 def describe_failure(error: Exception) -> str:
-    """The message that a command would print for this error."""
+    """The message that a command would print for this error, in the page's words."""
     if isinstance(error, KafkaError):
         return error.message
     if isinstance(error, KubeError) and error.code == 401:
         return "Kubernetes doesn't accept your credentials any more: log in, and start the dashboard again"
-    return describe_cli_error(error) if isinstance(error, KubeError) else str(error) or type(error).__name__
+    return name_controls(describe_cli_error(error) if isinstance(error, KubeError) else str(error))
 
 
 @web.middleware

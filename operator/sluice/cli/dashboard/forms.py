@@ -48,7 +48,7 @@ class TimelineForm(TopicForm):
     start: int | None = Field(default=None, ge=0, lt=2**53)
     end: int | None = Field(default=None, ge=0, lt=2**53)
     last: int | None = Field(default=None, gt=0, lt=2**40)
-    buckets: int
+    buckets: int = Field(ge=2, le=1000)
 
 
 class SearchForm(TopicForm):

@@ -29,7 +29,7 @@ from sluice.kube.client import Kube
 from sluice.plan.browse.decoding import RecordDecoder, RecordSchemas
 from sluice.plan.browse.object_views import SourcedView
 from sluice.plan.browse.raw_record import RawRecord
-from sluice.plan.browse.search_progress import excludes_on_error, list_replay_flags
+from sluice.plan.browse.search_progress import OTHER_SCHEMAS, excludes_on_error, list_replay_flags
 
 _NEWEST: Final = 25
 _SHOWN_RECORDS: Final = 500
@@ -163,6 +163,8 @@ class KafkaRoutes:
                     "skipExpired": "--skip-expired" in flags,
                 }
                 line = {"progress": progress.as_json(), "summary": progress.describe(), "replay": replay}
+                if schemas.notes and progress.unjudged:
+                    line["notes"] = [*schemas.notes, *found.notes, OTHER_SCHEMAS]
                 await response.write(encode_answer(line | {"records": await _decode(decoder, shown)}) + b"\n")
 
 

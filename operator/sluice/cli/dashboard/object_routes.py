@@ -71,7 +71,7 @@ class ObjectRoutes:
         return answer_with(
             {
                 "clusters": [summarise_cluster(body, now).as_json() for body in listed[_CLUSTER][0]],
-                "archives": [_summarise_archive(body, now) for body in listed["Archive"][0]],
+                "archives": [summarise_archive(body, now) for body in listed["Archive"][0]],
                 "troubled": troubled,
                 "notes": [note for _, notes in listed.values() for note in notes],
             }
@@ -99,7 +99,8 @@ class ObjectRoutes:
             return [], [f"Kubernetes has no kind {kind}: install or upgrade Sluice's CRDs"]
 
 
-def _summarise_archive(body: Body, now: datetime) -> dict[str, Any]:
+def summarise_archive(body: Body, now: datetime) -> dict[str, Any]:
+    """An Archive at a glance. ``keep`` is the one in force, which is the spec's until the first expiry."""
     status = body.get("status") or {}
     verified: Body = next((one for one in status.get("conditions") or () if one["type"] == "Verified"), {})
     return {
@@ -107,6 +108,8 @@ def _summarise_archive(body: Body, now: datetime) -> dict[str, Any]:
         "url": body["spec"]["storage"]["url"],
         "topics": status.get("topics"),
         "restorePoint": status.get("restorePoint"),
-        "keep": (status.get("retention") or {}).get("keep"),
+        "keep": (status.get("retention") or body["spec"]).get("keep"),
         "verified": verified.get("message") or verified.get("reason"),
+        "verifiedAt": (status.get("verification") or {}).get("completionTime"),
+        "sound": {"True": True, "False": False}.get(verified.get("status", "")),
     }

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import secrets
+import time
 from collections.abc import Mapping
-from contextlib import suppress
 from typing import Any, Final, Literal
 
 from aiohttp import web
@@ -32,13 +32,24 @@ from sluice.plan.replay.planning.redrive import describe_sources, describe_targe
 _PLAN_SECONDS: Final = 45
 _POLL_SECONDS: Final = 0.4
 _TTL_SECONDS: Final = 60
-"""Seconds after which the operator deletes a dry run that the dashboard couldn't delete any more."""
+"""Seconds after which the operator deletes a finished dry run that the dashboard couldn't delete any more."""
 
 
-class ReplayActForm(PageScope):
-    """An act on the very ReplayJob, and the very plan, that the page shows."""
+class ReplayStartForm(CopyForm):
+    """A replay to start, with the manifest that the page shows."""
+
+    manifest: str
+
+
+class ReplayNameForm(PageScope):
+    """A ReplayJob, by its name."""
 
     name: ObjectName
+
+
+class ReplayActForm(ReplayNameForm):
+    """An act on the very ReplayJob, and the very plan, that the page shows."""
+
     uid: str
     act: Literal["approve", "suspend", "resume", "cancel"]
     plan: str = ""
@@ -49,12 +60,17 @@ class ReplayRoutes:
 
     def __init__(self, kube: Kube) -> None:
         self._kube = kube
+        self._dry_runs: set[asyncio.Task[Any]] = set()
+
+    async def close(self) -> None:
+        """Wait until the dry runs of ended requests are deleted."""
+        await asyncio.gather(*self._dry_runs, return_exceptions=True)
 
     def routes(self) -> list[web.RouteDef]:
         """The paths and their handlers."""
         return [
             web.get("/api/replays", self._list),
-            web.get("/api/replays/{name:[a-z0-9][a-z0-9.-]*}", self._show),
+            web.get("/api/replay", self._show),
             web.post("/api/act", self._act),
             web.post("/api/manifest", self._write_manifest),
             web.post("/api/plan", self._plan),
@@ -67,17 +83,14 @@ class ReplayRoutes:
         replays = []
         for body in sorted(bodies, key=lambda body: body["metadata"]["creationTimestamp"], reverse=True):
             try:
-                job = _parse_job(body)
+                replays.append(_summarise(_parse_job(body)) | {"createdAt": body["metadata"]["creationTimestamp"]})
             except BrowseError as error:
                 notes.append(str(error))
-                continue
-            if not (job.spec.dry_run and DRY_RUN_OF in job.annotations):
-                replays.append(_summarise(job) | {"createdAt": body["metadata"]["creationTimestamp"]})
         return answer_with({"replays": replays, "notes": notes})
 
     async def _show(self, request: web.Request) -> web.Response:
-        scope = await read_form(request, PageScope)
-        body = await self._read(scope.namespace, request.match_info["name"])
+        form = await read_form(request, ReplayNameForm)
+        body = await self._read(form.namespace, form.name)
         job = _parse_job(body)
         manifest = {"apiVersion": API_VERSION, "kind": KIND, "metadata": {"name": job.name, "namespace": job.namespace}}
         return answer_with(_detail(job) | {"manifest": format_output(manifest | {"spec": body["spec"]}, "yaml")})
@@ -109,28 +122,46 @@ class ReplayRoutes:
         await self._kube.create(body, dry_run=True)  # admission's refusals then have the replay's own name
         body["metadata"] |= {"name": name, "annotations": {DRY_RUN_OF: form.name}}
         body["spec"] |= {"dryRun": True, "ttlSecondsAfterFinished": _TTL_SECONDS}
+        # In a task of its own: a cancelled creation might arrive after the deletion, and a cancelled deletion never.
+        unwanted = asyncio.Event()
+        self._dry_runs.add(dry_run := asyncio.create_task(self._run_dry(body, unwanted)))
+        dry_run.add_done_callback(self._forget_dry_run)
+        try:
+            return answer_with(await asyncio.shield(dry_run))
+        finally:
+            unwanted.set()
+
+    def _forget_dry_run(self, task: asyncio.Task[Any]) -> None:
+        self._dry_runs.discard(task)
+        if not task.cancelled():
+            task.exception()  # the request reports it, unless the page has gone
+
+    async def _run_dry(self, body: Mapping[str, Any], unwanted: asyncio.Event) -> dict[str, Any]:
+        namespace, name = body["metadata"]["namespace"], body["metadata"]["name"]
+        until = time.monotonic() + _PLAN_SECONDS
         try:
             job = _parse_job(await self._kube.create(body))
-            with suppress(TimeoutError):
-                async with asyncio.timeout(_PLAN_SECONDS):
-                    while not is_replay_over(job) and not _is_blocked(job):
-                        await asyncio.sleep(_POLL_SECONDS)
-                        job = _parse_job(await self._read(form.namespace, name))
+            while not (is_replay_over(job) or _is_blocked(job) or unwanted.is_set() or time.monotonic() >= until):
+                await asyncio.sleep(_POLL_SECONDS)
+                job = _parse_job(await self._read(namespace, name))
         finally:
-            left = await self._delete_dry_run(form.namespace, name)
+            left = await self._delete_dry_run(namespace, name)
         if job.status.phase is not ReplayPhase.PLANNED:
             raise BrowseError(". ".join([describe_ready(job), *left]))
-        return answer_with(_detail(job) | {"notes": left})
+        return _detail(job) | {"notes": left}
 
     async def _delete_dry_run(self, namespace: str, name: str) -> list[str]:
         try:
             await self._kube.delete(API_VERSION, KIND, namespace, name)
         except KubeError as error:
-            return [f"{name}, a dry run, is left for the operator to delete: {error}"]
+            return [f"{name}, a dry run, couldn't be deleted ({error}): delete it with kubectl, if it stays"]
         return []
 
     async def _start(self, request: web.Request) -> web.Response:
-        created = await self._kube.create(build_manifest(await read_form(request, CopyForm)))
+        form = await read_form(request, ReplayStartForm)
+        if format_output(body := build_manifest(form), "yaml") != form.manifest:
+            raise BrowseError("the replay would differ from the manifest on the screen: press Plan again")
+        created = await self._kube.create(body)
         return answer_with({key: created["metadata"][key] for key in ("namespace", "name")})
 
     async def _read(self, namespace: str, name: str) -> Mapping[str, Any]:

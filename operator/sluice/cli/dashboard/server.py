@@ -56,11 +56,11 @@ async def serve_dashboard(kube: Kube, namespace: str, listener: socket.socket) -
             raise web.HTTPNotFound
         return web.Response(body=page[name], content_type=_TYPES[name.rpartition(".")[2]], charset="utf-8")
 
-    sessions = SharedSessions()
+    sessions, replays = SharedSessions(), ReplayRoutes(kube)
     app = web.Application(middlewares=[guard_requests(token, port), explain_errors])
     app.on_response_prepare.append(add_security_headers)
     app.router.add_get("/{file:[^/]*}", send_file, name="page")
-    for part in (ObjectRoutes(kube, namespace), ReplayRoutes(kube), KafkaRoutes(kube, sessions)):
+    for part in (ObjectRoutes(kube, namespace), replays, KafkaRoutes(kube, sessions)):
         app.add_routes(part.routes())
     # A search ends when the page drops its request.
     runner = web.AppRunner(app, handler_cancellation=True, access_log=None, shutdown_timeout=1)
@@ -70,4 +70,4 @@ async def serve_dashboard(kube: Kube, namespace: str, listener: socket.socket) -
         yield f"http://127.0.0.1:{port}/#token={token}"
     finally:
         await runner.cleanup()
-        await sessions.close()
+        await asyncio.gather(sessions.close(), replays.close())

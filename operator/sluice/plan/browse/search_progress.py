@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Any, Literal
+from typing import Any, Final, Literal
 
 from sluice.plan.browse.search_range import ResolvedRange
 from sluice.plan.browse.search_selection import SearchSelection
 from sluice.plan.text import format_count
+
+OTHER_SCHEMAS: Final = "a replay may read schemas that this command doesn't know, and select more records"
+"""The note of a search that lacked some schemas, and couldn't judge some records."""
 
 
 @dataclass(frozen=True)

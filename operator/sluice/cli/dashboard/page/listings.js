@@ -9,7 +9,7 @@ export const remarks = ({ complete, notes }) =>
   notes.length > 0 && h(complete ? "ul.lines.soft.small" : "ul.lines.note.warn", notes.map((text) => h("li", text)));
 
 const figure = (title, width, value, format = count) =>
-  ({ title, width, number: true, sort: value, cell: (row) => format(value(row)) });
+  ({ title, width, number: true, sort: (row) => value(row) && BigInt(value(row)), cell: (row) => format(value(row)) });
 
 export function topicState({ object, inKafka, offline, underReplicated }) {
   if (offline) return pill("bad", `${offline} offline`);

@@ -3,7 +3,8 @@
 import { h } from "./dom.js";
 import { planLines, replayAddress } from "./replays.js";
 import { live, remember, send } from "./state.js";
-import { bytes, card, copyButton, count, counted, empty, facts, field, note, notes, pill, select } from "./widgets.js";
+import { bytes, card, copyButton, count, counted, empty, facts, field, note, notes, pill, select,
+  visibleLines } from "./widgets.js";
 
 const ORDERINGS = [
   ["Refuse", "Refuse the replay"], ["AcceptReordering", "Accept old values after new"],
@@ -25,17 +26,17 @@ export function replayCard(scope, topic, asked, search) {
   if (state.request !== JSON.stringify(request)) { // after any change, the plan has to be made again
     Object.assign(state, { request: JSON.stringify(request), manifest: {}, plan: {}, start: {} });
   }
-  const { manifest, plan, start } = state, { matches, complete, ended } = search.progress;
+  const { manifest, plan, start } = state, { matches, complete } = search.progress;
   const onsubmit = async (event) => {
     event.preventDefault();
     await send(manifest, "manifest", request);
     if (manifest.data) await send(plan, "plan", request);
   };
   const onclick = async () => {
-    await send(start, "start", request);
+    await send(start, "start", { ...request, ...manifest.data });
     if (start.data) location.hash = replayAddress(start.data);
   };
-  const amount = pill(complete ? "info" : "warn", `${ended ? "" : "at least "}${counted(matches, "record")}`);
+  const amount = pill(complete ? "info" : "warn", `${complete ? "" : "at least "}${counted(matches, "record")}`);
   return card("Replay", amount, h(".padded.stack.tight",
     h("form.stack.tight", { onsubmit }, targetFields(scope, form, plan)),
     plan.busy && h("p.loading.soft", { role: "status" }, "The operator is planning a dry run…"),
@@ -46,7 +47,8 @@ export function replayCard(scope, topic, asked, search) {
       h(".row",
         plan.data && h("button.primary", { onclick, "aria-disabled": start.busy && "true" }, "Start replay"),
         copyButton("Copy manifest", manifest.data.manifest)),
-      h("pre.yaml.manifest", { tabindex: 0, role: "region", "aria-label": "Manifest" }, manifest.data.manifest),
+      h("pre.manifest", { tabindex: 0, role: "region", "aria-label": "Manifest" },
+        visibleLines(manifest.data.manifest)),
     ]));
 }
 

@@ -56,7 +56,9 @@ function cluster({ object, external, version, brokers, nodes, listeners, certifi
     ], nodes, (node) => node.id));
 }
 
-const archive = ({ object, url, topics, restorePoint, keep, verified }) =>
+const archive = ({ object, url, topics, restorePoint, keep, verified, verifiedAt, sound }) =>
   card(`Archive ${fullName(object)}`, readiness(object.ready, object.reason), h(".padded.stack",
-    facts({ "Newest restore point": ago(restorePoint), Topics: count(topics), Keeps: keep }),
-    h("ul.lines", h("li", h("code", url)), h("li.soft", verified ?? "It isn't verified yet."))));
+    facts({ "Newest restore point": ago(restorePoint), Topics: count(topics), Keeps: keep,
+      "Last verification": verifiedAt && ago(verifiedAt) }),
+    h("ul.lines", h("li", h("code", url)),
+      sound === false ? h("li", note("bad", verified)) : h("li.soft", verified ?? "It isn't verified yet."))));

@@ -2,14 +2,11 @@
 
 import { h } from "./dom.js";
 import { changing, redraw } from "./state.js";
-import { clock, copyButton, counted, note, pill, table } from "./widgets.js";
+import { clock, copyButton, counted, note, pill, table, visible, visibleLines } from "./widgets.js";
 
 const TOKENS = /("(?:[^"\\]|\\.)*"?:?|[^\s"{}[\],:]+|\{\}|\[\]|[{}[\],])/;
 const LONGEST = 20_000;
 const placeOf = (record) => `${record.partition}:${record.offset}`;
-
-/** Invisible characters, such as those that turn the direction of text, are shown as escapes. */
-const visible = (text) => text.replace(/[\p{C}\p{Zl}\p{Zp}]/gu, (one) => `\\u{${one.codePointAt(0).toString(16)}}`);
 
 /** JSON is coloured and indented as text, since parsing it would round its numbers. */
 function colour(json, indented) {
@@ -31,7 +28,7 @@ function content(of, name, full) {
   const shown = text.slice(0, full ? LONGEST : 160), left = text.length - shown.length;
   const rest = left > 0 && h("span.soft", ` … ${counted(left, "more character")}`);
   if (form === "hex") return [`0x${shown}`, rest];
-  if (form === "text") return [full ? shown.split("\n").map(visible).join("\n") : visible(shown), rest];
+  if (form === "text") return [full ? visibleLines(shown) : visible(shown), rest];
   return [colour(shown, full), rest];
 }
 

@@ -3,7 +3,7 @@
 import { h } from "./dom.js";
 import { address, changing, live, refresh, remember, send } from "./state.js";
 import { ago, card, copyButton, count, empty, facts, filtered, loaded, meter, note, notes, pill,
-  table } from "./widgets.js";
+  table, visibleLines } from "./widgets.js";
 
 const TONES = { Completed: "good", AlreadyCompleted: "good", Running: "info", AwaitingApproval: "warn",
   Suspended: "warn", Failed: "bad", Rejected: "bad" };
@@ -46,6 +46,10 @@ export function planLines({ lines, planHash }, folded) {
     lines.filter(warns).map((line) => note("warn", line))];
 }
 
+/** The hash covers more than the sentences say, such as topics' ids and each partition's own times. */
+const planFields = ({ plan, rewind }) => h("details", h("summary", "All fields of the plan"),
+  h("pre", { tabindex: 0 }, JSON.stringify(rewind ?? plan, (_, value) => value ?? undefined, 2)));
+
 function planTable({ plan, rewind }) {
   const number = (title, value) =>
     ({ title, width: "minmax(80px, 1fr)", number: true, cell: (row) => count(value(row)) });
@@ -62,7 +66,7 @@ function planTable({ plan, rewind }) {
 
 export const replayView = (namespace, name) => [
   h("h1", h("a.soft", { href: address(["replays"]) }, "Replays"), h("span.soft", " / "), name),
-  loaded(live(`replays/${name}`, { namespace }, 1), replayCards),
+  loaded(live("replay", { namespace, name }, 1), replayCards),
 ];
 
 function replayCards(replay) {
@@ -78,7 +82,8 @@ function replayCards(replay) {
     h("p.soft", { role: "status" }, [progress, !replay.over && message].filter(Boolean).join(" · ")),
     outcome.error && note("bad", outcome.error.message));
   const plan = !planHash ? empty("No plan", message) : [
-    h(".padded.stack.tight", planLines(replay), awaitsApproval(replay) && approval(replay, act, outcome)),
+    h(".padded.stack.tight", planLines(replay), planFields(replay),
+      awaitsApproval(replay) && approval(replay, act, outcome)),
     planTable(replay),
   ];
   return [
@@ -86,7 +91,7 @@ function replayCards(replay) {
     h(".split",
       card("Plan", h("code.soft", planHash), plan),
       card("Manifest", h(".end", copyButton("Copy manifest", manifest)),
-        h(".padded", h("pre.yaml", { tabindex: 0 }, manifest)))),
+        h(".padded", h("pre.yaml", { tabindex: 0 }, visibleLines(manifest))))),
   ];
 }
 

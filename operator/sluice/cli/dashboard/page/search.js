@@ -65,12 +65,12 @@ function results(search, state) {
     brokeOff && (abort.signal.aborted
       ? note("warn", "You stopped the search, and the range may have more matches.")
       : note("bad", error?.message ?? "The search broke off: search again.")),
-    progress?.gaps.map((text) => note("warn", text)),
+    [progress?.gaps ?? [], search.notes ?? []].flat().map((text) => note("warn", text)),
     records.length
       ? recordTable(search.sorted, state)
-      : progress?.ended && empty("No record found", "Widen the range, or leave out a condition."),
+      : progress?.ended && empty("No record found",
+        progress.complete ? "Widen the range, or leave out a condition." : "The search is incomplete, as said above."),
     progress?.matches > records.length &&
       note("plain", `Shown: ${count(records.length)}, as they were found partition by partition. A replay takes all.`),
-    notes(search.notes),
   ];
 }

@@ -6,6 +6,8 @@ export const route = { path: [], query: {} };
 export const connection = { locked: false };
 const watched = new Map();
 let render, frame, local = new Map();
+// Read once: after a restart on the same port, perhaps for another Kubernetes, an old tab mustn't get the new token.
+let token = localStorage.getItem("token") ?? "";
 
 export function start(view) {
   render = view;
@@ -16,7 +18,8 @@ export function start(view) {
 
 function readAddress() {
   if (location.hash.startsWith("#token=")) {
-    localStorage.setItem("token", location.hash.slice("#token=".length));
+    localStorage.setItem("token", (token = location.hash.slice("#token=".length)));
+    local = new Map();
     history.replaceState(null, "", connection.locked ? address(route.path, route.query) : "#/");
     connection.locked = false;
     refresh();
@@ -64,12 +67,12 @@ export function redraw() {
 export const changing = (change) => (event) => void (change(event), redraw());
 
 async function request(path, { body, signal }) {
-  const headers = { "X-Sluice-Token": localStorage.getItem("token") ?? "" };
+  const headers = { "X-Sluice-Token": token };
   const post = body && { method: "POST", body: JSON.stringify(body) };
   const response = await fetch(`api/${path}`, { headers, signal, ...post }).catch(() => {
     throw new Error("The dashboard's command doesn't answer. Start it again, and open the address that it prints.");
   });
-  if (response.status === 401) connection.locked = true;
+  if (response.status === 401 && headers["X-Sluice-Token"] === token) connection.locked = true;
   if (!response.ok) throw Object.assign(new Error(await response.text()), { status: response.status });
   return response;
 }
@@ -137,7 +140,7 @@ export function stream(path, body) {
         }
       }
     } catch (error) {
-      entry.error = error;
+      entry.error = error instanceof TypeError ? null : error; // the browser's word for a lost connection says nothing
     }
     entry.ended = true;
     redraw();

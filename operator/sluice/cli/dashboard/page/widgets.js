@@ -27,6 +27,11 @@ export function ago(time) {
   return time == null ? "–" : seconds < -5 ? `in ${duration(-seconds)}` : `${duration(Math.max(0, seconds))} ago`;
 }
 
+/** Invisible characters, such as those that turn the direction of text, are shown as escapes. */
+export const visible = (text) =>
+  text.replace(/[\p{C}\p{Zl}\p{Zp}]/gu, (one) => `\\u{${one.codePointAt(0).toString(16)}}`);
+export const visibleLines = (text) => text.split("\n").map(visible).join("\n");
+
 export const pill = (tone, text) => h(`span.pill.${tone}`, text);
 export const note = (tone, ...text) => h(`p.note.${tone}`, { role: tone === "bad" ? "alert" : null }, text);
 export const notes = (texts = []) => texts.map((text) => note("plain", text));
