@@ -2,27 +2,60 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import asyncio
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime
-from typing import Any
+from typing import Any, Final, TypeVar
 
 from pydantic import ValidationError
 
 from sluice.api.base import problems
 from sluice.api.replay_range import Range
 from sluice.browse.session import BrowseError, KafkaSession
+from sluice.concurrent_tasks import run_concurrently
 from sluice.kafka.errors import KafkaRefusedError
-from sluice.kafka.wire.brokers import BrokerConnections
-from sluice.kafka.wire.range_tails import read_range_tails
-from sluice.kafka.wire.reading import offsets_for_time
+from sluice.kafka.range_end import EndCandidate, read_range_ends
+from sluice.kafka.wire.brokers import BrokerConnections, raise_session_error
+from sluice.kafka.wire.fetch_produce import FetchedPartition, WantedPartition
+from sluice.kafka.wire.reading import OFFSET_OUT_OF_RANGE, fetch_partitions, offsets_for_time
 from sluice.plan import bounds
 from sluice.plan.browse.search_range import ResolvedRange, clamp_span
 from sluice.plan.group.snapshot_choice import Snapshots
-from sluice.plan.kafka_types import PartitionDescription, TopicDescription, TopicPartition
+from sluice.plan.kafka_types import PartitionDescription, TopicDescription, TopicPartition, kafka_uuid
 from sluice.plan.replay.planning import range as planned
 from sluice.plan.text import name_items
 from sluice.plan.times import format_rfc3339, guess_time
+
+_AT_ONCE: Final = 16
+_WAIT_MS: Final = 2000
+_Result = TypeVar("_Result")
+
+
+class _OpenBrokers:
+    """`BatchesAtOffsets` by the connections that are open: an admin client would delay the start of a search."""
+
+    def __init__(self, brokers: BrokerConnections) -> None:
+        self._brokers, self._fetching = brokers, asyncio.Semaphore(_AT_ONCE)
+
+    async def read_at(
+        self,
+        places: Sequence[tuple[TopicPartition, int]],
+        read: Callable[[tuple[TopicPartition, int], bytes | None], _Result],
+        size: int = 1,
+    ) -> list[_Result]:
+        async def ask(place: TopicPartition, offset: int) -> _Result:
+            wanted = [(kafka_uuid(self._brokers.ids[place.topic]), [WantedPartition(place.partition, offset, size)])]
+            parts: list[FetchedPartition] = []
+            async with self._fetching:
+                while not parts:  # a broker that throttles answers without the partition
+                    connection = await self._brokers.broker(self._brokers.leader(place), "scan")
+                    parts = await fetch_partitions(connection, wanted, size, _WAIT_MS)
+            if parts[0].error != OFFSET_OUT_OF_RANGE:
+                raise_session_error(parts[0].error, f"fetching {place}")
+            return read((place, offset), bytes(parts[0].records) or None)
+
+        return list(await run_concurrently(*(ask(*at) for at in places)))
 
 
 async def narrow_range(
@@ -63,11 +96,11 @@ async def narrow_range(
     if to_ms is not None and not whole.read_to_end:
         late_ms = max(0, to_ms + chosen.lateness_seconds * 1000)
         candidates = {
-            place: (begin, kept[place].end)
+            place: EndCandidate(begin, kept[place].end, to_ms, late_ms)
             for place, offset in (await offsets_for_time(brokers, kept, late_ms)).items()
             if (begin := max(offset, kept[place].start, asked[place].from_offset or 0)) < kept[place].end
         }
-        for place, tail in (await read_range_tails(brokers, candidates, to_ms, late_ms)).items():
+        for place, tail in (await read_range_ends(_OpenBrokers(brokers), candidates, 1)).items():
             ends[place] = tail.end
             unread += [str(place.partition)] if not tail.certain and tail.end < kept[place].end else []
     begins_earlier = [

@@ -55,6 +55,7 @@ async def search_topic(
     """
     try:
         selection.check()
+        selection.check_keys(schema)
     except ValueError as error:
         raise BrowseError(str(error)) from error
     sieve, judge = RecordSieve(_list_needles(selection)), None

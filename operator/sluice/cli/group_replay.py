@@ -120,11 +120,11 @@ def run_group_replay(
         if not plan.offsets:
             typer.echo(f"no dead letters are waiting in {dead_letter_topic}")
             return 0
-        typer.echo(
-            f"up to {format_count(plan.offsets, 'dead letter', 'are')} waiting in {dead_letter_topic}. To look first:\n"
-            f"  kubectl sluice topic tail {dead_letter_topic} {_tail_flags(plan)} --cluster {request.cluster} {where}",
-            err=True,
-        )
+        waiting = format_count(plan.offsets, "dead letter", "are")
+        typer.echo(f"up to {waiting} waiting in {dead_letter_topic}. To look first:", err=True)
+        for part in _list_tail_flags(plan):
+            look = f"kubectl sluice topic tail {dead_letter_topic} {part} --cluster {request.cluster} {where}"
+            typer.echo(f"  {look}", err=True)
     if request.dry_run:
         return print_plan(trial) if is_finished_dry_run(trial) else 1
     if dead_letter_topic and not yes and is_interactive() and not typer.confirm("Send them back?", err=True):
@@ -157,7 +157,10 @@ def _find_refusal(request: ReplayFlags, trial: ReplayJob) -> str | None:
     return next((warning for warning in trial.status.rewind.warnings if _WAIT_FIELD in warning), None)
 
 
-def _tail_flags(plan: ReplayPlan) -> str:
-    """Flags of ``topic tail`` that show the plan's records: exactly in one partition, else as many of the newest."""
-    first, *others = (part for part in plan.partitions if part.end > part.start)
-    return f"--last {plan.offsets}" if others else f"--partition {first.partition} --from offset:{first.start}"
+def _list_tail_flags(plan: ReplayPlan) -> list[str]:
+    """Flags of the ``topic tail`` commands that together show exactly the plan's records: one for each first offset."""
+    by_start: dict[int, str] = {}
+    for part in plan.partitions:
+        if part.end > part.start:
+            by_start[part.start] = f"{by_start.get(part.start, '')}-p {part.partition} "
+    return [f"{partitions}--from offset:{start}" for start, partitions in by_start.items()]

@@ -55,3 +55,9 @@ def test_an_expression_reads_values_with_the_topics_schema() -> None:
     assert [record.offset for record in found.records] == [1]
     assert found.unjudged == 1
     assert (found.first_unjudged or "").startswith("offset 2 of partition 0: the value can't be read")
+
+
+def test_a_regular_expression_finds_a_key_behind_a_schema_id_that_is_no_utf_8() -> None:
+    pairs = [(b"\0\0\0\xe2\xff\x0c" + key, b"") for key in (b"N388HA", b"N389HA")]
+    (found,) = judge(pairs, SearchSelection(key_regex="N388HA$"))
+    assert [record.offset for record in found.records] == [0]

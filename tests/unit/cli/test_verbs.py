@@ -15,6 +15,7 @@ from typer.testing import CliRunner, Result
 from sluice.cli import group_replay
 from sluice.cli.main import app
 from sluice.cli.replay import create, prompts
+from sluice.engine.replay.rewind.steps import _STOP_THEM
 from sluice.kube.errors import AlreadyExistsError
 from tests.support.docs import understood
 
@@ -112,13 +113,32 @@ def test_a_group_id_on_two_clusters_is_not_guessed(shop: Shop) -> None:
 
 def test_a_redrive_shows_how_to_look_and_sends_what_waits(shop: Shop) -> None:
     result = run("group redrive billing")
-    look = "kubectl sluice topic tail orders-dlq --partition 1 --from offset:7 --cluster kafka/main -n shop"
+    look = "kubectl sluice topic tail orders-dlq -p 1 --from offset:7 --cluster kafka/main -n shop"
     assert result.exit_code == 0
     assert result.stderr == f"up to 3 dead letters are waiting in orders-dlq. To look first:\n  {look}\n"
     understood(look)
     (spec,) = shop.specs("ReplayJob")
     assert spec["source"] == {"deadLettersOf": "billing", "range": {"from": {"at": "Waiting"}, "to": {"at": "Latest"}}}
     assert spec["redrive"] == {"format": "Spring", "topics": [{"origin": "shop.orders"}]}
+
+
+def test_the_commands_to_look_begin_in_each_partition_where_the_redrive_does(shop: Shop) -> None:
+    shop.of_dry_run = planned((0, 2), (7, 10), (5, 5), (0, 1))
+    looks = run("group redrive billing --dry-run").stderr.splitlines()[1:]
+    assert [look.split("orders-dlq ")[1].split(" --cluster")[0] for look in looks] == [
+        "-p 0 -p 3 --from offset:0",
+        "-p 1 --from offset:7",
+    ]
+    understood(looks[0].strip())
+
+
+def test_the_plan_of_a_rewind_that_waits_does_not_advise_waiting(shop: Shop) -> None:
+    plan = {"hash": "h", "plannedAt": "2026-11-24T00:00:00Z", "moved": 0, "backward": 0, "forward": 0}
+    shop.of_dry_run = {"phase": "Planned", "rewind": {**plan, "warnings": [f"it has 2 members: {_STOP_THEM}"]}}
+    said = run("group rewind billing --to 1h --dry-run").stdout
+    assert "it has 2 members: the Rewind waits up to 10" in said
+    assert "waitForInactiveSeconds" not in said
+    assert _STOP_THEM in run("group rewind billing --to 1h --dry-run --wait 0").stdout
 
 
 def test_who_types_can_look_at_dead_letters_before_they_are_sent(shop: Shop, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -16,6 +16,7 @@ import typer
 from sluice.browse.reading import resolve_range
 from sluice.browse.schemas import find_topic_schemas
 from sluice.browse.search import search_topic
+from sluice.browse.session import BrowseError
 from sluice.cli.browse.connect import Connected, connect
 from sluice.cli.browse.options import AccessFlags
 from sluice.cli.browse.record_output import RecordPrinter
@@ -85,6 +86,8 @@ async def _search(request: SearchRequest, flags: AccessFlags) -> int:
         )
         schemas = await find_topic_schemas(connected.kube, connected.place)
         _note(*schemas.notes)
+        if unseen := request.selection.describe_unseen_text(schemas.value):
+            found = found.with_note(unseen)
         decoder, printer, bar = RecordDecoder(schemas), RecordPrinter(request.output), SearchBar()
         progress = SearchProgress(found.offsets)
         steps = search_topic(
@@ -101,7 +104,7 @@ async def _search(request: SearchRequest, flags: AccessFlags) -> int:
                     bar.draw(progress)
         except BaseException as error:
             bar.clear()
-            if not isinstance(error, BrokenPipeError):
+            if not isinstance(error, BrokenPipeError) and (progress.read or not isinstance(error, BrowseError)):
                 _note(f"stopped early: {progress.describe()}")
             raise
         bar.clear()

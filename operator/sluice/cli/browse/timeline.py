@@ -18,7 +18,7 @@ from sluice.cli.browse.options import AccessFlags
 from sluice.cli.browse.timeline_drawing import MARGIN, draw_timeline
 from sluice.cli.kubectl_flags import fail
 from sluice.cli.printing import format_output
-from sluice.cli.replay.bounds import parse_copy_bound
+from sluice.plan.bounds import parse_copy_bound
 from sluice.plan.browse.safe_text import escape_controls
 from sluice.plan.browse.timeline import TopicTimeline, format_edge
 

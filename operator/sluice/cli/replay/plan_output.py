@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from typing import Final
 
@@ -49,7 +50,11 @@ def run_plan(name: str, namespace: str | None, context: str | None, output: str 
 def print_plan(job: ReplayJob) -> int:
     """Print a replay's plan for people; return exit code 1 if it has none yet."""
     if job.status.rewind is not None:
-        print_lines(*rewind_lines(job.spec.rewind.group, job.status.rewind))
+        lines = rewind_lines(job.spec.rewind.group, job.status.rewind)
+        if seconds := job.spec.rewind.wait_for_inactive_seconds:  # the operator advises waiting even then
+            waits = f"the Rewind waits up to {format_duration(seconds)} for you to stop them"
+            lines = [re.sub("stop the members first, or set .*", waits, line) for line in lines]
+        print_lines(*lines)
         print_table(rewind_table(job.status.rewind))
         return 0
     if job.status.plan is None:

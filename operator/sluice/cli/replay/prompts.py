@@ -19,11 +19,11 @@ from sluice.api.objects import ReplayJob
 from sluice.api.replay import ENDED, Mode
 from sluice.cli.kubectl_flags import fail, is_interactive
 from sluice.cli.kubernetes import get_resource
-from sluice.cli.replay.bounds import OFFSET, WAITING
 from sluice.cli.replay.plan_output import describe_ready, rewind_lines
 from sluice.cli.replay.watch import is_finished_dry_run
 from sluice.kube.client import Kube
 from sluice.kube.errors import KubeError
+from sluice.plan.bounds import OFFSET, WAITING
 from sluice.plan.replay.planning.duplicate_warnings import find_repeats
 
 KIND: Final = "ReplayJob"

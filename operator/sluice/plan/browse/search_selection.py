@@ -6,9 +6,15 @@ import json
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
-from typing import Any
+from typing import TYPE_CHECKING, Any, Final
 
 from sluice.plan.replay.planning.regex import compile_regex
+
+if TYPE_CHECKING:
+    from sluice.plan.schema.schema import Schema
+
+_WRITTEN_IN_SEVERAL_WAYS: Final = re.compile(r'[^ -~]|" ?[:,]|[:,] ?"')
+"""Characters that JSON may escape, and separators beside which it may have spaces."""
 
 
 @dataclass(frozen=True)
@@ -54,6 +60,11 @@ class SearchSelection:
         """
         if self.text is not None and (not self.text or re.search("[\ud800-\udfff\ufffd]", self.text)):
             raise ValueError("--text is empty, or isn't UTF-8: set the characters that values have to contain")
+        for flag, value in self.list_flags():
+            if re.search("[\ud800-\udfff]", value):
+                raise ValueError(f"{flag} isn't UTF-8: a selection compares text")
+            if (not value and flag != "--key") or (flag == "--header" and value.startswith("=")):
+                raise ValueError(f"{flag} {'has no name' if value else 'is empty'}: set it, or leave the flag out")
         if self.text and self.where:
             _check_cel(self.where)  # by itself, since `a) || (b` would be valid in parentheses
         keys: dict[str, Any] = {
@@ -74,11 +85,6 @@ class SearchSelection:
 
     def check(self) -> None:
         """Raise `ValueError` for a mistake that the API server or the operator would refuse in a replay."""
-        for flag, value in self.list_flags():
-            if re.search("[\ud800-\udfff]", value):
-                raise ValueError(f"{flag} isn't UTF-8: a selection compares text")
-            if (not value and flag != "--key") or (flag == "--header" and value.startswith("=")):
-                raise ValueError(f"{flag} {'has no name' if value else 'is empty'}: set it, or leave the flag out")
         share = self.build_select().get("key", {}).get("hashRange")
         if share and not share["from"] < share["to"] <= 100:
             raise ValueError(f"--key-share {self.key_share} is empty, or above 100: set a share such as 10 or 10-20")
@@ -89,6 +95,27 @@ class SearchSelection:
                 compile_regex(self.key_regex)
             except ValueError as error:
                 raise ValueError(f"--key-regex isn't a valid regular expression (RE2): {error}; correct it") from None
+
+    def check_keys(self, schema: Schema | None) -> None:
+        """Raise `ValueError` if keys are compared from their first byte on, where this topic has a schema id."""
+        is_anchored = self.keys or self.key_prefixes or (self.key_regex or "").startswith(("^", "\\A"))
+        if is_anchored and schema is not None and schema.key_framing == "Confluent":
+            raise ValueError(
+                "this topic's keys have a schema id (spec.schema.keyFraming), and a selection compares a key's bytes,"
+                " not the key as it is shown: use --key-regex without ^, which finds a text anywhere in the key"
+            )
+
+    def describe_unseen_text(self, schema: Schema | None) -> str | None:
+        """A note if values may be shown with ``text`` in them, although their bytes don't have it."""
+        if not self.text:
+            return None
+        if schema is not None and schema.format != "JSONSchema":
+            return (
+                f"--text sees only the strings of {schema.format}: use --where for numbers and enums"
+            )
+        if _WRITTEN_IN_SEVERAL_WAYS.search(self.text):
+            return "--text compares bytes, and JSON may have other spaces or escapes than are shown: --where finds all"
+        return None
 
 
 def _check_cel(where: str) -> None:

@@ -13,6 +13,7 @@ from sluice.plan.browse.search_progress import SearchProgress, list_replay_flags
 from sluice.plan.browse.search_range import ResolvedRange
 from sluice.plan.browse.search_selection import SearchSelection
 from sluice.plan.replay.planning.expressions import compile_cel
+from sluice.plan.schema.schema import Schema
 
 ODD = "ab \"'\\/\n\t\x1b\x7f\x9b$`!ü€\u202e\u2028😀"
 
@@ -82,3 +83,28 @@ def test_a_shell_reads_printed_words_as_they_were_and_a_terminal_acts_on_none() 
 def test_a_share_is_never_rounded_up_to_all() -> None:
     assert SearchProgress(1000, 999, 1).describe() == "found 1 record; read 999 of 1,000 offsets in the range (99%)"
     assert SearchProgress(0).describe() == "found 0 records; the range is empty"
+
+
+@pytest.mark.parametrize(
+    "flags", [SelectionFlags(where=""), SelectionFlags(key_regex=""), SelectionFlags(key_share="")]
+)
+def test_an_empty_flag_does_not_make_a_replay_of_everything(flags: SelectionFlags) -> None:
+    with pytest.raises(ValueError, match="is empty: set it"):
+        selection_fields(flags)
+
+
+def test_a_key_as_it_is_shown_is_refused_where_keys_have_schema_ids() -> None:
+    framed = Schema("Avro", '"string"', key_framing="Confluent")
+    for selection in (SearchSelection(["a"]), SearchSelection(key_prefixes=["a"]), SearchSelection(key_regex="^a")):
+        selection.check_keys(Schema("Avro", '"string"'))
+        with pytest.raises(ValueError, match="use --key-regex"):
+            selection.check_keys(framed)
+    SearchSelection(key_regex="a$").check_keys(framed)
+
+
+@pytest.mark.parametrize(
+    ("text", "form", "is_noted"),
+    [("Bern", None, False), ("Zürich", None, True), ('"city":"Bern"', "JSONSchema", True), ("17", "Avro", True)],
+)
+def test_a_text_that_values_may_have_in_another_form_gets_a_note(text: str, form: str | None, is_noted: bool) -> None:
+    assert bool(SearchSelection(text=text).describe_unseen_text(Schema(form, "{}") if form else None)) == is_noted

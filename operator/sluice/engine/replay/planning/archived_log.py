@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, Final
 
 from sluice.archive.repository import ArchiveRepository, refuse_batches
 from sluice.concurrent_tasks import run_concurrently
-from sluice.engine.replay.planning.range_end import EndCandidate, read_range_ends
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.offsets import LATEST
+from sluice.kafka.range_end import EndCandidate, read_range_ends
 from sluice.kafka.record_errors import CorruptBatchError
 from sluice.kafka.records.batch import FRAME, RecordBatch, split_batches
 from sluice.kafka.records.leader_epochs import UNKNOWN, EpochEnd

@@ -15,7 +15,6 @@ from sluice.engine.replay.archive import OpenedSource
 from sluice.engine.replay.clusters import ReplayClusters
 from sluice.engine.replay.planning.archived_log import ArchivedLog
 from sluice.engine.replay.planning.live_writers import live_writers
-from sluice.engine.replay.planning.range_end import EndCandidate, read_range_ends
 from sluice.engine.runtime.errors import WaitingError
 from sluice.journal.group_snapshots import SnapshotTopic
 from sluice.journal.ledger import Ledger
@@ -23,6 +22,7 @@ from sluice.journal.rewind_ledger import RewindLedger
 from sluice.journal.snapshot_lookup import look_up_snapshots
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaRefusedError, name_cluster_in_errors
+from sluice.kafka.range_end import EndCandidate, read_range_ends
 from sluice.plan.group.snapshot_choice import Snapshots
 from sluice.plan.kafka_types import TopicDescription, TopicPartition
 from sluice.plan.replay.planning.frozen_plan import lookup_times, requested_range

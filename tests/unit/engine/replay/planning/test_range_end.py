@@ -9,8 +9,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sluice.engine.replay.planning import range_end
-from sluice.engine.replay.planning.range_end import EndCandidate, read_range_ends
+from sluice.kafka import range_end
+from sluice.kafka.range_end import EndCandidate, read_range_ends
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replay.planning.range_end import RangeTail
 from tests.simulation.kafka import NewRecord

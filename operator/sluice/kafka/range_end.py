@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
+from typing import Protocol, TypeVar
 
-from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.records.record_times import TimeReader
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.offset_at_time import RecordTimes, sample_offsets
@@ -23,6 +23,19 @@ from sluice.plan.replay.planning.range_end import (
 )
 
 _Read = Callable[[tuple[TopicPartition, int], bytes | None], RecordTimes | None]
+_Result = TypeVar("_Result")
+
+
+class BatchesAtOffsets(Protocol):
+    """The admin client of a replay's plan, or the connections of a search."""
+
+    async def read_at(
+        self,
+        places: Sequence[tuple[TopicPartition, int]],
+        read: Callable[[tuple[TopicPartition, int], bytes | None], _Result],
+        size: int = 1,
+    ) -> list[_Result]:
+        """Results of ``read`` on ``size`` bytes, or one batch, from each offset on. It gets None for no batch."""
 
 
 @dataclass(frozen=True)
@@ -36,7 +49,7 @@ class EndCandidate:
 
 
 async def read_range_ends(
-    admin: KafkaAdmin, ends: Mapping[TopicPartition, EndCandidate], beside: int
+    admin: BatchesAtOffsets, ends: Mapping[TopicPartition, EndCandidate], beside: int
 ) -> dict[TopicPartition, RangeTail]:
     """Find the end offset of a range by time in each partition; ``beside`` topics share the read limits.
 
@@ -69,7 +82,7 @@ async def read_range_ends(
 
 
 async def _read_behind(
-    admin: KafkaAdmin, ends: Mapping[TopicPartition, EndCandidate], size: int, read: _Read
+    admin: BatchesAtOffsets, ends: Mapping[TopicPartition, EndCandidate], size: int, read: _Read
 ) -> dict[TopicPartition, RecordTimes | None]:
     """The records that follow each candidate, ``size`` bytes of them; None if they can't be read."""
 
