@@ -18,7 +18,14 @@ from sluice.api.replay import ENDED
 from sluice.api.replay_plan import ReplayPlan
 from sluice.browse.access import locate_cluster
 from sluice.browse.session import BrowseError
-from sluice.cli.kubectl_flags import describe_bad_name, fail, is_interactive, print_failure, suggest_name
+from sluice.cli.kubectl_flags import (
+    describe_bad_name,
+    fail,
+    is_interactive,
+    list_place_flags,
+    print_failure,
+    suggest_name,
+)
 from sluice.cli.kubernetes import current_namespace, get_resource, with_kubernetes
 from sluice.cli.replay.create import ReplayFlags, replay_manifest, run_create
 from sluice.cli.replay.plan_output import describe_after_phase, print_plan
@@ -109,7 +116,7 @@ def run_group_replay(
     if output is not None:
         return run_create(request, output, namespace, context)
     namespace = namespace or current_namespace(context)
-    where = f"-n {namespace}" + (f" --context {shlex.quote(context)}" if context else "")
+    where = shlex.join(list_place_flags(namespace, context))
     trial = _try_replay(request, namespace, context)
     if (why := _find_refusal(request, trial)) is not None:
         flags = [flag for field, flag in _FLAGS.items() if field in why]

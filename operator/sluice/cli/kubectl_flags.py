@@ -8,6 +8,7 @@ import re
 import signal
 import sys
 from collections.abc import Callable, Sequence
+from contextvars import ContextVar
 from functools import wraps
 from typing import Annotated, Any, Final, NoReturn
 
@@ -219,6 +220,7 @@ _KUBECONFIG: Final = inspect.Parameter(
         str | None, typer.Option("--kubeconfig", metavar="FILE", help="The kubeconfig; that of KUBECONFIG by default.")
     ],
 )
+_TYPED_KUBECONFIG: Final[ContextVar[str | None]] = ContextVar("kubeconfig", default=None)
 
 
 def with_kubeconfig(command: Callable[..., None]) -> Callable[..., None]:
@@ -229,10 +231,17 @@ def with_kubeconfig(command: Callable[..., None]) -> Callable[..., None]:
     def run(*, kubeconfig: str | None = None, **values: Any) -> None:
         if kubeconfig is not None:
             os.environ["KUBECONFIG"] = kubeconfig
+        _TYPED_KUBECONFIG.set(kubeconfig)
         command(**values)
 
     run.__signature__ = signature.replace(parameters=[*signature.parameters.values(), _KUBECONFIG])  # type: ignore[attr-defined]
     return run
+
+
+def list_place_flags(namespace: str | None, context: str | None) -> list[str]:
+    """The words that lead a printed command to the same Kubernetes and namespace as this one."""
+    given = {"-n": namespace, "--context": context, "--kubeconfig": _TYPED_KUBECONFIG.get()}
+    return [word for flag, value in given.items() if value for word in (flag, value)]
 
 
 def is_interactive() -> bool:

@@ -141,6 +141,13 @@ def test_the_plan_of_a_rewind_that_waits_does_not_advise_waiting(shop: Shop) -> 
     assert _STOP_THEM in run("group rewind billing --to 1h --dry-run --wait 0").stdout
 
 
+def test_a_printed_command_goes_to_the_same_kubernetes(shop: Shop, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("KUBECONFIG", "production")
+    said = run("group redrive billing --dry-run --context eu --kubeconfig 'my staging'").stderr
+    assert said.endswith("-n shop --context eu --kubeconfig 'my staging'\n")
+    assert run("group redrive billing --dry-run").stderr.endswith("-n shop\n")
+
+
 def test_who_types_can_look_at_dead_letters_before_they_are_sent(shop: Shop, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(group_replay, "is_interactive", lambda: True)
     assert run("group redrive billing", "n\n").exit_code == 1

@@ -20,7 +20,7 @@ from sluice.browse.session import BrowseError
 from sluice.cli.browse.connect import Connected, connect
 from sluice.cli.browse.options import AccessFlags
 from sluice.cli.browse.record_output import RecordPrinter
-from sluice.cli.kubectl_flags import fail
+from sluice.cli.kubectl_flags import fail, list_place_flags
 from sluice.plan.browse.decoding import RecordDecoder
 from sluice.plan.browse.safe_text import escape_controls
 from sluice.plan.browse.search_progress import OTHER_SCHEMAS, SearchProgress, list_replay_flags
@@ -132,8 +132,7 @@ def _build_replay(
         named = cluster.name if cluster.namespace == connected.namespace else f"{cluster.namespace}/{cluster.name}"
     words = ["kubectl", "sluice", "replay", "create", "NAME", "--cluster", named, "--source", connected.topic]
     words += ["--target", "TARGET", *list_replay_flags(found, selection, progress)]
-    words += ["-n", connected.namespace] if connected.kube or flags.namespace else []
-    words += ["--context", flags.context] if flags.context else []
+    words += list_place_flags(connected.namespace if connected.kube else flags.namespace, flags.context)
     which = "all matches of the range" if progress.ended == "Limit" else "these records"
     which += ", and newer matches that Kafka has by then" if found.grows else ""
     blanks = "NAME and TARGET" if cluster else "NAME, CLUSTER and TARGET"

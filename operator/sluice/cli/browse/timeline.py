@@ -16,7 +16,7 @@ from sluice.browse.timeline import read_timeline
 from sluice.cli.browse.connect import connect
 from sluice.cli.browse.options import AccessFlags
 from sluice.cli.browse.timeline_drawing import MARGIN, draw_timeline
-from sluice.cli.kubectl_flags import fail
+from sluice.cli.kubectl_flags import fail, list_place_flags
 from sluice.cli.printing import format_output
 from sluice.plan.bounds import parse_copy_bound
 from sluice.plan.browse.safe_text import escape_controls
@@ -38,6 +38,7 @@ def run_timeline(
 async def _show(
     flags: AccessFlags, topic: str, start: str | None, end: str | None, output: str | None, *, watch: bool
 ) -> int:
+    encoding = sys.stdout.encoding  # a live view replaces standard output with a stream that has none
     async with connect(flags, "Describe", topic) as at:
 
         async def read() -> tuple[TopicTimeline, str]:
@@ -46,7 +47,7 @@ async def _show(
             found = await read_timeline(at.kube, at.session, at.namespace, at.topic, *_parse_range(start, end), buckets)
             if output:
                 return found, format_output(found.as_json(), output)
-            return found, draw_timeline(found, width, sys.stdout.encoding)
+            return found, draw_timeline(found, width, encoding)
 
         def list_remarks(found: TopicTimeline) -> list[str]:
             remarks = [f"note: {note}" for note in found.notes]
@@ -55,7 +56,9 @@ async def _show(
 
         async def render() -> str:
             found, text = await read()
-            return text if output else "\n".join([text, *list_remarks(found)])
+            remarks = [] if output else list_remarks(found)
+            # A terminal cuts the end of a view, and must not cut the reason that it is incomplete.
+            return "\n".join([text, *remarks] if found.complete else [*remarks, text])
 
         if watch:
             from sluice.cli.browse.live import keep_live
@@ -104,8 +107,8 @@ def _search_command(flags: AccessFlags, topic: str, found: TopicTimeline) -> str
         "--cluster": flags.cluster,
         "--user": flags.user,
         "--config": flags.config,
-        "-n": flags.namespace,
-        "--context": flags.context,
     }
     words = [word for flag, value in given.items() if value is not None for word in (flag, str(value))]
-    return shlex.join(["kubectl", "sluice", "topic", "search", topic, *words])
+    return shlex.join(
+        ["kubectl", "sluice", "topic", "search", topic, *words, *list_place_flags(flags.namespace, flags.context)]
+    )

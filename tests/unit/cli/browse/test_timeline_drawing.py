@@ -2,9 +2,18 @@
 
 from __future__ import annotations
 
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from dataclasses import replace
+from functools import partial
+from types import SimpleNamespace
+
 import pytest
+import typer
+from rich.console import Console
 from typer.testing import CliRunner
 
+from sluice.cli.browse import live
 from sluice.cli.browse.timeline_drawing import MARGIN, draw_timeline
 from sluice.cli.main import app
 from sluice.plan.browse.timeline import TimelineMark, TopicTimeline, choose_edges
@@ -62,3 +71,24 @@ def test_marks_that_are_left_out_are_counted() -> None:
 def test_a_bad_range_is_refused_before_connecting(flags: list[str], said: str) -> None:
     result = CliRunner().invoke(app, ["topic", "timeline", "orders", "--config", "missing.json", *flags])
     assert (result.exit_code, said in result.output) == (2, True), result.output
+
+
+def test_a_live_timeline_is_drawn_again_and_begins_with_what_it_lacks(monkeypatch: pytest.MonkeyPatch) -> None:
+    views = [replace(make_timeline(80, HOUR), complete=False, notes=["partition 1 is left out"])] * 2
+
+    @asynccontextmanager
+    async def connect(*_: object) -> AsyncIterator[SimpleNamespace]:
+        yield SimpleNamespace(kube=None, session=None, namespace="shop", topic="orders")
+
+    async def read_timeline(*_: object) -> TopicTimeline:
+        if not views:
+            raise typer.Exit(0)
+        return views.pop()
+
+    monkeypatch.setattr("sluice.cli.browse.timeline.connect", connect)
+    monkeypatch.setattr("sluice.cli.browse.timeline.read_timeline", read_timeline)
+    monkeypatch.setattr(live, "keep_live", partial(live.keep_live, seconds=0))
+    monkeypatch.setattr(live, "make_console", lambda: Console(force_terminal=True))
+    result = CliRunner().invoke(app, ["topic", "timeline", "orders", "-w"], catch_exceptions=False)
+    assert not views
+    assert result.stdout.index("partition 1 is left out") < result.stdout.index("a bar")
