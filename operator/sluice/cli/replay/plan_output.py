@@ -50,7 +50,7 @@ def run_plan(name: str, namespace: str | None, context: str | None, output: str 
 def print_plan(job: ReplayJob) -> int:
     """Print a replay's plan for people; return exit code 1 if it has none yet."""
     if job.status.rewind is not None:
-        lines = rewind_lines(job.spec.rewind.group, job.status.rewind)
+        lines = list(rewind_lines(job.spec.rewind.group, job.status.rewind))
         if seconds := job.spec.rewind.wait_for_inactive_seconds:  # the operator advises waiting even then
             waits = f"the Rewind waits up to {format_duration(seconds)} for you to stop them"
             lines = [re.sub("stop the members first, or set .*", waits, line) for line in lines]

@@ -88,7 +88,8 @@ def test_a_live_timeline_is_drawn_again_and_begins_with_what_it_lacks(monkeypatc
     monkeypatch.setattr("sluice.cli.browse.timeline.connect", connect)
     monkeypatch.setattr("sluice.cli.browse.timeline.read_timeline", read_timeline)
     monkeypatch.setattr(live, "keep_live", partial(live.keep_live, seconds=0))
-    monkeypatch.setattr(live, "make_console", lambda: Console(force_terminal=True))
+    monkeypatch.setenv("TERM", "xterm")
+    monkeypatch.setattr(live, "make_console", lambda: Console(force_terminal=True, highlight=False, height=40))
     result = CliRunner().invoke(app, ["topic", "timeline", "orders", "-w"], catch_exceptions=False)
     assert not views
     assert result.stdout.index("partition 1 is left out") < result.stdout.index("a bar")
