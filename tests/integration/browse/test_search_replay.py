@@ -87,18 +87,20 @@ def search(name: str, trial: Trial, config: Path) -> None:
     trial.flags += type_bound("--from", trial.case.start, trial.era_ms)
     trial.flags += type_bound("--to", trial.case.end, trial.era_ms)
     command = ["topic", "search", source_of(name), "--config", str(config), "-o", "json", *trial.flags]
+    totals = json.loads(CliRunner().invoke(app, [*command, "--count"]).stdout)
+    for at, flag in enumerate(command[:-1]):
+        if flag in ("--from", "--to") and command[at + 1].endswith("ms"):  # an age is another time by now
+            command[at + 1] = totals["range"][flag[2:]]
     searched = CliRunner().invoke(app, command, catch_exceptions=False)
     for record in map(json.loads, searched.stdout.splitlines()):
         trial.found.setdefault(record["partition"], []).append(record["offset"])
     assert searched.stderr.splitlines()[-1].startswith("found "), searched.stderr
-    assert searched.exit_code == (3 if "can't be evaluated" in searched.stderr else 0 if trial.found else 1)
-    totals = json.loads(CliRunner().invoke(app, [*command, "--count"]).stdout)
+    has_gap = "can't be evaluated" in searched.stderr or "a transaction is open" in searched.stderr
+    assert searched.exit_code == (3 if has_gap else 0 if trial.found else 1)
     assert totals["matches"] == sum(map(len, trial.found.values()))
     trial.spans, printed = totals["range"]["partitions"], totals["replayCommand"]
-    if trial.found and not any(word.endswith("ms") for word in trial.flags):  # an age is another time by now
+    if trial.found:
         assert searched.stderr.splitlines()[-2] == f"  {printed}"
-    elif trial.found:
-        trial.spans, printed = None, searched.stderr.splitlines()[-2]
     blanks = {"NAME": name, "CLUSTER": "demo", "TARGET": target_of(name)}
     words = [blanks.get(word, word) for word in shlex.split(printed)[2:]]
     trial.job = json.loads(CliRunner().invoke(app, [*words, "-n", "exact", "-o", "json"]).stdout)
@@ -131,10 +133,8 @@ async def test_the_printed_command_replays_exactly_what_was_found(broker: KafkaC
             assert found == copies[name], story
             plan = outcomes[name].plan
             assert plan is not None
-            assert trial.spans in (
-                None,
-                [{"partition": p.partition, "start": p.start, "end": p.end} for p in plan.partitions],
-            ), story
+            planned = [{"partition": p.partition, "start": p.start, "end": p.end} for p in plan.partitions]
+            assert trial.spans == planned, story
             assert await read_all(session, source_of(name)) == {n: of for n, of in source.items() if of}, story
         assert sum(bool(trial.found) for trial in named.values()) > SEARCHES // 3
         await writer.forget(session.admin, named)
