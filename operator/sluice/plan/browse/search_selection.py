@@ -110,9 +110,7 @@ class SearchSelection:
         if not self.text:
             return None
         if schema is not None and schema.format != "JSONSchema":
-            return (
-                f"--text sees only the strings of {schema.format}: use --where for numbers and enums"
-            )
+            return f"--text sees only the strings of {schema.format}: use --where for numbers and enums"
         if _WRITTEN_IN_SEVERAL_WAYS.search(self.text):
             return "--text compares bytes, and JSON may have other spaces or escapes than are shown: --where finds all"
         return None
