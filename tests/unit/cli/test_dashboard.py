@@ -259,7 +259,7 @@ async def test_a_dry_run_is_deleted_when_the_page_is_closed_meanwhile(ask, objec
     await until(lambda: not objects.bodies)
 
 
-async def test_the_server_ends_only_after_it_has_deleted_a_dry_run_that_was_being_created(objects):
+async def test_the_server_ends_only_after_it_has_deleted_a_dry_run_that_was_being_created(objects, monkeypatch):
     create, asked, ending = objects.create, asyncio.Event(), asyncio.Event()
 
     async def create_late(body, *, dry_run=False):
@@ -268,6 +268,10 @@ async def test_the_server_ends_only_after_it_has_deleted_a_dry_run_that_was_bein
             await ending.wait()
         return await create(body, dry_run=dry_run)
 
+    async def let_creation_arrive(_):
+        ending.set()
+
+    monkeypatch.setattr(SharedSessions, "close", let_creation_arrive)  # the server's last step
     objects.create = lambda *body, **more: asyncio.shield(create_late(*body, **more))  # a sent request arrives
     async with serve_dashboard(objects, "shop", socket.create_server(("127.0.0.1", 0))) as address:
         origin, _, token = address.partition("/#token=")
@@ -275,7 +279,6 @@ async def test_the_server_ends_only_after_it_has_deleted_a_dry_run_that_was_bein
             planning = asyncio.ensure_future(client.post("/api/plan", json=COPY))
             await asked.wait()
             planning.cancel()
-        ending.set()
     assert (len(objects.created), objects.bodies) == (1, {})
 
 

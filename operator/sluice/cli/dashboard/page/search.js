@@ -65,7 +65,8 @@ function results(search, state) {
     brokeOff && (abort.signal.aborted
       ? note("warn", "You stopped the search, and the range may have more matches.")
       : note("bad", error?.message ?? "The search broke off: search again.")),
-    [progress?.gaps ?? [], search.notes ?? []].flat().map((text) => note("warn", text)),
+    progress?.gaps.map((text) => note("warn", text)),
+    notes(search.notes),
     records.length
       ? recordTable(search.sorted, state)
       : progress?.ended && empty("No record found",
