@@ -12,7 +12,7 @@ from sluice.browse.session import BrowseError, KafkaSession
 from sluice.browse.timeline_marks import MarkSources
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.offsets import EARLIEST, LATEST, NEWEST, READ_COMMITTED, READ_UNCOMMITTED
-from sluice.kafka.errors import KafkaError, KafkaRefusedError
+from sluice.kafka.errors import KafkaError, KafkaRefusedError, KafkaUnreachableError
 from sluice.kafka.records.batch import split_batches
 from sluice.kafka.records.record_times import TimeReader
 from sluice.plan.browse import timeline as plan
@@ -40,6 +40,8 @@ _POINTS: Final = 50_000
 """Records of samples that are counted one by one. Of more, every so-manyth stands for those that follow it."""
 _MARKERS: Final = 4
 """Commit markers in a row that a sample passes in search of a record."""
+_PAUSES_SECONDS: Final = (0.2, 1.0)
+"""Before each further attempt, since a leader may have moved."""
 _MISLED: Final = 0.25
 """Share of misplaced records in one sample from which lookups aren't used."""
 
@@ -61,9 +63,29 @@ async def read_timeline(
     """
     if start_ms is not None and end_ms is not None and start_ms >= end_ms:
         raise BrowseError("the range ends before it starts: choose a start that is earlier than the end")
-    described = (await session.admin.describe_topics([topic])).get(topic)
-    if described is None:
-        raise BrowseError(f"topic {topic} doesn't exist in Kafka: kubectl sluice topic list shows the topics")
+    pauses = list(_PAUSES_SECONDS)
+    while True:
+        described = (await session.admin.describe_topics([topic])).get(topic)
+        if described is None:
+            raise BrowseError(f"topic {topic} doesn't exist in Kafka: kubectl sluice topic list shows the topics")
+        try:
+            return await _read_once(kube, session, namespace, described, start_ms, end_ms, buckets)
+        except KafkaUnreachableError:
+            if not pauses:
+                raise
+        await asyncio.sleep(pauses.pop(0))
+
+
+async def _read_once(
+    kube: Kube | None,
+    session: KafkaSession,
+    namespace: str,
+    described: TopicDescription,
+    start_ms: int | None,
+    end_ms: int | None,
+    buckets: int,
+) -> TopicTimeline:
+    topic = described.name
     counter, sources = _OffsetCounter(session, described), MarkSources(kube, session, namespace, described)
     buckets = max(2, min(buckets, max(_FEW_BUCKETS, _LOOKUPS // len(described.partitions))))
     reading = asyncio.create_task(sources.read())

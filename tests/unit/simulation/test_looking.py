@@ -36,3 +36,11 @@ def test_a_timeline_counts_no_deleted_record_although_kafka_names_it_as_the_newe
         simulation.traffic.happen(name="orders", event="deletion")
         simulation.counts.draw_timeline(name="orders")
         assert [one.type for one in simulation.notices if one.source == "command"] == ["0"]
+
+
+@pytest.mark.parametrize("request_number", [5, 33])
+def test_a_timeline_follows_a_leader_that_moves(request_number):
+    with story("looking", 1) as simulation:
+        simulation.traffic.write(name="orders", age="now", end=None)
+        simulation.counts.draw_timeline(name="orders", meanwhile=("broker", request_number))
+        assert [one.type for one in simulation.notices if one.source == "command"] in (["0"], ["3"])

@@ -115,7 +115,7 @@ class Person(Subject):
             simulation.violate("a command asks Kafka with the credentials of the person's User alone", others)
         if look.code == INTERRUPTED and not follow_seconds:
             simulation.violate("a command ends by itself", look)
-        follows_leaders = arguments[1] in ("search", "tail", "produce")
+        follows_leaders = arguments[1] in ("search", "tail", "produce", "timeline")
         is_harmless = not struck or meanwhile[0] in ("records", "commit", "compaction", "deletion")
         is_harmless = is_harmless or (follows_leaders and meanwhile[0] == "broker")
         has_failed = look.code not in (0, 3, INTERRUPTED) and "found 0 records" not in result.stderr.splitlines()[-1]
