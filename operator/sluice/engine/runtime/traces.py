@@ -27,6 +27,8 @@ if TYPE_CHECKING:
 _LOG = logging.getLogger(__name__)
 
 _MOST_NAMES: Final = 20
+_ROOT_SECONDS: Final = 0.001
+"""A root is sent before its replay ends. Jaeger warns of a span that has no length at all."""
 _TLS_OPTIONS: Final = ("CERTIFICATE", "CLIENT_CERTIFICATE", "CLIENT_KEY")
 """Options that name files, which only the operator's pod has."""
 
@@ -131,7 +133,8 @@ class OperatorTraces:
             if self._rooted.get(key) != uid:
                 self._rooted[key], created = uid, _creation_time(replay)
                 attributes = {**_name_replay(key), "sluice.replay.uid": uid}
-                self._sender.send(FinishedSpan("replay", created, created, attributes, trace=span.trace, is_root=True))
+                end = created + _ROOT_SECONDS
+                self._sender.send(FinishedSpan("replay", created, end, attributes, trace=span.trace, is_root=True))
         self._sender.send(span)
 
 
