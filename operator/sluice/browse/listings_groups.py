@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
+from contextlib import suppress
+from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Final
 
@@ -12,6 +14,7 @@ from sluice.concurrent_tasks import iterate_cooperatively
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.admin.offsets import MARKS_PASSED
 from sluice.kafka.errors import KafkaError
+from sluice.kafka.record_errors import CorruptBatchError
 from sluice.plan.browse.group_views import (
     GroupAnswers,
     GroupRow,
@@ -26,6 +29,7 @@ from sluice.plan.text import name_items
 
 MOST_BATCHES: Final = 500
 """Batches that one listing fetches to tell records from commit markers, and for the records' age."""
+_NO_TIME: Final = -1
 
 
 async def read_group_rows(
@@ -85,6 +89,8 @@ async def read_group_facts(
             f" most {MARKS_PASSED} offsets follow, which may all be commit markers. Telling them from records needs a"
             f" User with Read on the topic, and is done in {MOST_BATCHES} partitions at most"
         )
+    if ages:
+        await _read_record_times(admin, facts)
     return facts
 
 
@@ -115,3 +121,22 @@ async def _read_batches(admin: KafkaAdmin, facts: GroupAnswers, left: list[tuple
         left = [(place, offset) for place, offset in left if turn[place] != offset]
         answers = await admin.each_batch_time(turn, facts.topics)
         facts.batches |= {(place, turn[place]): batch for place, batch in answers.found.items()}
+
+
+async def _read_record_times(admin: KafkaAdmin, facts: GroupAnswers) -> None:
+    """Where a group stands within a batch, take the time of its next record: the batch's first may be far older."""
+    from sluice.kafka.records.batch import split_batches
+    from sluice.kafka.records.records import each_record
+
+    def read_time(at: tuple[TopicPartition, int], data: bytes | None) -> int:
+        with suppress(CorruptBatchError):
+            for batch in split_batches(memoryview(bytearray(data or b"")), str(at[0])):
+                return next((record.timestamp for record in each_record(batch) if record.offset >= at[1]), _NO_TIME)
+        return _NO_TIME
+
+    within = [at for at, batch in facts.batches.items() if batch.first < at[1] and not batch.control]
+    times = [_NO_TIME] * len(within)
+    with suppress(KafkaError):  # then these ages are unknown
+        times = await admin.read_at(within, read_time, topics=facts.topics)
+    for at, time in zip(within, times, strict=True):
+        facts.batches[at] = replace(facts.batches[at], timestamp_ms=time)

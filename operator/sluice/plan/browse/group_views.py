@@ -126,7 +126,9 @@ def measure_lag(place: TopicPartition, position: int | None, facts: GroupAnswers
     if ends is None or (ends.start < ends.end if position is None else position > ends.end):
         return UNKNOWN
     start = max(ends.start, position or 0)
-    return measure_waiting(PartitionEnds(start, ends.end), facts.batches.get((place, start)), now.timestamp())
+    batch = facts.batches.get((place, start))
+    lag = measure_waiting(PartitionEnds(start, ends.end), batch, now.timestamp())
+    return lag._replace(seconds=None) if lag.records and batch and batch.timestamp_ms < 0 else lag
 
 
 def _measure_topic(name: str, topic: str, facts: GroupAnswers, now: datetime) -> dict[TopicPartition, Lag]:
