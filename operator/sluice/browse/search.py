@@ -81,6 +81,7 @@ async def search_topic(
                         matches=progress.matches + found.matches,
                         unjudged=progress.unjudged + found.unjudged,
                         first_unjudged=progress.first_unjudged or found.first_unjudged,
+                        times=progress.widen_times(found.times),
                     )
                     if progress.matches == limit and progress.read + progress.deleted < progress.offsets:
                         yield SearchStep(found.records, replace(progress, ended="Limit"))

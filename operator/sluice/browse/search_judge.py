@@ -33,6 +33,8 @@ class JudgedRecords:
     records: Sequence[RawRecord]
     unjudged: int
     first_unjudged: str | None
+    times: tuple[int, ...]
+    """The earliest and the latest timestamp of the matches; empty if none has one."""
 
 
 class RecordJudge:
@@ -107,4 +109,7 @@ class RecordJudge:
             build_record(span.partition, offset, time, data[begin:end])
             for offset, time, begin, end in zip(*parts, strict=True)
         ]
-        return JudgedRecords(reached, len(rows), records, len(errors), first)
+        times = columns.timestamps[rows]
+        times = times[times >= 0]
+        ends = (int(times.min()), int(times.max())) if len(times) else ()
+        return JudgedRecords(reached, len(rows), records, len(errors), first, ends)

@@ -9,12 +9,13 @@ import pty
 import sys
 import uuid
 from collections.abc import AsyncIterator
-from contextlib import aclosing, suppress
+from contextlib import aclosing, closing, suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
+import confluent_kafka
 import pytest
 from typer.testing import CliRunner, Result
 
@@ -244,3 +245,26 @@ async def test_a_user_without_the_right_to_read_is_told_so(guarded: KafkaCluster
     )
     with pytest.raises(BrowseError, match="User shop/nobody may not read topic orders: choose a User with an ACL"):
         await resolve_range(KafkaSession(settings, "User shop/nobody"), "orders", None, None)
+
+
+async def test_a_group_within_a_batch_is_as_far_behind_as_its_next_record_is_old(searched: Searched) -> None:
+    group = searched.topic
+    config = json.loads(searched.config.read_text()) | {"group.id": group}
+
+    def commit() -> None:
+        with closing(confluent_kafka.Consumer(config)) as consumer:
+            places = [confluent_kafka.TopicPartition(searched.topic, *at) for at in ((0, 10), (1, 19))]
+            consumer.commit(offsets=places, asynchronous=False)
+
+    await asyncio.to_thread(commit)
+    command = ["group", "show", group, "--config", str(searched.config), "-o", "json"]
+    shown = await asyncio.to_thread(CliRunner().invoke, app, command, catch_exceptions=False)
+    ages = {part["partition"]: part["seconds"] for part in json.loads(shown.stdout)["lagReport"]["partitions"]}
+    assert ages[0] - ages[1] == 9 * 60
+
+
+async def test_a_count_tells_when_its_matches_begin_and_end(searched: Searched) -> None:
+    found = await searched.search("--key", "key-7", "--key", "key-61", "--count")
+    assert (
+        "the earliest record found is from 2013-02-01T00:07:00Z, the latest from 2013-02-01T01:01:00Z" in found.stderr
+    )

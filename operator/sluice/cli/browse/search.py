@@ -118,6 +118,8 @@ async def _search(request: SearchRequest, flags: AccessFlags) -> int:
         typer.echo(progress.matches)
     if schemas.notes and progress.unjudged:
         found = found.with_note(OTHER_SCHEMAS)
+    if times := progress.describe_times():
+        _note(times)
     _note(*found.notes, *progress.list_gaps(), *([advice, f"  {command}"] if progress.matches else []))
     _note(progress.describe())
     return 3 if not progress.complete else 0 if progress.matches else 1

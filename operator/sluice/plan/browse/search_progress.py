@@ -8,6 +8,7 @@ from typing import Any, Final, Literal
 from sluice.plan.browse.search_range import ResolvedRange
 from sluice.plan.browse.search_selection import SearchSelection
 from sluice.plan.text import format_count
+from sluice.plan.times import format_ms
 
 OTHER_SCHEMAS: Final = "a replay may read schemas that this command doesn't know, and select more records"
 """The note of a search that lacked some schemas, and couldn't judge some records."""
@@ -22,6 +23,7 @@ class SearchProgress:
         unjudged: records for which the expression can't be evaluated; ``first_unjudged`` names one, and the cause.
         ended: None while the search runs.
         pinned: an open transaction hides the end of the range.
+        times: the earliest and the latest timestamp of the matches; empty if none has one.
     """
 
     offsets: int
@@ -32,6 +34,7 @@ class SearchProgress:
     first_unjudged: str | None = None
     ended: Literal["EndOfRange", "Limit"] | None = None
     pinned: bool = False
+    times: tuple[int, ...] = ()
 
     @property
     def complete(self) -> bool:
@@ -43,6 +46,18 @@ class SearchProgress:
         share = self.read * 100 // self.offsets if self.offsets else 100
         read = f"read {self.read:,} of {format_count(self.offsets, 'offset')} in the range ({share}%)"
         return f"found {format_count(self.matches, 'record')}; {read if self.offsets else 'the range is empty'}"
+
+    def widen_times(self, more: tuple[int, ...]) -> tuple[int, ...]:
+        """``times`` with those of further matches."""
+        return (min(self.times + more), max(self.times + more)) if more else self.times
+
+    def describe_times(self) -> str | None:
+        """When the matches were written. Their list doesn't show it, as it goes partition by partition."""
+        if self.matches < 2 or not self.times:
+            return None
+        return (
+            f"the earliest record found is from {format_ms(self.times[0])}, the latest from {format_ms(self.times[1])}"
+        )
 
     def list_gaps(self) -> list[str]:
         """The reasons that the range may have more matches."""

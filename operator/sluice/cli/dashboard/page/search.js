@@ -67,6 +67,7 @@ function results(search, state) {
       : note("bad", error?.message ?? "The search broke off: search again.")),
     progress?.gaps.map((text) => note("warn", text)),
     notes(search.notes),
+    progress?.ended && search.times && note("plain", search.times),
     records.length
       ? recordTable(search.sorted, state)
       : progress?.ended && empty("No record found",
