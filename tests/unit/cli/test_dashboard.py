@@ -16,6 +16,7 @@ import pytest
 import yaml
 
 from sluice.api.archive import ArchiveRetention, ArchiveStatus, VerificationStatus
+from sluice.api.replay_target import Target
 from sluice.browse.session import BrowseError
 from sluice.cli import dashboard
 from sluice.cli.dashboard import kafka_routes, replay_routes
@@ -27,6 +28,9 @@ from sluice.cli.dashboard.sessions import SharedSessions
 from sluice.kafka.errors import KafkaError
 from sluice.kube.errors import ForbiddenError
 from sluice.plan.browse.user_choice import KafkaAction, KafkaNeed, describe_missing_user
+from sluice.plan.kafka_types import PartitionDescription, TopicDescription
+from sluice.plan.replay.planning.target import explain_refused_target
+from sluice.plan.replay.reports import _TRY_AGAIN
 
 PAGE = Path(dashboard.__file__).parent / "page"
 COPY = {"namespace": "shop", "cluster": "shop/demo", "topic": "orders", "target": "again", "name": "night"}
@@ -382,3 +386,14 @@ async def test_a_session_that_cannot_be_opened_is_tried_again():
     async with sessions.borrow("key", connect) as session:
         assert session == "session"
     await sessions.close()
+
+
+async def test_a_target_with_fewer_partitions_is_refused_with_a_remedy_that_the_page_has(ask, objects):
+    def topic(count):
+        return TopicDescription("t", "id", tuple(PartitionDescription(n, 0, 0, (0,), (0,)) for n in range(count)))
+
+    why = explain_refused_target(Target(topic="t"), [0, 1], topic(2), topic(1))
+    ready = {"type": "Ready", "status": "False", "reason": "Refused", "lastTransitionTime": "x"}
+    objects.status = {"phase": "Refused", "conditions": [ready | {"message": f"{why}. {_TRY_AGAIN}"}]}
+    assert (await ask("/api/plan", COPY))[1].endswith('or choose "By key" under Partitions. Then press Plan again')
+    assert "partitioning: ByKey" in (await ask("/api/manifest", COPY | {"partitioning": "ByKey"}))[1]

@@ -83,6 +83,7 @@ class CopyForm(SearchForm):
     name: str
     target: str
     ordering: Literal["Refuse", "AcceptReordering", "SkipSuperseded"] = "Refuse"
+    partitioning: Literal["Preserve", "ByKey"] = "Preserve"
     exclude_on_error: bool = False
     skip_expired: bool = False
 
@@ -105,6 +106,7 @@ def build_manifest(form: CopyForm) -> dict[str, Any]:
         selection=form.build_selection("Exclude" if form.exclude_on_error else None),
         read_to_end=form.read_to_end,
         skip_expired=form.skip_expired,
+        by_key=form.partitioning == "ByKey",
     )
     if refusal := describe_bad_name("ReplayJob", form.name):
         raise BrowseError(refusal)

@@ -170,7 +170,7 @@ def create(
     yes: Annotated[
         bool,
         typer.Option(
-            "--yes", "-y", help="Don't ask before a Rewind skips unread records, or a Redrive sends dead letters again."
+            "--yes", "-y", help="Don't ask before a Rewind skips unread records, or records are written a second time."
         ),
     ] = False,
     read_to_end: selects.ReadToEnd = False,
@@ -186,6 +186,9 @@ def create(
             help="With --rewind: how long to wait until the group has no members: 10m, or seconds.",
         ),
     ] = None,
+    by_key: Annotated[
+        bool, typer.Option("--by-key", help="Choose each record's partition by its key, instead of keeping its number.")
+    ] = False,
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Only make a plan: nothing is copied or moved.")] = False,
     accept_reordering: Annotated[
         bool,
@@ -316,6 +319,7 @@ def create(
         allow_repeats_in=tuple(allow_repeats_in or ()),
         schema=schema,
         migrations=tuple(migration or ()),
+        by_key=by_key,
     )
     raise typer.Exit(run_create(request, output.value if output else None, namespace, context, yes=yes))
 

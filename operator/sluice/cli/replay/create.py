@@ -19,7 +19,7 @@ from sluice.api.replay import ReplayJobSpec
 from sluice.cli.kubectl_flags import describe_bad_name, fail, print_failure
 from sluice.cli.kubernetes import current_namespace, get_resource, open_kubernetes, with_kubernetes
 from sluice.cli.printing import format_output
-from sluice.cli.replay.prompts import ask_offset_or_time, has_offset, may_repeat, may_skip
+from sluice.cli.replay.prompts import ask_offset_or_time, has_offset, may_copy_again, may_repeat, may_skip
 from sluice.kube.client import Kube
 from sluice.plan.bounds import (
     EARLIEST,
@@ -78,6 +78,7 @@ class ReplayFlags:
     allow_repeats_in: tuple[str, ...] = ()
     schema: str | None = None
     migrations: tuple[str, ...] = ()
+    by_key: bool = False
     now: datetime = field(default_factory=lambda: datetime.now(UTC))
     """Time of the command, from which a Rewind's ``6h`` counts back."""
 
@@ -88,7 +89,7 @@ def run_create(
     """Create a ReplayJob, or print its manifest; return the exit code.
 
     The code is 2 if a number may be an offset or a time, and there is no terminal to ask on. With ``yes``, a Rewind may
-    skip records and a Redrive may send dead letters a second time, without a prompt.
+    skip records and another replay may write records a second time, without a prompt.
     """
     if refusal := describe_bad_name("ReplayJob", request.name):
         return print_failure(refusal)
@@ -134,7 +135,8 @@ async def _create(request: ReplayFlags, body: dict[str, Any], context: str | Non
         _print_bound_times(request, body)
         if _may_skip_records(body["spec"]) and not yes and not await may_skip(kube, body):
             return 1
-        if request.redrive is not None and not (yes or request.dry_run or await may_repeat(kube, body)):
+        may_go_on = may_copy_again if request.redrive is None else may_repeat
+        if request.rewind is None and not (yes or request.dry_run or await may_go_on(kube, body)):
             return 1
         await kube.create(body)
     there = f"{request.name} -n {body['metadata']['namespace']}"
@@ -240,6 +242,8 @@ def _requested_spec(request: ReplayFlags) -> dict[str, Any]:
         raise ValueError("a group reads only what Kafka has: leave out --archive, or copy with --source and --target")
     if (request.schema or request.migrations) and (request.rewind is not None or request.redrive is not None):
         raise ValueError("--schema and --migration work only for a copy: leave them out")
+    if request.by_key and (request.rewind is not None or request.redrive is not None):
+        raise ValueError("--by-key works only for a copy: leave it out")
     if request.rewind is not None:
         return _rewind_spec(request, request.rewind)
     if request.wait_seconds is not None or request.only_back:
@@ -250,7 +254,7 @@ def _requested_spec(request: ReplayFlags) -> dict[str, Any]:
 def _copy_spec(request: ReplayFlags) -> dict[str, Any]:
     there = request.target_cluster
     elsewhere: dict[str, Any] = {} if there is None else {"clusterRef": _reference("--target-cluster", there)}
-    elsewhere |= _schema_fields(request)
+    elsewhere |= _schema_fields(request) | ({"partitioning": "ByKey"} if request.by_key else {})
     if request.topics:
         if request.source is not None or request.target is not None:
             raise ValueError("set either --source and --target, or --topic SOURCE=TARGET for each of several topics")

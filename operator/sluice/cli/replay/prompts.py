@@ -104,7 +104,7 @@ async def may_skip(kube: Kube, body: Mapping[str, Any]) -> bool:
         typer.echo(f"{name}: Sluice can't tell whether the group would skip records: {describe_ready(job)}", err=True)
     else:
         for line in rewind_lines(body["spec"]["rewind"]["group"], rewind):
-            typer.echo(line, err=True)
+            typer.echo(line.replace("set spec.rewind.onlyBack", "add --only-back"), err=True)
     if is_interactive():
         return typer.confirm("Create it?", err=True)
     typer.echo(
@@ -138,6 +138,17 @@ async def may_repeat(kube: Kube, body: Mapping[str, Any]) -> bool:
         err=True,
     )
     return False
+
+
+async def may_copy_again(kube: Kube, body: Mapping[str, Any]) -> bool:
+    """Whether to create a copy: on a terminal, only if the user agrees to records that other replays have copied."""
+    if not is_interactive():
+        return True
+    plan = (await plan_dry_run(kube, body, whole=True)).status.plan
+    lines = find_repeats(plan) if plan else []
+    for line in lines:
+        typer.echo(f"{body['metadata']['name']}: {line}", err=True)
+    return not lines or typer.confirm("Create it?", err=True)
 
 
 def _is_stalled(job: ReplayJob) -> bool:

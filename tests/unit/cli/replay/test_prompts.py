@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from typing import Any
 
@@ -34,6 +34,10 @@ class Operator:
     present: bool = True
     """Whether it plans at all."""
     may_delete: bool = True
+    has_read_returns: bool = False
+    """Whether the group has also read all of a second topic."""
+    copied: bool = False
+    """Whether an earlier replay has copied the range."""
     sent_by: tuple[str, str | None] = ("last-week", None)
     """Name and runId of the Redrive that has sent dead letters before."""
     objects: dict[str, dict[str, Any]] = field(default_factory=dict)
@@ -64,7 +68,8 @@ class Operator:
             offsets = max(0, self.end - start.get("offset", 0))
             ids = {"sourceTopicId": "s", "targetTopicId": "t"}
             plan = {"hash": "h", "plannedAt": "2026-11-24T00:00:00Z", "offsets": offsets, "partitions": [], **ids}
-            if "redrive" in spec and start != {"at": "Waiting"} and self.sent_by != (name, spec.get("runId")):
+            repeats = start != {"at": "Waiting"} if "redrive" in spec else self.copied
+            if repeats and self.sent_by != (name, spec.get("runId")):
                 again = "copied 12 of these offsets to sales by then: this replay copies them again"
                 plan["warnings"] = [f"ReplayJob n/{self.sent_by[0]} {again}"]
             return {"phase": "Planned", "plan": plan}
@@ -72,7 +77,12 @@ class Operator:
         topics = {"sales": TopicDescription("sales", "id", (PartitionDescription(0, 0, 0, (0,), (0,)),))}
         bounds = {place: PartitionBounds(0, self.end, self.end, at_time=TimeStart(700))}
         group = GroupDescription("shop", "Empty", "consumer", 0)
-        observed = RewindInput(group, (), {place: 400}, topics, bounds)
+        committed = {place: 400}
+        if self.has_read_returns:
+            other = TopicPartition("returns", 0)
+            topics["returns"] = replace(topics["sales"], name="returns", id="other")
+            bounds[other], committed[other] = bounds[place], self.end
+        observed = RewindInput(group, (), committed, topics, bounds)
         plan_ = plan_rewind(Rewind.model_validate(spec["rewind"]), "look", observed, NOW).plan
         assert plan_ is not None
         return {"phase": "Planned", "rewind": rewind_status(plan_, snapshot=False).manifest()}
@@ -258,3 +268,41 @@ def test_nobody_is_asked_if_no_dead_letter_can_be_sent_twice(
     operator.sent_by, operator.present = sent_by, present
     assert run(f"{REDRIVE} {more}").exit_code == code
     assert len(operator.created) == 1 - code
+
+
+def test_who_types_is_asked_before_records_are_copied_a_second_time(
+    operator: Operator, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    operator.copied = True
+    result = typed(monkeypatch, f"{COPY} 6h", "n")
+    assert (result.exit_code, operator.objects) == (1, {})
+    assert "back: ReplayJob n/last-week copied 12 of these offsets" in result.stderr
+    assert typed(monkeypatch, f"{COPY} 6h", "y").exit_code == 0
+    assert len(operator.created) == 1
+
+
+@pytest.mark.parametrize(("copied", "flags"), [(False, ""), (True, "--yes"), (True, "--dry-run")])
+def test_a_copy_that_repeats_nothing_or_is_meant_to_asks_nothing(
+    operator: Operator, monkeypatch: pytest.MonkeyPatch, copied: bool, flags: str
+) -> None:
+    operator.copied = copied
+    assert typed(monkeypatch, f"{COPY} 6h {flags}", "n").exit_code == 0
+
+
+def test_a_script_copies_again_as_it_always_did(operator: Operator) -> None:
+    operator.copied = True
+    assert run(f"{COPY} 6h").exit_code == 0
+
+
+def test_the_question_of_a_rewind_names_the_flag_that_skips_nothing(
+    operator: Operator, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    operator.has_read_returns = True
+    said = typed(monkeypatch, f"{REWIND} 1h", "n").stderr
+    assert "; add --only-back to leave such positions where they are" in said
+    assert operator.created == []
+
+
+def test_a_copy_can_choose_partitions_by_key() -> None:
+    assert yaml.safe_load(run(f"{COPY} 6h --by-key -o yaml").stdout)["spec"]["target"]["partitioning"] == "ByKey"
+    assert "--by-key works only for a copy" in run(f"{REWIND} 6h --by-key -o yaml").stderr

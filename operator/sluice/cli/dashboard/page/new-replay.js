@@ -10,6 +10,7 @@ const ORDERINGS = [
   ["Refuse", "Refuse the replay"], ["AcceptReordering", "Accept old values after new"],
   ["SkipSuperseded", "Skip superseded records"],
 ];
+const PARTITIONINGS = [["Preserve", "Keep their numbers"], ["ByKey", "By key"]];
 const INVITATION = "Drag over the timeline, or search. What you find can be copied to a topic, exactly once.";
 const GROWS = "Records that are written before the replay starts are copied too, if they fit range and selection.";
 
@@ -20,7 +21,9 @@ function suggestName(topic) {
 
 export function replayCard(scope, topic, asked, search) {
   if (!search?.progress) return card("Replay", null, empty("Choose the records first", INVITATION));
-  const form = remember("replay", { name: suggestName(topic), target: "", ordering: "Refuse" });
+  const form = remember("replay", {
+    name: suggestName(topic), target: "", ordering: "Refuse", partitioning: "Preserve",
+  });
   const request = { ...scope, topic, ...asked, ...search.replay, ...form, target: form.target.trim() };
   const state = remember("plan", {});
   if (state.request !== JSON.stringify(request)) { // after any change, the plan has to be made again
@@ -60,6 +63,8 @@ function targetFields(scope, form, plan) {
       field("Target topic", form, "target", { required: true, list: "targets" }),
       field("Name", form, "name", { required: true })),
     h("datalist", { id: "targets" }, fitting.map(({ name }) => h("option", { value: name }))),
+    h(".fields",
+      h("label.field", "Partitions", select(PARTITIONINGS, form.partitioning, (one) => (form.partitioning = one)))),
     h(".fields",
       h("label.field", "If the target is compacted or in use",
         select(ORDERINGS, form.ordering, (ordering) => (form.ordering = ordering))),

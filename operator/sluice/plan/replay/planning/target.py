@@ -132,7 +132,7 @@ def explain_refused_target(
         return (
             f"topic {found.name} needs at least {last + 1} partitions (it has {count}), because records keep "
             f"their partition number, and partition {last} of {source.name} is copied. Add them, or set "
-            "spec.target.partitioning"
+            "spec.target.partitioning to ByKey (replay create --by-key)"
         )
     return (
         f"partition {last} of {source.name} is copied to partition {where[last]} of {found.name}, which "
