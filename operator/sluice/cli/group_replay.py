@@ -152,7 +152,12 @@ async def _try_replay(kube: Kube, request: ReplayFlags, namespace: str) -> Repla
     except ValueError as error:
         fail(str(error))
     body["metadata"]["namespace"] = namespace
-    return await plan_dry_run(kube, body, whole=True)
+    trial = await plan_dry_run(kube, body, whole=True)
+    if request.redrive and trial.status.phase in ENDED and "AcceptReordering" in describe_after_phase(trial):
+        lenient = await plan_dry_run(kube, body)
+        if lenient.status.plan is not None and not lenient.status.plan.offsets:
+            return lenient  # nothing waits, so nothing could be reordered
+    return trial
 
 
 def _find_refusal(request: ReplayFlags, trial: ReplayJob) -> str | None:

@@ -41,6 +41,7 @@ class Shop:
 
     objects: dict[tuple[str, str], Body] = field(default_factory=dict)
     of_dry_run: Body = field(default_factory=lambda: planned((0, 0), (7, 10)))
+    of_lenient_dry_run: Body | None = None
     of_others: Body = field(default_factory=lambda: {"phase": "Completed"})
 
     def add(self, kind: str, name: str, status: Body | None = None, **spec: Any) -> None:
@@ -56,6 +57,8 @@ class Shop:
             raise AlreadyExistsError(409, "AlreadyExists", "it exists")
         if not dry_run:
             status = self.of_dry_run if body["spec"].get("dryRun") else self.of_others
+            if body["spec"].get("dryRun") and body["spec"].get("ordering") == "AcceptReordering":
+                status = self.of_lenient_dry_run or status
             self.add(body["kind"], body["metadata"]["name"], status, **body["spec"])
 
     async def get(self, _version: str, kind: str, _namespace: str | None, name: str) -> Body | None:
@@ -245,3 +248,14 @@ def test_holds_are_listed_with_nulls_for_programs_and_as_text_for_people(shop: S
     assert [row[key] for key in ("until", "state", "heldSince", "released")] == [None] * 4
     line = run("hold list -A").stdout.splitlines()[1]
     assert line.split() == ["shop/case", "kafka/main", "a,", "b", "Pending", "release", "[b]\\u001b[2J"]
+
+
+def test_a_busy_topic_is_no_obstacle_if_no_dead_letter_waits(shop: Shop) -> None:
+    why = "it is being written to: set spec.ordering to AcceptReordering"
+    shop.of_dry_run = {"phase": "Refused", "conditions": [condition("Ready", "False", "Refused", why)]}
+    shop.of_lenient_dry_run = planned((4, 4))
+    result = run("group redrive billing")
+    assert (result.exit_code, result.stdout) == (0, "no dead letters are waiting in orders-dlq\n")
+    shop.of_lenient_dry_run = planned((4, 5))
+    assert "The flag for that is --accept-reordering" in run("group redrive billing").stderr
+    assert shop.specs("ReplayJob") == []
