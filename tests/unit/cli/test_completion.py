@@ -137,3 +137,8 @@ def test_bash_replaces_only_what_follows_a_colon(kubectl: Path) -> None:
     tab = 'COMP_LINE="sluice group rewind billing --to=snapshot:bi"; COMP_POINT=${#COMP_LINE}; _sluice sluice bi :'
     printed = subprocess.check_output(["bash", "-c", f'{script}\n{tab}; echo "${{COMPREPLY[@]}}"'], text=True)
     assert printed == "billing-20261227t092257z\n"
+
+    # This shell lacks the package bash-completion, without which kubectl's own script only prints errors.
+    tab = 'COMP_LINE="kubectl sluice gro"; COMP_POINT=${#COMP_LINE}; _kubectl_sluice kubectl gro sluice'
+    lines = f'{script}\ncomplete -p kubectl; {tab}; echo "${{COMPREPLY[@]}}"'
+    assert subprocess.check_output(["bash", "-c", lines], text=True) == "complete -F _kubectl_sluice kubectl\ngroup\n"
