@@ -11,7 +11,7 @@ from typing import Final
 from sluice.api.base import API_VERSION
 from sluice.api.objects import Body, Key, clusters_of, key_of, ready_condition
 from sluice.browse.client_config import CONFIG_KEY, TOKEN_MECHANISMS, parse_connection
-from sluice.browse.places import TopicPlace, locate_cluster, locate_topic, parse_key
+from sluice.browse.places import TopicPlace, describe_similar_topics, locate_cluster, locate_topic, parse_key
 from sluice.browse.route import open_route
 from sluice.browse.session import BrowseError, KafkaSession, NoUserError
 from sluice.kafka.errors import KafkaError
@@ -81,7 +81,9 @@ async def open_session(
             kube, namespace, cluster, need, first_only=need.action != KafkaAction.WRITE
         )
         if not usable:
-            raise NoUserError(describe_missing_user(namespace, str(cluster), need, obstacles))
+            why = describe_missing_user(namespace, str(cluster), need, obstacles)
+            typo = need.topic and await describe_similar_topics(kube, namespace, cluster, need.topic)
+            raise NoUserError(f"{typo} Otherwise, {why}" if typo else why)
         if len(usable) > 1:
             names = join_some([one.user.name for one in usable])
             raise BrowseError(f"several Users may {need} ({names}): choose the one that writes with --user")

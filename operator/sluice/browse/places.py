@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from contextlib import suppress
 from dataclasses import dataclass
+from difflib import get_close_matches
 from typing import Final
 
 from sluice.api.base import API_VERSION
@@ -63,6 +64,9 @@ async def locate_cluster(kube: Kube, namespace: str, cluster: str | None) -> Key
         raise BrowseError(f"namespace {namespace} uses {_name_clusters(fitting)}: choose one with --cluster")
     others = [key_of(body) for body in await _list_permitted(kube, _CLUSTER, None)] or known
     cause = f"{named} doesn't exist" if named else f"you can see no {_CLUSTER} that namespace {namespace} has or uses"
+    with suppress(ForbiddenError):
+        if named is None and await kube.get("v1", "Namespace", None, namespace) is None:
+            cause = f"namespace {namespace} doesn't exist"
     choice = f" ({_name_clusters(others)})" if others else ""
     raise BrowseError(f"{cause}: name another namespace with -n, or a cluster with --cluster NAMESPACE/NAME{choice}")
 
@@ -103,6 +107,16 @@ async def locate_topic(kube: Kube, namespace: str, name: str, cluster: str | Non
         return TopicPlace(chosen, _name_in_kafka(body), parse(body, to_act=False))
     except InvalidSpecError as error:
         raise BrowseError(f"{key_of(body)} can't be read by this version: {error}. Upgrade the command") from error
+
+
+async def describe_similar_topics(kube: Kube, namespace: str, cluster: Key, name: str) -> str | None:
+    """A sentence that names the namespace's topics with a name like this one; None if one has it, or none is alike."""
+    bodies = await _list_permitted(kube, "Topic", namespace)
+    names = sorted({_name_in_kafka(body) for body in bodies if cluster in clusters_of(body)})
+    alike = dict.fromkeys([*get_close_matches(name, names, cutoff=0.7), *(one for one in names if name in one)])
+    if name in names or not alike:
+        return None
+    return f"namespace {namespace} has no Topic {name}: did you mean {' or '.join(list(alike)[:3])}?"
 
 
 async def require_same_kafka(kube: Kube, session: KafkaSession, cluster: Key) -> None:

@@ -24,6 +24,11 @@ WAITING: Final = "Waiting"
 
 _DATE: Final = re.compile(r"\d{4}-\d{2}-\d{2}", re.ASCII)
 _WITH_UNIT: Final = re.compile(r"([0-9.]+ ?[A-Za-z]+)+")
+_SPELLED_AGE: Final = re.compile(
+    r"(?:last |-)?(\d+) ?(s(?:ec(?:ond)?s?)?|m(?:in(?:ute)?s?)?|h(?:ours?|rs?)?|d(?:ays?)?|w(?:eeks?)?)(?: ago)?",
+    re.ASCII,
+)
+_DAY_AND_CLOCK: Final = re.compile(r"(today|yesterday)? ?(?:([01]?\d|2[0-3])(:[0-5]\d)z?)?", re.ASCII)
 
 
 def parse_bare_number(text: str | None) -> int | None:
@@ -46,7 +51,7 @@ def parse_copy_bound(flag: str, text: str, named: str, now: datetime) -> Mapping
         return _snapshot(flag, text, now, None)
     if _is_duration(flag, text):
         return {"ago": convert_to_days(text)}
-    return parse_range_bound(flag, text, (named,))
+    return parse_range_bound(flag, text, (named,), now)
 
 
 def parse_rewind_goal(text: str, now: datetime, group: str) -> Mapping[str, Any]:
@@ -61,10 +66,10 @@ def parse_rewind_goal(text: str, now: datetime, group: str) -> Mapping[str, Any]
         return _snapshot("--to", text, now, group)
     if _is_duration("--to", text):
         return {"time": format_rfc3339(_before(now, text))}
-    return parse_range_bound("--to", text, (EARLIEST, LATEST))
+    return parse_range_bound("--to", text, (EARLIEST, LATEST), now)
 
 
-def parse_range_bound(flag: str, text: str, named: Sequence[str]) -> Mapping[str, Any]:
+def parse_range_bound(flag: str, text: str, named: Sequence[str], now: datetime | None = None) -> Mapping[str, Any]:
     """Parse one end of a range: an offset, a time, or one of the keywords ``named`` (``Earliest``, ``Latest``).
 
     Raises:
@@ -79,9 +84,21 @@ def parse_range_bound(flag: str, text: str, named: Sequence[str]) -> Mapping[str
         raise ValueError(
             f"{flag} {text} is neither an offset, nor {' nor '.join(named)}, nor a time (2026-11-01T00:00:00Z, or"
             " 2026-11-01 for 00:00 UTC), nor so long ago (90m, 6h, 7d), nor snapshot:NAME, nor snapshot:GROUP@TIME"
-            + (f". {UNITS}" if _WITH_UNIT.fullmatch(text) else "")
+            + ((now and suggest_bound(text, now)) or (f". {UNITS}" if _WITH_UNIT.fullmatch(text) else ""))
         )
     return {"time": format_rfc3339(time)}
+
+
+def suggest_bound(text: str, now: datetime) -> str:
+    """A further sentence for a refusal: how to write ``2 hours ago``, ``yesterday`` or ``14:00``. Empty for others."""
+    if age := _SPELLED_AGE.fullmatch(text):
+        return f". Did you mean {age[1]}{age[2][0]}?"
+    if not text.strip() or not (time := _DAY_AND_CLOCK.fullmatch(text.lower())):
+        return ""
+    day = now.astimezone(UTC) - timedelta(days=time[1] == "yesterday")
+    return (
+        f". Did you mean {day:%Y-%m-%d}T{time[2] or '':0>2}{time[3] or ':00'}Z? Z is UTC; +01:00 is an hour east of it"
+    )
 
 
 def describe_bound_time(flag: str, text: str | None, found: Mapping[str, Any]) -> str | None:
@@ -130,7 +147,7 @@ def _time(flag: str, text: str) -> datetime | None:
     if (epoch := parse_bare_number(text)) is not None:
         return guess_time(epoch)
     try:
-        time = datetime.fromisoformat(text.upper())
+        time = datetime.fromisoformat(re.sub(" ?UTC$", "Z", text.upper()))
     except ValueError:
         return None
     if _DATE.fullmatch(text):

@@ -123,6 +123,9 @@ async def test_a_tenant_finds_the_cluster_that_it_uses(kube: Any, named: str | N
 
 
 async def test_no_cluster_or_several_are_refused_with_the_choice(kube: Any) -> None:
+    with pytest.raises(BrowseError, match=r"namespace shop doesn't exist: name another.*\(kafka/demo\)"):
+        await locate_cluster(kube, "shop", None)
+    kube.add("Namespace", "/shop")
     with pytest.raises(BrowseError, match=r"no MessagingCluster that namespace shop.*\(kafka/demo\)"):
         await locate_cluster(kube, "shop", None)
     with pytest.raises(BrowseError, match="MessagingCluster shop/typo doesn't exist"):
@@ -286,3 +289,13 @@ asyncio.run(main())
 """
     printed = subprocess.check_output([sys.executable, "-c", program, tmp_path / "kafka.json"], text=True)
     assert printed == "127.0.0.1:9092 set()\n"
+
+
+@pytest.mark.parametrize(
+    ("typed", "is_typo"), [("shop.odrers", True), ("ord", True), ("shop.orders", False), ("x", False)]
+)
+async def test_a_mistyped_topic_is_not_taken_for_a_missing_right(kube: Any, typed: str, is_typo: bool) -> None:
+    kube.add("Topic", "shop/orders", topicName="shop.orders", partitions=1)
+    with pytest.raises(NoUserError, match="you can use no User") as refusal:
+        await identify(kube, KafkaNeed(KafkaAction.READ, typed))
+    assert ("did you mean shop.orders?" in str(refusal.value)) == is_typo

@@ -18,7 +18,7 @@ from sluice.cli.browse.options import AccessFlags
 from sluice.cli.browse.timeline_drawing import MARGIN, draw_timeline
 from sluice.cli.kubectl_flags import fail, list_place_flags
 from sluice.cli.printing import format_output
-from sluice.plan.bounds import parse_copy_bound
+from sluice.plan.bounds import parse_copy_bound, suggest_bound
 from sluice.plan.browse.safe_text import escape_controls
 from sluice.plan.browse.timeline import TopicTimeline, format_edge
 
@@ -90,7 +90,7 @@ def _parse_time(flag: str, text: str | None, edge: str, now: datetime) -> int | 
     except ValueError as error:
         if "is neither an offset" not in str(error):
             fail(escape_controls(str(error)), 2)
-        fail(f"{flag} {escape_controls(text)} is no time: {_FORMS}", 2)
+        fail(f"{flag} {escape_controls(text)} is no time: {_FORMS}{suggest_bound(text, now)}", 2)
     if "ago" in bound:
         return round(now.timestamp() * 1000) - milliseconds(bound["ago"])
     if "time" in bound:

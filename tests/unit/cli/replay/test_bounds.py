@@ -137,3 +137,27 @@ def test_a_duration_whose_point_may_separate_thousands_is_refused_wherever_it_st
             parse_copy_bound("--from", text, "Earliest", NOW)
         with pytest.raises(ValueError, match=r"--to: 2\.160h counts as"):
             parse_rewind_goal(text, NOW, "billing")
+
+
+@pytest.mark.parametrize(
+    ("text", "meant"),
+    [
+        ("2 hours ago", "2h"),
+        ("-90m", "90m"),
+        ("last 3 days", "3d"),
+        ("Yesterday", "2026-11-23T00:00Z"),
+        ("yesterday 9:30", "2026-11-23T09:30Z"),
+        ("11:00", "2026-11-24T11:00Z"),
+        ("6 months ago", None),
+        ("25:00", None),
+    ],
+)
+def test_a_time_in_words_is_not_guessed_but_spelled_out(text: str, meant: str | None) -> None:
+    with pytest.raises(ValueError, match="is neither an offset") as refusal:
+        parse_copy_bound("--from", text, "Earliest", NOW)
+    assert (str(refusal.value).partition("Did you mean ")[2].partition("?")[0] or None) == meant
+    assert meant is None or parse_copy_bound("--from", meant, "Earliest", NOW)
+
+
+def test_a_time_as_a_plan_prints_it_can_be_typed() -> None:
+    assert parse_rewind_goal("2026-11-24 09:30:00 UTC", NOW, "g") == {"time": "2026-11-24T09:30:00Z"}

@@ -39,6 +39,7 @@ _ESCAPED: Final = dict(zip("abfnrtv\\?\"'`", "\a\b\f\n\r\t\v\\?\"'`", strict=Tru
 _LEVELS: Final = (("||",), ("&&",), ("==", "!=", "<", "<=", ">", ">=", "in"), ("+", "-"), ("*", "/", "%"))
 _LEVEL_OF: Final = {sign: level for level, signs in enumerate(_LEVELS) for sign in signs}
 _CONSTANTS: Final = {"true": True, "false": False, "null": None} | {name: CelType(name) for name in TYPE_NAMES.values()}
+_MEANT: Final = {"=": "==", "and": "&&", "&": "&&", "or": "||", "|": "||"}
 _MACROS: Final = ("all", "exists", "exists_one", "existsOne", "map", "filter")
 _NULL_IS_ABSENT: Final = "null is absent"
 _NULLS_READ: Final = "nulls read"
@@ -87,7 +88,9 @@ class CelParser:
 
     def _expect(self, token: str) -> None:
         if not self._take(token):
-            raise self._refuse(f"expected {token or 'an operator or the end'}")
+            meant = _MEANT.get(self._tokens[self._at][1].lower())
+            hint = f" (did you mean {meant}?)" if meant else ""
+            raise self._refuse(f"expected {token or 'an operator or the end'}{hint}")
 
     def _take_name(self) -> str:
         kind, name, _ = self._tokens[self._at]
@@ -181,7 +184,10 @@ class CelParser:
         elif name in _CONSTANTS:
             return self._make_constant(_CONSTANTS[name])
         else:
-            raise self._refuse(f"{name} doesn't exist here: the expression can use {', '.join(self._variables)}", 1)
+            hint = f' (a field is value.{name}, and text is "{name}")' if "value" in self._variables else ""
+            raise self._refuse(
+                f"{name} doesn't exist here{hint}: the expression can use {', '.join(self._variables)}", 1
+            )
         return lambda scope: scope[name]
 
     def _parse_collection(self, end: str) -> Node:
