@@ -124,7 +124,7 @@ async def _read_batches(admin: KafkaAdmin, facts: GroupAnswers, left: list[tuple
 
 
 async def _read_record_times(admin: KafkaAdmin, facts: GroupAnswers) -> None:
-    """Where a group stands within a batch, take the time of its next record: the batch's first may be far older."""
+    """Take the time of the next record at positions within a batch: the batch's first may be far older."""
     from sluice.kafka.records.batch import split_batches
     from sluice.kafka.records.records import each_record
 

@@ -36,16 +36,16 @@ _SCRIPTS: Final = {
 complete -F _sluice sluice kubectl-sluice
 # kubectl's own script needs the package bash-completion. Without that, only "kubectl sluice" is completed.
 _kubectl_sluice() {
+  if declare -F _get_comp_words_by_ref >/dev/null; then
+    source <(kubectl completion bash 2>/dev/null)
+    return 124 # bash tries again, with that script
+  fi
   local line=${COMP_LINE:0:COMP_POINT}
   [[ $line == *' sluice '* ]] || { compopt -o default 2>/dev/null; return 0; }
   line="${line%% sluice *} ${line#* sluice }"
   COMP_LINE=$line COMP_POINT=${#line} _sluice "$@"
 }
-if ! declare -F _get_comp_words_by_ref >/dev/null; then
-  complete -p kubectl &>/dev/null || complete -F _kubectl_sluice kubectl
-else
-  complete -p kubectl &>/dev/null || source <(kubectl completion bash 2>/dev/null)
-fi""",
+complete -p kubectl &>/dev/null || complete -F _kubectl_sluice kubectl""",
     CompletedShell.ZSH: r"""(( $+functions[compdef] )) || { autoload -Uz compinit && compinit }
 _sluice() {
   local -a lines=("${(@f)$(kubectl_complete-sluice "${(@Q)words[2,CURRENT-1]}" "$PREFIX" 2>/dev/null)}")

@@ -52,7 +52,7 @@ class SearchProgress:
         return (min(self.times + more), max(self.times + more)) if more else self.times
 
     def describe_times(self) -> str | None:
-        """When the matches were written. Their list doesn't show it, as it goes partition by partition."""
+        """The first and last time of the matches. Their list doesn't show these, as it goes partition by partition."""
         if self.matches < 2 or not self.times:
             return None
         return (
