@@ -163,7 +163,7 @@ class KafkaRoutes:
                     "skipExpired": "--skip-expired" in flags,
                 }
                 line = {"progress": progress.as_json(), "summary": progress.describe(), "replay": replay}
-                line["times"] = progress.describe_times()
+                line["times"] = progress.describe_times() or ""
                 if schemas.notes and progress.unjudged:
                     line["notes"] = [*schemas.notes, *found.notes, OTHER_SCHEMAS]
                 await response.write(encode_answer(line | {"records": await _decode(decoder, shown)}) + b"\n")
