@@ -398,4 +398,4 @@ def _batch_time(records: bytes | None) -> BatchTime | None:
     if batch.magic != MAGIC_2:
         return None
     time = batch.max_timestamp if batch.timestamp_type == DefaultRecordBatch.LOG_APPEND_TIME else batch.first_timestamp
-    return BatchTime(batch.base_offset, batch.last_offset, time, control=batch.is_control_batch)
+    return BatchTime(batch.base_offset, batch.last_offset, time, batch.is_control_batch, batch.max_timestamp)

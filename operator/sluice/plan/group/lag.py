@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import re
 from collections.abc import Container, Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
 from enum import Enum
 from typing import Final, NamedTuple
@@ -37,6 +37,8 @@ class BatchTime:
     last: int
     timestamp_ms: int
     control: bool
+    newest_ms: int | None = field(default=None, compare=False)
+    """The latest time of its records, if that is known."""
 
 
 class PartitionEnds(NamedTuple):

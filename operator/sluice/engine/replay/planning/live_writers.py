@@ -121,4 +121,4 @@ async def _read_newest_times(admin: KafkaAdmin, sample: WriterSample) -> Mapping
     if not positions:
         return {}
     batches = (await admin.each_batch_time(positions)).found
-    return {place: batch.timestamp_ms for place, batch in batches.items()}
+    return {place: batch.newest_ms for place, batch in batches.items() if batch.newest_ms is not None}

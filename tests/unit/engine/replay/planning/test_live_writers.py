@@ -36,9 +36,10 @@ class Pauses:
         self.count += 1
 
 
-def write(world: World, producer: int | None, time: datetime, partition: int = 0) -> None:
-    """Somebody writes a record of this ``time``; without an id he isn't known to brokers."""
-    log, batch = world.kafka.topics["orders"].partitions[partition], Batch([Record(0, None, b"v", (), ms(time), 0.0)])
+def write(world: World, producer: int | None, *times: datetime, partition: int = 0) -> None:
+    """Somebody writes a batch with records of these ``times``; without an id he isn't known to brokers."""
+    log = world.kafka.topics["orders"].partitions[partition]
+    batch = Batch([Record(offset, None, b"v", (), ms(time), 0.0) for offset, time in enumerate(times)])
     if producer is not None:
         batch.producer_id, batch.producer_epoch = producer, 0
         batch.sequence = log.producers[producer].last_sequence + 1 if producer in log.producers else 0
@@ -91,6 +92,11 @@ async def test_where_records_have_the_present_time_it_tells_who_wrote_and_when(o
     assert orders.pauses.count == 0
 
 
+async def test_a_batch_that_begins_with_an_old_record_counts_by_its_newest(orders: World) -> None:
+    write(orders, 7, NOW - YEARS, NOW - timedelta(seconds=95))
+    assert await found(orders) == "producer 7 last wrote to partition 0 at 11:58:25 UTC"
+
+
 async def test_a_present_time_among_others_does_not_say_when_it_was_written(orders: World) -> None:
     write(orders, 7, NOW)
     write(orders, 8, NOW - YEARS)
@@ -128,7 +134,7 @@ async def test_a_replay_is_no_live_writer_to_the_next_one_and_whoever_else_write
     def both() -> None:
         write_as_replay(orders)
         if another:
-            write(orders, None, NOW, 1)
+            write(orders, None, NOW, partition=1)
 
     write(orders, 7, NOW - timedelta(hours=3))
     orders.pauses.meanwhile = [both]
