@@ -5,6 +5,7 @@ Each command imports what it needs when it runs, so that every command starts fa
 
 from __future__ import annotations
 
+import os
 import sys
 from collections.abc import Sequence
 from typing import Any, Final
@@ -37,6 +38,8 @@ class SluiceProgram(typer.Typer):
         words = sys.argv[1:] if args is None else args
         if _IN_CONTAINERS.isdisjoint(words[:1]):
             prepare_quick_start()
+        if args is None and os.path.basename(sys.argv[0]) == "kubectl-sluice":
+            options.setdefault("prog_name", "kubectl sluice")
         return typer.Typer.__call__(narrow_commands(self, words), args, **options)
 
 

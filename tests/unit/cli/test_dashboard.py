@@ -21,6 +21,7 @@ from sluice.browse.session import BrowseError
 from sluice.cli import dashboard
 from sluice.cli.dashboard import kafka_routes, replay_routes
 from sluice.cli.dashboard.answers import encode_answer
+from sluice.cli.dashboard.forms import CopyForm, build_manifest
 from sluice.cli.dashboard.guards import TOKEN_HEADER
 from sluice.cli.dashboard.object_routes import ObjectRoutes, summarise_archive
 from sluice.cli.dashboard.server import serve_dashboard
@@ -397,3 +398,11 @@ async def test_a_target_with_fewer_partitions_is_refused_with_a_remedy_that_the_
     objects.status = {"phase": "Refused", "conditions": [ready | {"message": f"{why}. {_TRY_AGAIN}"}]}
     assert (await ask("/api/plan", COPY))[1].endswith('or choose "By key" under Partitions. Then press Plan again')
     assert "partitioning: ByKey" in (await ask("/api/manifest", COPY | {"partitioning": "ByKey"}))[1]
+
+
+def test_a_time_that_is_copied_from_the_list_of_records_is_in_utc():
+    fields = {"namespace": "shop", "cluster": "demo", "topic": "orders", "target": "retry", "name": "again"}
+    manifest = build_manifest(CopyForm.model_validate({**fields, "from": "2013-03-02 13:23:00.000 "}))
+    assert manifest["spec"]["source"]["range"]["from"] == {"time": "2013-03-02T13:23:00Z"}
+    with pytest.raises(BrowseError, match="time zone"):
+        build_manifest(CopyForm.model_validate({**fields, "from": "2013-03-02 13:23"}))

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import re
 from typing import Annotated, Any, Literal
 
-from pydantic import BaseModel, ConfigDict, Field
+from pydantic import AfterValidator, BaseModel, ConfigDict, Field
 from pydantic.alias_generators import to_camel
 
 from sluice.api.objects import Key
@@ -14,6 +15,14 @@ from sluice.cli.kubectl_flags import describe_bad_name
 from sluice.cli.replay.create import ReplayFlags, SelectionFlags, replay_manifest
 
 ObjectName = Annotated[str, Field(pattern=r"^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$")]
+
+
+def _add_zone(text: str) -> str:
+    """A time that is copied from the page's column of times is in UTC, as its heading says."""
+    return re.sub(r"^\s*(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d\.\d{3})\s*$", r"\1T\2Z", text)
+
+
+TypedBound = Annotated[str, AfterValidator(_add_zone)]
 
 
 class PageScope(BaseModel):
@@ -54,8 +63,8 @@ class TimelineForm(TopicForm):
 class SearchForm(TopicForm):
     """A range and a selection, typed as for ``topic search``. An empty field isn't set."""
 
-    start: str = Field(default="", alias="from")
-    end: str = Field(default="", alias="to")
+    start: TypedBound = Field(default="", alias="from")
+    end: TypedBound = Field(default="", alias="to")
     key: str = ""
     key_match: Literal["", "prefix", "regex"] = ""
     header: str = ""
