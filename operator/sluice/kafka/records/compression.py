@@ -7,9 +7,9 @@ what is unpacked is bounded here, while it is unpacked.
 from __future__ import annotations
 
 import struct
+import threading
 import zlib
 from collections.abc import Callable
-from functools import cache
 from mmap import MADV_DONTNEED, MAP_ANONYMOUS, MAP_PRIVATE, mmap
 from types import ModuleType
 from typing import Final, TypeVar
@@ -42,6 +42,7 @@ _LZ4_STORED: Final = 0x80000000
 _LITTLE_UINT: Final = struct.Struct("<I")
 _MUCH: Final = 8 * 1024 * 1024
 """After a batch larger than this, the buffer's memory is returned to the system."""
+_OF_THREAD: Final = threading.local()
 _OVERSIZE: Final = f"a batch is larger than {MOST_UNPACKED // 1024**2} MiB without its compression"
 _NO_ROOM: Final = "failed to write whole buffer"
 """Error message of the Rust library for a full output buffer."""
@@ -149,10 +150,12 @@ def _unreadable(codec: int, error: Exception) -> CorruptBatchError:
     return CorruptBatchError(f"a batch compressed with {CODEC_NAMES[codec]} can't be read: {error}")
 
 
-@cache
 def _room() -> mmap:
-    """The reusable buffer for decompression. Its untouched pages take no memory."""
-    return mmap(-1, MOST_UNPACKED, flags=MAP_PRIVATE | MAP_ANONYMOUS)
+    """This thread's reusable buffer for decompression. Its untouched pages take no memory."""
+    if not hasattr(_OF_THREAD, "room"):
+        _OF_THREAD.room = mmap(-1, MOST_UNPACKED, flags=MAP_PRIVATE | MAP_ANONYMOUS)
+    room: mmap = _OF_THREAD.room
+    return room
 
 
 def _snappy_block(data: memoryview, most: int) -> bytes:
