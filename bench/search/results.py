@@ -33,7 +33,7 @@ class SearchResults:
         return min(theirs[topic] / ours for way in ways for topic, ours in self._seconds(task, way).items())
 
     def figures(self) -> dict[str, float]:
-        """Each figure is that of the worst topic and, unless it names one, of the slower way."""
+        """Each figure is that of the worst topic and of the slower way, unless it names one."""
         figures = {
             "key_vs_kcat": self._compare("key", "kcat", *WAYS),
             "text_vs_kcat": self._compare("text", "kcat", *WAYS),
@@ -46,6 +46,9 @@ class SearchResults:
             "text_vs_kcat_defaults": self._compare("text", "kcat-defaults", *WAYS),
             "timeline_with_config_s": max(self._seconds("timeline", "config").values()),
         }
+        for task in ("key", "text"):
+            for topic, theirs in self._seconds(task, "kcat").items():
+                figures[f"{task}_{topic}_vs_kcat"] = theirs / max(self._seconds(task, way)[topic] for way in WAYS)
         return {name: round(value, 3) for name, value in figures.items()}
 
     def list_misses(self) -> list[str]:

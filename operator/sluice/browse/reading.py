@@ -33,7 +33,8 @@ PATIENCE_SECONDS: Final = 30.0
 _PAUSE_SECONDS: Final = 0.25
 _WAIT_MS: Final = 10_000
 """Brokers answer at once, unless the batches are in remote storage."""
-_FETCH_BYTES: Final = 4 * 1024 * 1024
+_FETCH_BYTES: Final = 8 * 1024 * 1024
+"""An answer ends in a cut batch, which is sent again. Larger answers waste less."""
 _BYTES_IN_ALL: Final = 24 * 1024 * 1024
 """Bytes that all brokers together are asked for at a time."""
 _BYTES_AN_OFFSET: Final = 4096

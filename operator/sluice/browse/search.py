@@ -29,6 +29,8 @@ Unpacked = tuple[RecordBatch, bytes | memoryview]
 """Some records of a batch without compression, and its header with their number."""
 _RECORDS_TOGETHER: Final = 4096
 _BYTES_TOGETHER: Final = 2 * 1024 * 1024
+_BYTES_A_PAUSE: Final = 32 * 1024 * 1024
+"""After sifting so much, a search can be cancelled."""
 
 
 @dataclass(frozen=True)
@@ -65,8 +67,9 @@ async def search_topic(
         async for span, batches, deleted in parts:
             before = progress.read
             try:
-                for group in _group_candidates(batches, sieve, resolved_range.from_ms):
-                    await asyncio.sleep(0)
+                groups = _group_candidates(batches, sieve, resolved_range.from_ms)
+                # Another core decompresses and sifts, while this one decrypts the next answer.
+                while (group := await asyncio.to_thread(next, groups, None)) is not None:
                     if not group:
                         continue
                     if judge is None:
@@ -131,7 +134,7 @@ def _group_candidates(
         if records >= _RECORDS_TOGETHER or size >= _BYTES_TOGETHER:
             yield group
             group, records, size, sifted = [], 0, 0, 0
-        elif sifted >= _BYTES_TOGETHER:
+        elif sifted >= _BYTES_A_PAUSE:
             yield []
             sifted = 0
     yield group

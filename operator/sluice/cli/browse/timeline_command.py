@@ -8,7 +8,6 @@ import typer
 
 from sluice.cli.browse.options import AccessFlags, AsUser, ConfigFile, OfCluster, Output, TopicName, Watch
 from sluice.cli.options import Context, Namespace, add_commands
-from sluice.cli.quick_start import import_ahead
 
 _TIME = "a time (2026-11-01T14:00Z), a date, or so long ago (90m, 6h, 7d)"
 
@@ -39,8 +38,6 @@ def timeline(
 
     Exit code 3 if partitions are left out, or the bars are estimated or unchecked.
     """
-    if config is None:
-        import_ahead("aiohttp")
     from sluice.cli.browse.timeline import run_timeline
 
     flags = AccessFlags(cluster, user, config, namespace, context)
