@@ -6,6 +6,7 @@ import asyncio
 from contextlib import suppress
 from dataclasses import dataclass
 from difflib import get_close_matches
+from functools import cached_property
 from typing import Final
 
 from sluice.api.base import API_VERSION
@@ -24,7 +25,18 @@ class TopicPlace:
 
     cluster: Key
     name: str
-    resource: Topic | None
+    body: Body | None
+
+    @cached_property
+    def resource(self) -> Topic | None:
+        """The parsed Topic. Its models take long to load, and most commands need none. Raises `BrowseError`."""
+        if self.body is None:
+            return None
+        try:
+            return parse(self.body, to_act=False)
+        except InvalidSpecError as error:
+            cause = f"{key_of(self.body)} can't be read by this version: {error}"
+            raise BrowseError(f"{cause}. Upgrade the command") from error
 
 
 def parse_key(kind: str, text: str, namespace: str) -> Key:
@@ -103,10 +115,7 @@ async def locate_topic(kube: Kube, namespace: str, name: str, cluster: str | Non
     if not found:
         return TopicPlace(chosen, name, None)
     body = max(found, key=_owns_topic)
-    try:
-        return TopicPlace(chosen, _name_in_kafka(body), parse(body, to_act=False))
-    except InvalidSpecError as error:
-        raise BrowseError(f"{key_of(body)} can't be read by this version: {error}. Upgrade the command") from error
+    return TopicPlace(chosen, _name_in_kafka(body), body)
 
 
 async def describe_similar_topics(kube: Kube, namespace: str, cluster: Key, name: str) -> str | None:

@@ -26,7 +26,9 @@ async def find_topic_schemas(kube: Kube | None, place: TopicPlace | None) -> Rec
     A registry is asked without credentials, since the cluster's Secret for it is the operator's. If that fails, only
     the Topic's own definition is known, and a note says so.
     """
-    if kube is None or place is None or place.resource is None or (spec := place.resource.spec.schema_) is None:
+    if kube is None or place is None or place.body is None or "schema" not in place.body["spec"]:
+        return RecordSchemas()
+    if place.resource is None or (spec := place.resource.spec.schema_) is None:
         return RecordSchemas()
     found = RecordSchemas(Schema.of(spec))
     if spec.registry is not None:
