@@ -23,7 +23,9 @@ async def find(registry_spec, spec, status=None):
     topic = SimpleNamespace(
         spec=SimpleNamespace(schema_=TopicSchema.model_validate(spec)), status=SimpleNamespace(schema_=status)
     )
-    place = SimpleNamespace(cluster=Key("MessagingCluster", "shop", "demo"), name="orders", resource=topic)
+    place = SimpleNamespace(
+        cluster=Key("MessagingCluster", "shop", "demo"), name="orders", body={"spec": {"schema": {}}}, resource=topic
+    )
     return await find_topic_schemas(SimpleNamespace(get=get), place)
 
 

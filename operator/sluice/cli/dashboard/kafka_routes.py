@@ -10,7 +10,6 @@ from typing import Any, Final
 
 from aiohttp import web
 
-from sluice.api.objects import parse
 from sluice.browse.access import KafkaAction, KafkaNeed, list_usable_users, locate_topic, open_session
 from sluice.browse.listings import describe_topic, list_groups, list_topics
 from sluice.browse.listings_sources import ListingSources
@@ -108,7 +107,7 @@ class KafkaRoutes:
             if place.name != form.topic:  # a Topic has this name, but stands for another topic
                 objects = ListingSources(self._kube, None, form.namespace, place.cluster)
                 body = (await objects.list_objects("Topic")).get(form.topic)
-                place = replace(place, name=form.topic, resource=None if body is None else parse(body, to_act=False))
+                place = replace(place, name=form.topic, body=body)
             yield await find_topic_schemas(self._kube, place)
 
         async with self._sessions.borrow((form.namespace, form.cluster, form.topic), find) as schemas:

@@ -40,7 +40,9 @@ async def test_a_topic_is_refused_before_kafka_is_asked(monkeypatch, tmp_path, s
 
     @asynccontextmanager
     async def connect(*_):
-        place = SimpleNamespace(cluster=("MessagingCluster", "shop", "demo"), name="orders", resource=topic)
+        place = SimpleNamespace(
+            cluster=("MessagingCluster", "shop", "demo"), name="orders", body={"spec": {"schema": {}}}, resource=topic
+        )
         yield Connected(SimpleNamespace(get=get_nothing), "shop", None, place, "orders")
 
     async def find_another_version(*_):
