@@ -6,7 +6,7 @@ import asyncio
 import json
 import re
 import socket
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, nullcontext
 from copy import deepcopy
 from datetime import UTC, datetime
 from pathlib import Path
@@ -17,7 +17,8 @@ import yaml
 
 from sluice.api.archive import ArchiveRetention, ArchiveStatus, VerificationStatus
 from sluice.api.replay_target import Target
-from sluice.browse.session import BrowseError
+from sluice.browse.search import SearchProgress, SearchStep
+from sluice.browse.session import BrowseError, KafkaSession
 from sluice.cli import dashboard
 from sluice.cli.dashboard import kafka_routes, replay_routes
 from sluice.cli.dashboard.answers import encode_answer
@@ -28,6 +29,7 @@ from sluice.cli.dashboard.server import serve_dashboard
 from sluice.cli.dashboard.sessions import SharedSessions
 from sluice.kafka.errors import KafkaError
 from sluice.kube.errors import ForbiddenError
+from sluice.plan.browse.search_range import ResolvedRange
 from sluice.plan.browse.user_choice import KafkaAction, KafkaNeed, describe_missing_user
 from sluice.plan.kafka_types import PartitionDescription, TopicDescription
 from sluice.plan.replay.planning.target import explain_refused_target
@@ -336,6 +338,22 @@ def test_an_archive_has_the_keep_in_force_and_the_result_of_its_verification():
     assert (new["keep"], new["sound"], new["restorePoint"]) == ("30d", None, None)
     old = summarise_archive(body | {"status": status.manifest() | {"conditions": [failed]}}, now)
     assert (old["keep"], old["sound"], old["verifiedAt"]) == ("90d", False, "2026-01-02T00:00:00Z")
+
+
+async def test_a_search_says_that_text_which_is_copied_from_the_page_may_not_be_found(ask, objects, monkeypatch):
+    async def resolve(*_, **__):
+        return ResolvedRange("id", ())
+
+    async def find_nothing(*_):
+        yield SearchStep((), SearchProgress(0, ended="EndOfRange"))
+
+    await objects.create({"kind": "MessagingCluster", "metadata": {"namespace": "shop", "name": "demo"}, "spec": {}})
+    monkeypatch.setattr(kafka_routes, "open_session", lambda *_: nullcontext(KafkaSession(None, "User shop/reader")))
+    monkeypatch.setattr(kafka_routes, "resolve_range", resolve)
+    monkeypatch.setattr(kafka_routes, "search_topic", find_nothing)
+    lines = (await ask("/api/search", COPY | {"text": '"carrier": "UA"'}))[1].splitlines()
+    (note,) = json.loads(lines[0])["notes"]
+    assert re.fullmatch('"Value contains" compares bytes.*: an expression finds all', note)
 
 
 async def test_refused_credentials_are_a_message_in_a_listing_and_in_a_search(ask, monkeypatch):

@@ -141,6 +141,8 @@ class KafkaRoutes:
         found = await resolve_range(
             session, form.topic, start, end, namespace=form.namespace, read_to_end=form.read_to_end
         )
+        if unseen := selection.describe_unseen_text(schemas.value):
+            found = found.with_note(unseen)
         opening = {"readAs": session.identity, "range": found.as_json(), "notes": [*schemas.notes, *found.notes]}
         await response.write(encode_answer(opening) + b"\n")
         decoder, room, room_bytes, due = RecordDecoder(schemas), _SHOWN_RECORDS, _SHOWN_BYTES, 0.0
