@@ -25,7 +25,7 @@ NOT_OUT_OF_RECORDS = {
     "PlannedArchive": {"name", "id"},
     "ReplayApproval": {"planHash"},
     "ReplayControl": {"handled"},
-    "ReplayJobStatus": {"sourceTopic"},
+    "ReplayJobStatus": {"sourceTopic", "traceId"},
     "ReplayOutage": {"reason"},
     "ReplayPlan": {
         "hash",
