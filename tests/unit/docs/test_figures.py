@@ -17,6 +17,7 @@ TEXT: Final = (ROOT / "bench" / "README.md").read_text(encoding="utf-8")
     "name",
     [
         "replay",
+        "search",
         "archive",
         "contracts",
         "failover",
