@@ -43,3 +43,16 @@ def test_a_damaged_batch_with_the_needle_is_left_whole_for_the_parser() -> None:
     data, sieve = _frame(b"needle", b"hay"), RecordSieve([[b"needle"]])
     for damaged, records in ((data[:-1], 2), (data, 1), (data, 3), (b"\x01" + data, 2), (b"", 2)):
         assert sieve.sift(damaged, records) == (damaged, records)
+
+
+def test_damaged_bytes_give_no_more_than_they_have() -> None:
+    draw, sieve = random.Random(2), RecordSieve([[b"a", b"needle"], [b"e"]])  # noqa: S311
+    for _ in range(3000):
+        records = [draw.choice((b"needle", b"hay" * 50, b"x")) for _ in range(draw.randint(1, 9))]
+        data = bytearray(_frame(*records))
+        for _ in range(draw.randint(1, 3)):
+            data[draw.randrange(len(data))] = draw.choice((0, 1, 0x7F, 0x80, 0xFF))
+        del data[draw.randint(1, 2 * len(data)) :]
+        kept, count = sieve.sift(bytes(data), len(records))
+        assert len(kept) <= len(data)
+        assert 0 <= count <= len(records)
