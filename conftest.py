@@ -2,6 +2,7 @@
 
 import gc
 import os
+import signal
 import subprocess
 import sys
 from pathlib import Path
@@ -24,6 +25,10 @@ if (Path(sys.prefix) / ".stamp").exists() and "PYTEST_XDIST_WORKER" not in os.en
 # others, so that a few each time come to many; with CI set, always the same. What is rare has a number at its test.
 settings.register_profile("sluice", max_examples=50, deadline=None, suppress_health_check=[HealthCheck.too_slow])
 settings.load_profile("sluice")
+
+# A shell starts background jobs with Ctrl-C ignored, and the commands that tests interrupt would inherit that.
+if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
+    signal.signal(signal.SIGINT, signal.default_int_handler)
 
 # With Python's own thresholds, everything that pytest has imported and collected is looked through again and again.
 gc.set_threshold(20_000, 20, 100)
