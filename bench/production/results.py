@@ -1,0 +1,42 @@
+"""The goals of the figures, and what a part of the benchmark returns."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Final
+
+AT_LEAST: Final = {"histories": 2000, "findings_rediscovered": 9}
+AT_MOST: Final = {
+    "violations": 0,
+    "soak_growth_mb_per_hour": 10,
+    "soak_peak_mb": 350,
+    "soak_open_files_change": 3,
+    "soak_threads_change": 3,
+    "soak_restarts": 0,
+    "rss_mb_100000": 350,
+    "roll_look_s_100000": 3,
+}
+
+
+@dataclass(frozen=True)
+class PartResult:
+    """What one part has measured."""
+
+    figures: Mapping[str, float]
+    measured: object
+    """What the figures were made of, as JSON."""
+    shortfalls: Sequence[str] = ()
+    """Sentences about what the part should have done, and didn't. Each is a missed goal."""
+    is_trial: bool = False
+    """A shortened run, which isn't written to the project's results."""
+
+    def list_misses(self) -> list[str]:
+        """One sentence for each goal that is missed."""
+        misses = list(self.shortfalls)
+        for name, value in self.figures.items():
+            if value < AT_LEAST.get(name, value):
+                misses.append(f"{name} is {value}, and should be at least {AT_LEAST[name]}")
+            if value > AT_MOST.get(name, value):
+                misses.append(f"{name} is {value}, and should be at most {AT_MOST[name]}")
+        return misses
