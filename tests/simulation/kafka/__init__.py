@@ -75,6 +75,11 @@ Other kinds are group config, broker config, replicas, feature, voter, broker an
   ``throttle_ms``; ``unsupported`` (names of APIs) and ``max_versions`` (by name), which count for new connections.
 - ``protected_settings``: keys that a policy refuses in new and changed topics; ``hidden_topics``: unknown to Metadata.
 - ``copies_slowly``: a reassignment that adds replicas runs until ``finish_reassignments()``; else it ends at once.
+  ``finish_reassignment(partition)`` ends one. ``partition.extra_bytes`` gives a partition a size without records.
+- ``fall_behind(node, places, missing_bytes=)`` takes followers out of sync until ``catch_up(node)``. With
+  ``catches_up_slowly``, so does a stop of their broker.
+- ``brokers[id].strays``: the folders of replicas that were moved or deleted while the broker was down.
+- ``stop_controller(node)``, ``start_controller(node)``: without a majority, requests to the controller time out.
 - ``produced_bytes_per_second``: each Produce is told to pause for its size. ``verifies_transactions``: false as before
   Kafka 3.6. ``lost_markers``: how many of the next transactions end in none of their partitions (KAFKA-20734).
 - ``compares_epochs``: a Fetch that names its last leader epoch learns where the log diverges; else that is ignored.
@@ -82,7 +87,7 @@ Other kinds are group config, broker config, replicas, feature, voter, broker an
 - ``partition.elect_unclean(end)``: a replica leads that lacks the records from ``end`` on.
 - ``partition.stop_compaction(node)``: from then on, a Fetch from that broker also gets what the others have compacted.
 
-Not modelled: replicas that lag or diverge otherwise, metadata that lags, the effect of quotas, tiered
+Not modelled: replicas that diverge otherwise, metadata that lags, the effect of quotas, tiered
 storage, topics that are created on first use, a transaction's batch that is sent twice, the records of Kafka's internal
 topics, synonyms in DescribeConfigs, acknowledgements in share groups, and the connections of
 ``sluice.kafka.broker_fencing`` and ``sluice.kafka.tls_handshake``.

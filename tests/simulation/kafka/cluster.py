@@ -10,6 +10,8 @@ from tests.simulation.kafka.answers import answer_request
 from tests.simulation.kafka.cleaning import clean_partition
 from tests.simulation.kafka.errors import RefusalError
 from tests.simulation.kafka.groups import GroupActs
+from tests.simulation.kafka.quorum import QuorumActs
+from tests.simulation.kafka.replication import ReplicationActs, Stray
 from tests.simulation.kafka.security import SecurityActs
 from tests.simulation.kafka.topics import TopicActs, change_config, print_id
 from tests.simulation.kafka.transactions import Transaction, TransactionActs
@@ -51,9 +53,12 @@ class Broker:
     disk_bytes: int = 100 * 2**30
     other_bytes: int = 0
     config: dict[str, str] = field(default_factory=dict)
+    strays: list[Stray] = field(default_factory=list)
+    unassigned: list[Stray] = field(default_factory=list)
+    """Folders that become strays at its next start."""
 
 
-class Kafka(TopicActs, GroupActs, TransactionActs, SecurityActs):
+class Kafka(TopicActs, ReplicationActs, QuorumActs, GroupActs, TransactionActs, SecurityActs):
     """See the package's docstring."""
 
     def __init__(self, now, random, *, brokers=3, cluster_id=None, config=None):
@@ -74,6 +79,9 @@ class Kafka(TopicActs, GroupActs, TransactionActs, SecurityActs):
         self.journal = []
         self.rolls_every_batch = True
         self.copies_slowly = False
+        self.catches_up_slowly = False
+        self.stopped_controllers = {}
+        self.active_controller = None
 
         self.authorizer = False
         self.super_users = set()
@@ -154,6 +162,7 @@ class Kafka(TopicActs, GroupActs, TransactionActs, SecurityActs):
         """Register a broker or let it serve again; ``fields`` are those of `Broker`."""
         broker = self.brokers.setdefault(node, Broker(node, f"broker-{node}.{self.domain}"))
         vars(broker).update(fields, fenced=False)
+        self.find_strays(node)
         self._elect_all()
         return broker
 

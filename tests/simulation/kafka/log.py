@@ -41,6 +41,12 @@ class Partition:
         self.isr = list(replicas)
         self.moving = None
         """The replicas that a running reassignment adds, and those that it removes."""
+        self.behind = {}
+        """The bytes that replicas lack which are out of sync, by broker."""
+        self.eligible = set()
+        """Replicas that are out of sync, but have every acknowledged record."""
+        self.extra_bytes = 0
+        """Room that it takes on a disk besides its batches, so that a test needs no gigabytes of records."""
         self.elected = replicas[0]
         self.leader_epoch = 0
         self.epoch_starts = {}
@@ -71,7 +77,18 @@ class Partition:
 
     @property
     def size(self):
-        return sum(batch.size for batch in self.batches)
+        return self.extra_bytes + sum(batch.size for batch in self.batches)
+
+    @property
+    def min_isr(self):
+        """The minimum of in-sync replicas in effect: Kafka lowers it to the number of replicas."""
+        return min(self.topic.number("min.insync.replicas"), len(self.replicas))
+
+    def measure_replica(self, node):
+        """The bytes on a broker's disk. Of ``extra_bytes``, a replica that a move adds has none until the move ends."""
+        if self.moving and node in self.moving[0]:
+            return self.size - self.extra_bytes
+        return max(0, self.size - self.behind.get(node, 0))
 
     def records(self, committed=True):
         """The records that a consumer gets, with read_committed or without."""

@@ -3,6 +3,7 @@
 import base64
 import re
 import uuid
+from itertools import zip_longest
 
 from tests.simulation.kafka import settings
 from tests.simulation.kafka.batches import CODECS, Batch, NewRecord, Record
@@ -101,6 +102,7 @@ class TopicActs:
     def delete_topic(self, name):
         topic = self.find_topic(name)
         for partition in topic.partitions:
+            self.leave_folders(partition, partition.replicas)
             partition.move_start(partition.end, "DeleteTopics")
         del self.topics[name]
         self.note("delete topic", name, topic, None)
@@ -132,42 +134,6 @@ class TopicActs:
         if after != before and not validate_only:
             topic.config = after
             self.note("topic config", name, before, after)
-
-    def reassign(self, name, index, replicas):
-        """Move a partition. With ``copies_slowly``, new replicas are out of sync until `finish_reassignments`."""
-        partition = self.find_partition(name, index)
-        self._validate_placements([replicas])
-        copying = partition.moving[0] if partition.moving else ()
-        complete = [node for node in partition.replicas if node not in copying]
-        adding = [node for node in replicas if node not in complete] if self.copies_slowly else []
-        removing = [node for node in complete if node not in replicas] if adding else []
-        partition.moving = (adding, removing) if adding else None
-        self._set_replicas(partition, [*replicas, *removing])
-
-    def finish_reassignments(self):
-        """Let all new replicas catch up."""
-        for topic in self.topics.values():
-            for partition in topic.partitions:
-                if partition.moving:
-                    removing, partition.moving = partition.moving[1], None
-                    self._set_replicas(partition, [node for node in partition.replicas if node not in removing])
-
-    def _set_replicas(self, partition, replicas):
-        before, partition.replicas = partition.replicas, replicas
-        self.elect(partition)
-        if before != partition.replicas:
-            self.note("replicas", partition.place, before, partition.replicas)
-
-    def elect(self, partition, *, preferred=False):
-        """Bring a partition's leader and in-sync replicas in line with the brokers that serve."""
-        serving = [node for node in partition.replicas if node in self.brokers and not self.brokers[node].fenced]
-        if partition.moving:
-            serving = [node for node in serving if node not in partition.moving[0]]
-        partition.isr = serving
-        leader = partition.elected if partition.elected in serving and not preferred else next(iter(serving), None)
-        if leader != partition.elected:
-            partition.elected = leader
-            partition.leader_epoch += 1
 
     def produce(self, topic, partition, *records, transaction=None, compression="none"):
         """Write one batch, and return its records as the log has them.
@@ -202,7 +168,7 @@ class TopicActs:
     def append(self, partition, batch, transaction=None):
         if partition.leader is None:
             raise RefusalError("NOT_LEADER_OR_FOLLOWER")
-        if len(partition.isr) < min(partition.topic.number("min.insync.replicas"), len(partition.replicas)):
+        if len(partition.isr) < partition.min_isr:
             raise RefusalError("NOT_ENOUGH_REPLICAS")
         if transaction is not None:
             self.include(transaction, partition=partition)
@@ -231,7 +197,19 @@ class TopicActs:
                 f"Unable to replicate the partition {replicas} time(s): The target replication factor of {replicas}"
                 f" cannot be reached because only {len(nodes)} broker(s) are registered.",
             )
+        if any(broker.rack for broker in self.brokers.values()):
+            return [self._place_over_racks(first + index)[:replicas] for index in range(count)]
         return [[nodes[(first + index + n) % len(nodes)] for n in range(replicas)] for index in range(count)]
+
+    def _place_over_racks(self, turn):
+        """All brokers: one of each rack, then another of each, and so on. Fenced brokers come last in their rack."""
+        racks = {}
+        for broker in self.brokers.values():
+            racks.setdefault(broker.rack, []).append(broker)
+        rows = []
+        for brokers in _rotate(list(racks.values()), turn):
+            rows.append(sorted(_rotate(brokers, turn // len(racks)), key=lambda broker: broker.fenced))
+        return [broker.id for column in zip_longest(*rows) for broker in column if broker]
 
     def _validate_placements(self, placements):
         for replicas in placements:
@@ -242,6 +220,10 @@ class TopicActs:
         for replicas in placements:
             topic.partitions.append(Partition(topic, len(topic.partitions), replicas))
             self.elect(topic.partitions[-1])
+
+
+def _rotate(items, turn):
+    return items[turn % len(items) :] + items[: turn % len(items)]
 
 
 def _to_bytes(data):

@@ -131,13 +131,13 @@ class ApiServer:
         body = decode(self.kinds[kind], merge_patch(old.body, copy_value(patch)), old.body, [])
         self._put(self.kinds[kind], body, old, manager)
 
-    def delete(self, kind, namespace, name, *, force=False):
-        """Delete an object if it is there; a pod gets no time. ``force``: in spite of finalizers."""
+    def delete(self, kind, namespace, name, *, force=False, gracefully=False):
+        """Delete an object if it is there; a pod gets time only ``gracefully``. ``force``: in spite of finalizers."""
         if old := self._store.find(Key(kind, namespace or "", name)):
             if force:
                 self._store.remove(old)
             else:
-                self._writer.delete(old, {"gracePeriodSeconds": 0})
+                self._writer.delete(old, {} if gracefully else {"gracePeriodSeconds": 0})
             self._let_controllers_run()
 
     def serve(self, api_version, kind):

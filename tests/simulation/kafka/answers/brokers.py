@@ -108,8 +108,8 @@ def describe_quorum(kafka, request, call):
                 replica_id=node,
                 replica_directory_id=directory,
                 log_end_offset=end,
-                last_fetch_timestamp=now,
-                last_caught_up_timestamp=now,
+                last_fetch_timestamp=kafka.stopped_controllers.get(node, now),
+                last_caught_up_timestamp=kafka.stopped_controllers.get(node, now),
             )
             for node, directory in directories.items()
         ]
@@ -119,7 +119,7 @@ def describe_quorum(kafka, request, call):
         partition_index=0,
         error_code=0,
         error_message=None,
-        leader_id=next(iter(kafka.voters)),
+        leader_id=kafka.find_active_controller(),
         leader_epoch=1,
         high_watermark=end,
         current_voters=describe(kafka.voters),
@@ -175,13 +175,19 @@ def describe_log_dirs(kafka, request, call):
     topics = []
     for name, topic in kafka.topics.items():
         partitions = [
-            Reply(partition_index=one.index, partition_size=one.size, offset_lag=0, is_future_key=False)
+            # The lag is counted from the replica's own high watermark, so it is 0 however far behind the replica is.
+            Reply(
+                partition_index=one.index,
+                partition_size=one.measure_replica(call.node),
+                offset_lag=0,
+                is_future_key=False,
+            )
             for one in topic.partitions
             if call.node in one.replicas and (wanted is None or one.place in wanted)
         ]
         if partitions:
             topics.append(Reply(name=name, partitions=partitions))
-    total, other = kafka.brokers[call.node].disk_bytes, kafka.brokers[call.node].other_bytes
-    free = max(0, total - other - sum(one.partition_size for topic in topics for one in topic.partitions))
+    total = kafka.brokers[call.node].disk_bytes
+    free = max(0, total - kafka.count_used_bytes(call.node))
     folder = Reply(error_code=0, log_dir="/var/lib/kafka", topics=topics, total_bytes=total, usable_bytes=free)
     return Reply(error_code=0, results=[folder])

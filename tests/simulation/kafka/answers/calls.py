@@ -5,6 +5,7 @@ from types import SimpleNamespace
 from typing import Any
 
 from tests.simulation.kafka.errors import RefusalError
+from tests.simulation.kafka.quorum import CONTROLLER_APIS
 from tests.simulation.kafka.security import CLUSTER
 
 Reply = SimpleNamespace
@@ -46,6 +47,8 @@ class Call:
         """Raise the error with which the Kafka is told to refuse this API."""
         if error := self.kafka.refuses.get(self.api):
             raise RefusalError(error)
+        if self.api in CONTROLLER_APIS and not self.kafka.has_quorum():
+            raise RefusalError("REQUEST_TIMED_OUT")
 
     def admit_settings(self, configs):
         """Refuse the settings of a topic as a policy does, if one of them is protected."""

@@ -9,8 +9,7 @@ from tests.simulation.kafka.topics import INTERNAL_TOPICS, is_valid_name
 
 
 def _describe_partition(partition):
-    leader = partition.leader
-    online = partition.isr + partition.moving[0] if partition.moving else partition.isr
+    leader, is_serving = partition.leader, partition.topic.kafka.is_serving
     return Reply(
         error_code=CODES["LEADER_NOT_AVAILABLE"] if leader is None else 0,
         partition_index=partition.index,
@@ -18,7 +17,7 @@ def _describe_partition(partition):
         leader_epoch=partition.leader_epoch,
         replica_nodes=list(partition.replicas),
         isr_nodes=[] if leader is None else list(partition.isr),
-        offline_replicas=[node for node in partition.replicas if leader is None or node not in online],
+        offline_replicas=[node for node in partition.replicas if leader is None or not is_serving(node)],
     )
 
 
@@ -124,11 +123,13 @@ def reassign_partitions(kafka, request, call):
     def reassign(name, wanted):
         with Outcome(partition_index=wanted.partition_index, error_message=None) as reply:
             partition = kafka.find_partition(name, wanted.partition_index)
+            copies = len(partition.replicas) - len(partition.moving[0] if partition.moving else ())
             if wanted.replicas is None:
-                raise RefusalError("NO_REASSIGNMENT_IN_PROGRESS")
-            if not request.allow_replication_factor_change and len(wanted.replicas) != len(partition.replicas):
+                kafka.cancel_reassignment(name, partition.index)
+            elif not request.allow_replication_factor_change and len(wanted.replicas) != copies:
                 raise RefusalError("INVALID_REPLICATION_FACTOR")
-            kafka.reassign(name, partition.index, wanted.replicas)
+            else:
+                kafka.reassign(name, partition.index, wanted.replicas)
         return reply
 
     topics = [Reply(name=t.name, partitions=[reassign(t.name, one) for one in t.partitions]) for t in request.topics]

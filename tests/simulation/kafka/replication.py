@@ -1,0 +1,118 @@
+"""Replicas: which of them are in sync and lead, how they move, and what they leave on a disk."""
+
+from typing import NamedTuple
+
+from tests.simulation.kafka.errors import RefusalError
+
+
+class Stray(NamedTuple):
+    """The folder of a replica that was taken from a broker while it was down. Kafka never deletes it."""
+
+    topic: str
+    topic_id: str
+    index: int
+    size: int
+
+
+class ReplicationActs:
+    """The part of `Kafka` that has replicas."""
+
+    def is_serving(self, node):
+        return node in self.brokers and not self.brokers[node].fenced
+
+    def list_partitions(self, node=None):
+        """All partitions, or those with a replica on a broker."""
+        partitions = (partition for topic in self.topics.values() for partition in topic.partitions)
+        return [partition for partition in partitions if node is None or node in partition.replicas]
+
+    def count_used_bytes(self, node):
+        broker = self.brokers[node]
+        replicas = sum(partition.measure_replica(node) for partition in self.list_partitions(node))
+        return replicas + broker.other_bytes + sum(stray.size for stray in broker.strays)
+
+    def elect(self, partition, *, preferred=False):
+        """Bring a partition's leader and in-sync replicas in line with the brokers that serve."""
+        adding = partition.moving[0] if partition.moving else ()
+        serving = [node for node in partition.replicas if self.is_serving(node) and node not in adding]
+        isr = [node for node in serving if node not in partition.behind]
+        if left := [node for node in partition.isr if node in partition.replicas and node not in isr]:
+            if self.catches_up_slowly:
+                partition.behind = dict.fromkeys(left, 0) | partition.behind
+            partition.eligible.update(left)
+        if not isr and (successor := next((node for node in serving if node in partition.eligible), None)) is not None:
+            isr = [successor]
+            del partition.behind[successor]
+        # Below the minimum nothing is acknowledged, so replicas that left since then have every record (KIP-966).
+        if partition.eligible and len(isr) >= partition.min_isr:
+            partition.eligible.clear()
+        partition.isr = isr
+        leader = partition.elected if partition.elected in isr and not preferred else next(iter(isr), None)
+        if leader != partition.elected:
+            partition.elected = leader
+            partition.leader_epoch += 1
+
+    def fall_behind(self, node, places=None, *, missing_bytes=0):
+        """Take a broker's followers out of sync, all or those of some (topic, partition). Leaders can't lag."""
+        for partition in self.list_partitions(node):
+            if node in partition.isr and node != partition.elected and (places is None or partition.place in places):
+                partition.behind[node] = missing_bytes
+                self.elect(partition)
+
+    def catch_up(self, node):
+        """Bring a serving broker's replicas in sync, where they have a leader to copy from."""
+        for partition in self.list_partitions(node) if self.is_serving(node) else ():
+            if node in partition.behind and partition.leader is not None:
+                del partition.behind[node]
+                self.elect(partition)
+
+    def reassign(self, name, index, replicas):
+        """Move a partition. With ``copies_slowly``, new replicas are out of sync until `finish_reassignments`."""
+        partition = self.find_partition(name, index)
+        self._validate_placements([replicas])
+        copying = partition.moving[0] if partition.moving else ()
+        complete = [node for node in partition.replicas if node not in copying]
+        adding = [node for node in replicas if node not in complete] if self.copies_slowly else []
+        removing = [node for node in complete if node not in replicas] if adding else []
+        self._set_replicas(partition, [*replicas, *removing], (adding, removing) if adding else None)
+
+    def cancel_reassignment(self, name, index):
+        partition = self.find_partition(name, index)
+        if not partition.moving:
+            raise RefusalError("NO_REASSIGNMENT_IN_PROGRESS")
+        self._set_replicas(partition, [node for node in partition.replicas if node not in partition.moving[0]])
+
+    def finish_reassignment(self, partition):
+        """Let the new replicas of a moving partition catch up."""
+        self._set_replicas(partition, [node for node in partition.replicas if node not in partition.moving[1]])
+
+    def finish_reassignments(self):
+        """Let all new replicas catch up."""
+        for partition in self.list_partitions():
+            if partition.moving:
+                self.finish_reassignment(partition)
+
+    def leave_folders(self, partition, nodes):
+        """Note the replicas that brokers lose while they are down. A broker that runs deletes its replica."""
+        for node in nodes:
+            if node in self.brokers and self.brokers[node].fenced:
+                stray = Stray(
+                    partition.topic.name, partition.topic.id, partition.index, partition.measure_replica(node)
+                )
+                self.brokers[node].unassigned.append(stray)
+
+    def find_strays(self, node):
+        """At its start, a broker sets aside the folders that are no longer its replicas."""
+        broker = self.brokers[node]
+        if broker.unassigned:
+            own = {(partition.topic.id, partition.index) for partition in self.list_partitions(node)}
+            broker.strays += [one for one in broker.unassigned if (one.topic_id, one.index) not in own]
+            broker.unassigned = []
+
+    def _set_replicas(self, partition, replicas, moving=None):
+        self.leave_folders(partition, [node for node in partition.replicas if node not in replicas])
+        before, partition.replicas, partition.moving = partition.replicas, replicas, moving
+        partition.behind = {node: missing for node, missing in partition.behind.items() if node in replicas}
+        partition.eligible.intersection_update(replicas)
+        self.elect(partition)
+        if before != partition.replicas:
+            self.note("replicas", partition.place, before, partition.replicas)
