@@ -28,7 +28,7 @@ from sluice.archive.packs import PackBuilder
 from sluice.archive.repository import ArchiveRepository
 from sluice.archive.store import DAY_MS, HOUR_MS, ObjectStore, open_store, read_clock_ms
 from sluice.archive.summaries import ArchivedTopic, ChunkRun, CommitSummary, PartitionSummary, encode_summary
-from sluice.engine.runtime.python_gc import THRESHOLDS, ShortCollections, freeze_heap
+from sluice.engine.runtime.python_gc import freeze_heap
 from sluice.plan.archive.amendments import NewTimeline
 from sluice.plan.archive.commits import ArchiveCommit, ArchivePosition, KeyId, PartitionId, RestorePoint, TopicAtPoint
 from sluice.plan.archive.following import format_key_day
@@ -169,16 +169,11 @@ class WatchedStore:
 
 @contextmanager
 def _collect_as_operator() -> Iterator[None]:
-    """Use the operator's settings of the garbage collector, which skips all that was there before."""
-    thresholds = gc.get_threshold()
+    """Let the garbage collector skip all that was there before, as it does in the operator."""
     freeze_heap()
-    gc.set_threshold(*THRESHOLDS)
-    gc.callbacks.append(ShortCollections())
     try:
         yield
     finally:
-        gc.callbacks.pop()
-        gc.set_threshold(*thresholds)
         gc.unfreeze()
 
 

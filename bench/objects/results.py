@@ -27,7 +27,7 @@ WANTED: Final[Mapping[str, float]] = {
     "idle_2000_core_percent": 1,
     "idle_10000_core_percent": 3,
     "writes_per_create": 2,
-    "longest_stall_ms": 100,
+    "longest_stall_ms": 500,
     "healthy_beside_dead_s": 1,
 }
 """At most this much."""

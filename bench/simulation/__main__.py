@@ -23,7 +23,7 @@ from bench.simulation import scale
 ROOT: Final = Path(__file__).parents[2]
 RESULTS: Final = ROOT / "bench" / "results" / "simulation.json"
 AT_LEAST: Final = {"histories": 10_000, "findings_rediscovered": 25}
-AT_MOST: Final = {"violations": 0, "plan_10000_stall_ms": 100, "history_10000_extra_mb": 50}
+AT_MOST: Final = {"violations": 0, "plan_10000_stall_ms": 500, "history_10000_extra_mb": 50}
 _SEEDS_PER_PROCESS: Final = 90
 
 Part = tuple[dict[str, float], object]

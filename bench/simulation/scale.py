@@ -6,7 +6,6 @@ The reconciler and its clients are the product's. Each figure is measured in a p
 from __future__ import annotations
 
 import asyncio
-import gc
 import multiprocessing
 import random
 import re
@@ -21,7 +20,7 @@ from typing import Any, Final
 from bench.step_timer import OperatorStepTimer
 from sluice.api.objects import Key
 from sluice.engine.replay.reconciler import ReplayJobReconciler
-from sluice.engine.runtime.python_gc import THRESHOLDS, ShortCollections, freeze_heap
+from sluice.engine.runtime.python_gc import freeze_heap
 from sluice.journal.ledger import TOPIC, LedgerEntry, LedgerState
 from sluice.kafka.admin.client import KafkaAdmin
 from tests.simulation.kafka import Kafka, Network, NewRecord
@@ -131,9 +130,7 @@ def _read_memory(field: str) -> float:
 
 
 def run_alone(figure: Callable[[ReplayOperator], Awaitable[float]]) -> float:
-    """Measure a figure in this process, with the operator's settings of the garbage collector."""
-    gc.set_threshold(*THRESHOLDS)
-    gc.callbacks.append(ShortCollections())
+    """Measure a figure in this process."""
 
     async def run() -> float:
         operator = ReplayOperator()

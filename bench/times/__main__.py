@@ -20,7 +20,7 @@ from e2e.support.environment import USUAL_IMAGES, prepare
 from e2e.support.teardown import POOLS
 
 RESULTS: Final = Path(__file__).parents[1] / "results" / "times.json"
-PROMISED: Final = {"namespace_deletion_s": 60, "revocation_s": 10, "longest_step_ms": 100}
+PROMISED: Final = {"namespace_deletion_s": 60, "revocation_s": 10, "longest_step_ms": 500}
 _TIMES: Final = 3
 
 

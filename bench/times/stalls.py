@@ -11,7 +11,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import AbstractAsyncContextManager, ExitStack, asynccontextmanager
 
 from bench.step_timer import OperatorStepTimer
-from sluice.engine.runtime.python_gc import THRESHOLDS, ShortCollections, freeze_heap
+from sluice.engine.runtime.python_gc import freeze_heap
 from tests.unit.engine.runtime import test_stalls
 from tests.unit.patches import UNTIL_TEST_ENDS
 
@@ -20,14 +20,10 @@ Story = Callable[[AbstractAsyncContextManager[None]], Awaitable[None]]
 
 @asynccontextmanager
 async def _time_steps(timer: OperatorStepTimer) -> AsyncIterator[None]:
-    """Time the steps inside, with the operator's settings of the garbage collector."""
+    """Time the steps inside, with the garbage collections that they cause."""
     with ExitStack() as stack:
         freeze_heap()  # the doubles' memory isn't the operator's
         stack.callback(gc.unfreeze)
-        stack.callback(gc.set_threshold, *gc.get_threshold())
-        gc.set_threshold(*THRESHOLDS)
-        gc.callbacks.append(collections := ShortCollections())
-        stack.callback(gc.callbacks.remove, collections)
         stack.enter_context(timer.measuring())
         await asyncio.sleep(0)  # the block begins a step of its own
         yield

@@ -13,7 +13,7 @@ import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
-from functools import cached_property
+from functools import cache, cached_property
 from typing import Any
 
 import obstore
@@ -35,6 +35,8 @@ from sluice.proxies import proxy_for
 
 RETRIES = 3
 _MOST_PRESENT = 10_000
+_PRESENT_FOR_MS = 300_000
+"""Time for which a version is taken to exist. A bucket that is put back from a copy has other versions."""
 _REFUSALS = {
     r"NoSuchBucket|ContainerNotFound|bucket does not exist": "its bucket doesn't exist. Create it, or correct the URL",
     r"Quota\w*Exceeded|StorageFull|InsufficientStorage|507 Insufficient|No writable volumes": (
@@ -248,6 +250,7 @@ class VersionedS3Store(CloudStore):
         super().__init__(address, lock, clock)
         self._locking: tuple[int, Any] = (0, None)
         self._present: dict[str, str] = {}
+        self._present_since = 0
 
     def _choose_client(self, locked_until: int) -> Any:
         if self.lock is None:
@@ -262,7 +265,6 @@ class VersionedS3Store(CloudStore):
     @cached_property
     def boto(self) -> Any:
         """A client of boto3 with the same server and credentials."""
-        import boto3
         import botocore.config
         import botocore.session
 
@@ -287,7 +289,9 @@ class VersionedS3Store(CloudStore):
             self._ca_file = tempfile.NamedTemporaryFile("w", buffering=1, suffix=".pem")  # noqa: SIM115
             self._ca_file.write(f"{self._address.ca}\n")
             verify = self._ca_file.name
-        return boto3.Session(botocore_session=botocore.session.Session(variables)).client(
+        session = botocore.session.Session(variables)
+        session.register_component("data_loader", _get_shared_loader())
+        return session.create_client(
             "s3",
             region_name=self.settings["region"],
             endpoint_url=self.settings.get("endpoint"),
@@ -344,6 +348,8 @@ class VersionedS3Store(CloudStore):
 
     async def _choose_version(self, name: str, version: str | None) -> str | None:
         """This version, or else the oldest: a copy of an object has another id, or none."""
+        if self._present and not 0 <= self._clock() - self._present_since < _PRESENT_FOR_MS:
+            self._present.clear()
         if version is None or self._present.get(name) == version:
             return version
         try:
@@ -352,6 +358,8 @@ class VersionedS3Store(CloudStore):
             return await self._find_oldest(name)
         if len(self._present) >= _MOST_PRESENT:
             self._present.clear()
+        if not self._present:
+            self._present_since = self._clock()
         self._present[name] = version
         return version
 
@@ -418,6 +426,14 @@ class VersionedS3Store(CloudStore):
             mode = mode if (present or 0) > self._clock() else self.lock.mode.upper()
             request = {**self._locate(name, version), "Retention": {"Mode": mode, "RetainUntilDate": _to_date(until)}}
             await self._call(f"extend the lock of {name}", lambda boto: boto.put_object_retention(**request))
+
+
+@cache
+def _get_shared_loader() -> Any:
+    """The cache of botocore's descriptions of AWS's APIs. Each session would otherwise load its own 12 MB of them."""
+    import botocore.loaders
+
+    return botocore.loaders.create_loader()
 
 
 def _to_date(time_ms: int) -> datetime:

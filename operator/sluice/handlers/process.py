@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import gc
 import logging
 import sys
 
@@ -11,7 +10,7 @@ import kopf
 import uvloop
 
 from sluice.api.base import build_models
-from sluice.engine.runtime.python_gc import THRESHOLDS, ShortCollections, freeze_heap
+from sluice.engine.runtime.python_gc import freeze_heap
 from sluice.engine.runtime.settings import Settings
 from sluice.engine.runtime.watched_namespaces import NoNamespaceError, drop_absent_namespaces
 from sluice.handlers import event_delivery
@@ -40,8 +39,6 @@ async def _run(settings: Settings, operator_type: type[Operator]) -> int:
     build_models()
     # Imported modules stay for ever, so the garbage collector needn't scan them.
     freeze_heap()
-    gc.set_threshold(*THRESHOLDS)
-    gc.callbacks.append(ShortCollections())
     event_delivery.install_event_delivery()
     ending = asyncio.Event()
     memo = kopf.Memo(ending=ending, operator_type=operator_type)

@@ -27,7 +27,6 @@ from sluice.engine.runtime.errors import NotLeaderError
 from sluice.engine.runtime.index import Index
 from sluice.engine.runtime.kafka_clients import KafkaClients
 from sluice.engine.runtime.loop import ReconcileLoop
-from sluice.engine.runtime.python_gc import freeze_heap
 from sluice.engine.runtime.reconciler import Context, Reconciler
 from sluice.engine.runtime.resync import Resync
 from sluice.engine.runtime.second_installation import OtherReleases
@@ -143,7 +142,6 @@ class Operator:
         path = str(self.certificate.path)
         self.admission = ReviewServer(memo, port=self.settings.webhook_port, certfile=path, pkeyfile=path)
         await self.resync.fill_index()
-        freeze_heap()
         for name, part in self._parts().items():
             task = asyncio.create_task(part, name=name)
             task.add_done_callback(self._on_part_end)

@@ -6,10 +6,13 @@ import json
 import os
 from datetime import timedelta
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
+from unittest.mock import AsyncMock
 
 import obstore
 import pytest
+from botocore.loaders import JSONFileLoader
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
 
@@ -128,3 +131,24 @@ def test_an_endpoint_that_ends_with_the_bucket_is_shown_whole_with_the_remedy() 
     said = str(store.explain_failure("list versions", "status code: 404 <Code>NoSuchKey</Code>"))
     assert f"at {ENDPOINT}/acme can't" in said
     assert "Remove the bucket's name from the endpoint" in said
+
+
+async def test_a_further_s3_store_loads_no_description_of_the_api_and_keeps_its_own_credentials(monkeypatch) -> None:
+    await open_store(BucketAddress("s3://acme/main", ENDPOINT, credentials=AWS)).sign("a", None, 60)
+    loaded: list[str] = []
+    load_file = JSONFileLoader.load_file
+    monkeypatch.setattr(JSONFileLoader, "load_file", lambda self, path: loaded.append(path) or load_file(self, path))
+    store = open_store(BucketAddress("s3://acme/main", ENDPOINT, credentials={**AWS, "AWS_ACCESS_KEY_ID": "second"}))
+    assert "X-Amz-Credential=second%2F" in await store.sign("a", None, 60)
+    assert loaded == []
+
+
+async def test_a_store_that_is_kept_notices_that_a_bucket_has_other_versions_now() -> None:
+    now = 0
+    store: Any = open_store(BucketAddress("s3://acme/main", ENDPOINT, credentials=AWS), clock=lambda: now)
+    store.client = SimpleNamespace(get_async=AsyncMock())
+    assert "versionId=original" in await store.sign("a", "original", 60)
+    store.client.get_async.side_effect = FileNotFoundError
+    store._list_versions = AsyncMock(return_value=[("a", "copied")])
+    now += 300_000
+    assert "versionId=copied" in await store.sign("a", "original", 60)

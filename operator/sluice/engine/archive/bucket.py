@@ -72,7 +72,7 @@ async def create_archive(scan: ArchiveScan) -> None:
     archives, archive = scan.context.archives, scan.archive
     _refuse_empty_archive(scan.context, archive)
     access = await archives.read_access(archive)
-    store, root_key = archives.open_store(access.bucket, access.lock), archives.make_root_key(access)
+    store, root_key = archives.get_store(archive, access), archives.make_root_key(access)
     _require_confirmation(root_key)
     await require_unchanged(scan.context, archive)
     await check_bucket(store, archives.read_clock_ms())

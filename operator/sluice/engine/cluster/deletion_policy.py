@@ -11,7 +11,7 @@ import logging
 from collections.abc import Iterator
 from typing import Final
 
-from sluice.api.objects import Cluster
+from sluice.api.objects import Cluster, Key
 from sluice.api.topic import DeletionPolicy
 from sluice.engine.cluster.keys.expiry_metrics import export_stored_expiry
 from sluice.engine.cluster.objects import ClusterObjects
@@ -36,7 +36,7 @@ class ClusterData:
 
     def __init__(self, context: Context) -> None:
         self._context = context
-        self._protected: set[str] = set()
+        self._protected: dict[Key, str] = context.index.make_cluster_cache()
         """UIDs of paused clusters whose data is known to have no owner."""
 
     async def protect(self, cluster: Cluster, objects: ClusterObjects) -> None:
@@ -61,11 +61,11 @@ class ClusterData:
         stopped = None
         if cluster.spec.external is None:
             objects = ClusterObjects(self._context.kube, cluster)
-            if cluster.uid not in self._protected:
+            if self._protected.get(cluster.key) != cluster.uid:
                 await objects.load()
                 export_stored_expiry(self._context, objects)
             await self.protect(cluster, objects)
-            self._protected.add(cluster.uid)
+            self._protected[cluster.key] = cluster.uid
             cluster, stopped = await self._with_pods(cluster), await self._describe_stop(cluster)
         await conditions.write_paused(self._context, cluster, stopped=stopped)
 
@@ -113,7 +113,6 @@ class ClusterData:
                         await objects.delete(body)
             else:
                 await _disown(objects)
-        self._protected.discard(cluster.uid)
         await remove_finalizer(self._context, cluster)
 
 

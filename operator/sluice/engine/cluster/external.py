@@ -249,15 +249,15 @@ class SlowedUsers:
 
     def __init__(self, context: Context) -> None:
         self._context = context
-        self._since: dict[str, datetime] = {}
-        """Start of the wait by the cluster's UID. The deletion may be older, if no operator ran."""
+        self._since: dict[Key, datetime] = context.index.make_cluster_cache()
+        """Start of each cluster's wait. The deletion may be older, if no operator ran."""
 
     def delays_deletion(self, cluster: Cluster) -> bool:
         """Whether the deletion of a cluster has to wait; the Users that it waits for are reconciled."""
         now = self._context.clock()
         users = self._slowed_users(cluster) if _has_finalizer(cluster) and not is_read_only(cluster) else []
-        if not users or now - self._since.setdefault(cluster.uid, now) >= _LONGEST_DELAY:
-            self._since.pop(cluster.uid, None)
+        if not users or now - self._since.setdefault(cluster.key, now) >= _LONGEST_DELAY:
+            self._since.pop(cluster.key, None)
             return False
         for key in users:
             self._context.enqueue(key)

@@ -83,9 +83,9 @@ class _Meter:
 class WriteRates:
     """Measures how fast Users write, from the growth of their topics' logs, for backpressure. Kept only in memory."""
 
-    def __init__(self) -> None:
+    def __init__(self, context: Context) -> None:
         self._meters: dict[Key, _Meter] = {}
-        self._client_quotas: dict[Key, dict[str | None, float]] = {}
+        self._client_quotas: dict[Key, dict[str | None, float]] = context.index.make_cluster_cache()
 
     def client_quotas(self, cluster: Key) -> Mapping[str | None, float]:
         """The default user's limits with single client ids, as of the cluster's last measurement."""
@@ -228,7 +228,7 @@ class BackpressureStep(GroupStep):
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
-        self._rates = WriteRates()
+        self._rates = WriteRates(context)
         self._trends: dict[Key, LagTrend] = {}
 
     def wants(self, group: ConsumerGroup) -> bool:

@@ -67,8 +67,8 @@ class SnapshotStep(GroupStep):
         super().__init__(context)
         self._protection = protection
         self._listings = protection.listings
-        self._protected: set[str] = set()
-        """Ids of the Kafkas in which only Sluice may write to the topic."""
+        self._protected: dict[Key, str] = context.index.make_cluster_cache()
+        """Each cluster's Kafka, by its id, in which only Sluice may write to the topic."""
         self._idle: dict[Key, Positions] = {}
         """Offsets that groups without members had in the last scan."""
         self._warned: dict[Key, str] = {}
@@ -173,9 +173,9 @@ class SnapshotStep(GroupStep):
                 self._protection.remember(key, new[-1] if (work.observed.finding or NO_FINDING).lost else None)
 
     async def _protect_topic(self, scan: GroupScan) -> None:
-        if scan.cluster.spec.external is None and scan.cluster_id not in self._protected:
+        if scan.cluster.spec.external is None and self._protected.get(scan.cluster.key) != scan.cluster_id:
             await protect_internal_topics(scan.admin, [TOPIC])
-            self._protected.add(scan.cluster_id)
+            self._protected[scan.cluster.key] = scan.cluster_id
 
 
 def _find_obstacle(scan: GroupScan, observed: ObservedGroup) -> Condition | None:

@@ -55,7 +55,7 @@ class RetentionHoldReconciler:
         self._context = context
         self._lanes: dict[Key, str] = {}
         self._policy_guard = DeletionPolicyGuard(context)
-        self._why_no_acls: dict[Key, str] = {}
+        self._why_no_acls: dict[Key, str] = context.index.make_cluster_cache()
         """Clusters in which Deny ACLs for ``User:*`` would apply to Sluice, too, with the reason."""
         context.index.subscribe(self._on_index_change)
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
-from sluice.api.objects import ReplayJob, cluster_key
+from sluice.api.objects import Key, ReplayJob, cluster_key
 from sluice.api.reasons import Reason
 from sluice.api.replay import Mode
 from sluice.engine.replay.clusters import worker_clusters
@@ -67,8 +67,12 @@ class RefusedNamespaces:
 
     def __init__(self, context: Context) -> None:
         self._context = context
-        self._without_rights: set[str] = set()
+        self._without_rights: dict[Key, str] = {}
         """UIDs of replays."""
+
+    def forget(self, key: Key) -> None:
+        """Drop what is remembered of a deleted replay."""
+        self._without_rights.pop(key, None)
 
     async def stop(self, job: ReplayJob) -> ClusterStop | None:
         """Revoke the workers' access for a replay that has begun and may no longer use a cluster.
@@ -82,9 +86,9 @@ class RefusedNamespaces:
         ]
         refused = refusals[0][1] if refusals else find_tenant_error(self._context, job)
         if refused is None or job.status.start_time is None:
-            self._without_rights.discard(job.uid)
+            self.forget(job.key)
             return None
-        if job.uid not in self._without_rights:
+        if self._without_rights.get(job.key) != job.uid:
             try:
                 if refusals:
                     await confirm_refusal(self._context, cluster_key(refusals[0][0], job.namespace), [job.namespace])
@@ -96,7 +100,7 @@ class RefusedNamespaces:
                 )
                 refused.retry_after = _RETRY_SECONDS
                 return ClusterStop(refused, is_complete=False)
-            self._without_rights.add(job.uid)
+            self._without_rights[job.key] = job.uid
             message = f"its workers were stopped and have lost their rights in Kafka, since {refused.message}"
             self._context.events.publish(job, "Warning", refused.reason, message)
         refused.message += (

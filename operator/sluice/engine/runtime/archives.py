@@ -71,6 +71,7 @@ class OpenArchives:
         self.make_root_key: Callable[[ArchiveAccess], RootKey] = ArchiveAccess.make_root_key
         self._open: dict[Key, _OpenArchive] = {}
         self._locks: dict[Key, asyncio.Lock] = {}
+        self._stores: dict[Key, tuple[tuple[BucketAddress, BucketLock | None], ObjectStore]] = {}
 
     def find(self, namespace: str, name: str) -> Archive:
         """The Archive of this name. Raises `WaitingError` if there is none, or its spec can't be read."""
@@ -89,9 +90,17 @@ class OpenArchives:
         return [self.find(key.namespace, key.name) for key in keys if key.namespace == cluster.namespace]
 
     def forget(self, key: Key) -> None:
-        """Drop the keys and the catalog of an Archive."""
+        """Drop the keys, the catalog and the store of an Archive."""
         self._open.pop(key, None)
         self._locks.pop(key, None)
+        self._stores.pop(key, None)
+
+    def get_store(self, archive: Archive, access: ArchiveAccess) -> ObjectStore:
+        """The Archive's store. It has clients and connections, so it is kept until address, login or lock change."""
+        wanted, known = (access.bucket, access.lock), self._stores.get(archive.key)
+        if known is None or known[0] != wanted:
+            known = self._stores[archive.key] = wanted, self.open_store(*wanted)
+        return known[1]
 
     def read_clock_ms(self) -> int:
         """The operator's time, as archives store it."""
@@ -153,7 +162,7 @@ class OpenArchives:
         return BucketAddress(storage.url, storage.endpoint, storage.region, ca=ca, ambient_identity=True)
 
     async def _open_again(self, archive: Archive, access: ArchiveAccess) -> ArchiveRepository:
-        store, status = self.open_store(access.bucket, access.lock), archive.status
+        store, status = self.get_store(archive, access), archive.status
         identity = await read_identity(store)
         if status.archive_id is not None and (identity is None or identity.archive_id != status.archive_id):
             found = "no archive" if identity is None else f"archive {identity.archive_id}"

@@ -28,7 +28,9 @@ _LOG = logging.getLogger(__name__)
 _SECONDS: Final = 10.0
 """Longest delay of an act that doesn't depend on the audit log."""
 _CHECK_EVERY: Final = timedelta(hours=1)
-_FEW_OBJECTS: Final = 1000
+FEW_ENTRIES: Final = 1000
+_REMEMBERED_FOR: Final = timedelta(days=1)
+"""Time for which the id of a written entry is kept after a reconciliation last asked for it."""
 
 
 class AuditService:
@@ -39,15 +41,21 @@ class AuditService:
 
     def __init__(self, context: Context) -> None:
         self._context = context
-        self._written: dict[Key, set[str]] = {}
-        self._prune_at = _FEW_OBJECTS
-        self._protected: set[str] = set()
-        self._checked: dict[str, tuple[datetime, int]] = {}
-        """The time of the last check of a cluster's log (by UID), and its first offset then."""
+        self._written: dict[tuple[Key, str], datetime] = {}
+        """Written entries by object and id, and when each was last asked for."""
+        self._prune_at = FEW_ENTRIES
+        self._protected: dict[Key, str] = context.index.make_cluster_cache()
+        """UIDs of the clusters in which only Sluice may write to the log."""
+        self._checked: dict[Key, tuple[datetime, int]] = context.index.make_cluster_cache()
+        """The time of the last check of a cluster's log, and its first offset then."""
 
     def is_unwritten(self, about: AnyResource, entry: AuditEntry) -> bool:
         """Whether this process has not yet written the entry to the audit log."""
-        return self._record(about, entry).id not in self._written.get(about.key, ())
+        which = about.key, self._record(about, entry).id
+        if which not in self._written:
+            return True
+        self._written[which] = self._context.clock()
+        return False
 
     async def write(
         self,
@@ -102,17 +110,17 @@ class AuditService:
     async def check(self, cluster: Cluster, admin: KafkaAdmin) -> None:
         """Repair a cluster's log and report its losses, once an hour. The next entry may be months away."""
         now = self._context.clock()
-        last, start = self._checked.setdefault(cluster.uid, (now, 0))
+        last, start = self._checked.setdefault(cluster.key, (now, 0))
         if now - last < _CHECK_EVERY or is_read_only(cluster):
             return
-        self._protected.discard(cluster.uid)  # an administrator may have deleted the ACLs
+        self._protected.pop(cluster.key, None)  # an administrator may have deleted the ACLs
         try:
             async with asyncio.timeout(_SECONDS):
                 about = self._record(cluster, AuditEntry(AuditFact.FACTS_LOST, {}))
                 start = await self._open(cluster, cluster, admin).check(about, start)
         except (KafkaError, TimeoutError) as error:
             _LOG.info("%s: the audit log can't be checked now: %r", cluster.key, error)
-        self._checked[cluster.uid] = (now, start)
+        self._checked[cluster.key] = (now, start)
 
     async def _append(
         self, entries: Sequence[tuple[AnyResource, AuditEntry]], cluster: Cluster, admin: KafkaAdmin
@@ -120,16 +128,20 @@ class AuditService:
         new = [(about, self._record(about, entry)) for about, entry in entries if self.is_unwritten(about, entry)]
         if not new:
             return
-        if cluster.spec.external is None and cluster.uid not in self._protected:
+        if cluster.spec.external is None and self._protected.get(cluster.key) != cluster.uid:
             await protect_internal_topics(admin, (TOPIC, LEDGER))
-            self._protected.add(cluster.uid)
+            self._protected[cluster.key] = cluster.uid
         await self._open(new[0][0], cluster, admin).write([record for _, record in new])
+        now, index = self._context.clock(), self._context.index
         if len(self._written) >= self._prune_at:
-            index = self._context.index
-            self._written = {key: ids for key, ids in self._written.items() if index.get(key) is not None}
-            self._prune_at = max(_FEW_OBJECTS, 2 * len(self._written))
+            self._written = {
+                (key, id_): asked
+                for (key, id_), asked in self._written.items()
+                if index.get(key) is not None and now - asked < _REMEMBERED_FOR
+            }
+            self._prune_at = max(FEW_ENTRIES, 2 * len(self._written))
         for about, record in new:
-            self._written.setdefault(about.key, set()).add(record.id)
+            self._written[about.key, record.id] = now
 
     def _open(self, about: AnyResource, cluster: Cluster, admin: KafkaAdmin) -> AuditLog:
         return AuditLog(admin, self._context.fence, partial(self._warn, about, cluster, Reason.FACTS_LOST))

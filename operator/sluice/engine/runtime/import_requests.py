@@ -55,7 +55,7 @@ class InventoryRequests:
 
     def __init__(self, context: Context) -> None:
         self._context = context
-        self._answered: dict[Key, str | None] = {}
+        self._answered: dict[Key, str | None] = context.index.make_cluster_cache()
         """The annotation value that each cluster's ConfigMap was last written for."""
 
     async def refuse(self, cluster: Cluster, why: str) -> None:

@@ -60,6 +60,19 @@ class Index:
         """Call ``listener`` whenever a cached object is added, changed or removed."""
         self._listeners.append(listener)
 
+    def make_cluster_cache(self) -> dict[Key, Any]:
+        """A dict by the keys of MessagingClusters, from which a cluster's entry is removed when the cluster goes."""
+        cache: dict[Key, Any] = {}
+
+        def drop_deleted(key: Key, _: IndexChange, before: Body | None, after: Body | None) -> None:
+            if key.kind == "MessagingCluster" and _is_removal(before, after):
+                # Also entries that a reconciliation has added after their cluster had gone.
+                for gone in [known for known in cache if known == key or self.get(known) is None]:
+                    del cache[gone]
+
+        self.subscribe(drop_deleted)
+        return cache
+
     def get(self, key: Key) -> Body | None:
         """Body of the object, or None."""
         return self._bodies[key.kind].get(key)
@@ -196,6 +209,11 @@ class Index:
         while self._gone and next(iter(self._gone.values())) < since:
             del self._gone[next(iter(self._gone))]
         return uid in self._gone
+
+
+def _is_removal(before: Body | None, after: Body | None) -> bool:
+    """Whether an object is gone, or was replaced by another of the same name."""
+    return before is not None and (after is None or _uid(before) != _uid(after))
 
 
 def strip_body(body: Mapping[str, Any]) -> Body:

@@ -22,6 +22,7 @@ LARGEST_BATCH: Final = 200
 """Most keys in one batch, so that planning them doesn't block other lanes for long."""
 UNDIVIDED: Final = frozenset({"ConsumerGroup"})
 """Kinds of which all due keys of a lane are handed out together, because they share each request to Kafka."""
+_FEW_TIMERS: Final = 100
 
 
 class Lane(NamedTuple):
@@ -81,6 +82,8 @@ class WorkQueue:
         self._waiting[key] = (at, lane)
         self._sequence += 1
         heapq.heappush(self._timers, (at, self._sequence, key))
+        if len(self._timers) > 2 * len(self._waiting) + _FEW_TIMERS:
+            self._drop_overtaken_timers()
 
     def take(self, now: float) -> DueKeys | None:
         """Dequeue the next lane's due keys, longest waiting first; None if nothing may run now."""
@@ -144,6 +147,16 @@ class WorkQueue:
         for part in (self._waiting, self._due, self._due_in, self._turn, self._again, self._failures):
             part.clear()
         self._timers.clear()
+
+    def _drop_overtaken_timers(self) -> None:
+        """They would stay until their time, which can be months away, and each reconciliation can add one."""
+        current: dict[Key, tuple[float, int, Key]] = {}
+        for timer in self._timers:
+            at, _, key = timer
+            if key in self._waiting and self._waiting[key][0] == at:
+                current[key] = min(timer, current.get(key, timer))
+        self._timers = list(current.values())
+        heapq.heapify(self._timers)
 
     def _promote(self, now: float) -> None:
         while self._timers:

@@ -101,14 +101,15 @@ class TopicSchemas:
 
     def __init__(self, context: Context) -> None:
         self._context = context
-        self._known: dict[Key, _KnownRegistry] = {}
+        self._known: dict[Key, _KnownRegistry] = context.index.make_cluster_cache()
         self.connect: Callable[[RegistryAccess], AbstractAsyncContextManager[Send]] = connect_by_http
 
     @asynccontextmanager
     async def open_registry(self, cluster: Cluster) -> AsyncIterator[RegistryConnection]:
         """Connect to the cluster's registry for the time of the block."""
         context, access = self._context, await self._read_access(cluster)
-        self._known = {key: one for key, one in self._known.items() if context.clock() < one.since + _FORGET}
+        for key in [key for key, one in self._known.items() if context.clock() >= one.since + _FORGET]:
+            del self._known[key]
         if cluster.key not in self._known or self._known[cluster.key].access != access:
             self._known[cluster.key] = _KnownRegistry(access, context.clock())
         known = self._known[cluster.key]

@@ -72,7 +72,7 @@ class TopicReconciler:
 
     def __init__(self, context: Context) -> None:
         self._context = context
-        self._scans: dict[Key, DriftScan] = {}
+        self._scans: dict[Key, DriftScan] = context.index.make_cluster_cache()
         self._claims = NameClaims(context, self.kind)
         self._watcher = RetentionWatcher(context)
         self._steps = topic_steps(context, self._watcher)

@@ -29,7 +29,7 @@ class OpenAccess:
 
     def __init__(self, context: Context) -> None:
         self._context = context
-        self._answers: dict[Key, tuple[datetime, bool]] = {}
+        self._answers: dict[Key, tuple[datetime, bool]] = context.index.make_cluster_cache()
         self._asking = asyncio.Lock()
 
     async def find_lockouts(

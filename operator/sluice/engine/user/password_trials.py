@@ -99,7 +99,7 @@ class PasswordTrials:
     def __init__(self, context: Context) -> None:
         self._context = context
         self._trials: dict[Key, _Trial] = {}
-        self._turns: dict[Key, asyncio.Lock] = {}
+        self._turns: dict[Key, asyncio.Lock] = context.index.make_cluster_cache()
 
     def forget(self, key: Key) -> None:
         """Cancel the User's trial and drop its result, when the User is gone or its password may change."""

@@ -87,7 +87,7 @@ class CredentialsStrategy(ABC):
     """Whether the User loses the subjects of tokens that it has in Kafka and doesn't name."""
 
     def __init__(self, work: UserWork) -> None:
-        self.work: UserWork = weakref.proxy(work)  # a cycle would stay in memory: see `python_gc`
+        self.work: UserWork = weakref.proxy(work)  # a cycle would stay in memory until a full collection
         self.user, self.secret, self.observed = work.user, work.secret, work.observed
         self.context, self.admin = work.context, work.scan.admin
         self.cluster, self.cluster_id = work.scan.cluster, work.scan.cluster_id

@@ -45,6 +45,7 @@ _RECHECK_SECONDS: Final = 0.05
 """Interval between checks whether the throttling has ended."""
 ATTEMPTS: Final = 3
 """Times a request is tried that was not sent, or that is harmless to send twice."""
+COORDINATORS_KEPT_SECONDS: Final = 3600.0
 ATTEMPT_PAUSE_SECONDS: Final = 0.2
 COORDINATOR_ATTEMPTS: Final = 6
 MOVING: Final = frozenset({"NOT_COORDINATOR", "COORDINATOR_NOT_AVAILABLE", "COORDINATOR_LOAD_IN_PROGRESS"})
@@ -161,6 +162,8 @@ class RequestChannel:
         self._manager: KafkaConnectionManager | None = None
         self._connecting = ConnectionAttempt(self._connect)
         self._coordinators: dict[tuple[int, str], int] = {}
+        self._used_coordinators: set[tuple[int, str]] = set()
+        self._prune_coordinators_at: float | None = None
 
     async def close(self) -> None:
         """Close every connection and end the thread. The channel may be used again: it reconnects."""
@@ -239,6 +242,7 @@ class RequestChannel:
         self, keys: Sequence[str], kind: CoordinatorType = CoordinatorType.GROUP
     ) -> ResultsByKey[str, int]:
         """The broker that coordinates each group or transactional id, or the key's own error."""
+        self._note_use_of_coordinators(keys, kind)
         errors: dict[str, KafkaError] = {}
         for attempt in range(1, COORDINATOR_ATTEMPTS + 1):
             unknown = [key for key in keys if (int(kind), key) not in self._coordinators]
@@ -255,6 +259,19 @@ class RequestChannel:
             elif key not in errors:  # another task has found out meanwhile that it has moved
                 errors[key] = KafkaUnreachableError(f"the coordinator of {key} is moving to another broker")
         return answers
+
+    def _note_use_of_coordinators(self, keys: Sequence[str], kind: CoordinatorType) -> None:
+        """Once an hour, drop the coordinators that nobody has asked for: each replay has new groups and ids."""
+        self._used_coordinators.update((int(kind), key) for key in keys)
+        now = asyncio.get_running_loop().time()
+        if self._prune_coordinators_at is None:
+            self._prune_coordinators_at = now + COORDINATORS_KEPT_SECONDS
+        elif now >= self._prune_coordinators_at:
+            self._coordinators = {
+                key: node for key, node in self._coordinators.items() if key in self._used_coordinators
+            }
+            self._used_coordinators = {(int(kind), key) for key in keys}
+            self._prune_coordinators_at = now + COORDINATORS_KEPT_SECONDS
 
     async def _find_coordinators(self, keys: Sequence[str], kind: CoordinatorType) -> dict[str, KafkaError]:
         """Look up and cache the coordinators of ``keys``. Returns the errors of the keys that failed."""

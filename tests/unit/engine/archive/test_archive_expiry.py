@@ -231,6 +231,7 @@ async def test_a_hold_may_name_a_topic_that_only_the_archive_has_and_says_what_i
 async def test_without_the_right_to_delete_the_status_says_what_stays():
     world = await start_archive(keep_days=2)
     world.context.archives.open_store = lambda _, lock: world.bucket().open(lock, may_delete=False)
+    world.context.archives.forget(ARCHIVE)
     (orders,), _ = await archive_old_records(world, "orders")
     await pass_days(world, 6)
     assert await read_values(world, orders) == []

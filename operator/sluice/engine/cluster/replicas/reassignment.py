@@ -273,7 +273,7 @@ class InternalTopics:
 
     def __init__(self, context: Context) -> None:
         self._context = context
-        self._complete: dict[Key, tuple[str, Mapping[str, ReplicaCounts]]] = {}
+        self._complete: dict[Key, tuple[str, Mapping[str, ReplicaCounts]]] = context.index.make_cluster_cache()
         """UID of each cluster, and the copies that were found there."""
 
     async def advance(self, cluster: Cluster, brokers: int) -> list[str]:

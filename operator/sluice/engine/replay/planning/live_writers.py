@@ -53,6 +53,8 @@ class _WriterHistory:
 
 _HISTORIES: Final[WeakKeyDictionary[KafkaAdmin, dict[str, _WriterHistory]]] = WeakKeyDictionary()
 """By topic id, so that writes between a plan and the start of its replay are noticed too."""
+MOST_HISTORIES: Final = 1000
+"""Topics of one cluster whose writers are remembered. The topic that was sampled longest ago is forgotten first."""
 
 
 async def live_writers(admin: KafkaAdmin, topic: TopicDescription, now: datetime) -> LiveWriters:
@@ -87,6 +89,8 @@ async def has_new_writes(admin: KafkaAdmin, topics: Sequence[str]) -> bool:
 def _track_writers(admin: KafkaAdmin, topic: TopicDescription, sample: WriterSample) -> tuple[str, ...]:
     """Remember this sample, and return the writers of the last minutes that it and earlier samples show."""
     known = _HISTORIES.setdefault(admin, {})
+    if topic.id not in known and len(known) >= MOST_HISTORIES:
+        del known[min(known, key=lambda topic_id: known[topic_id].sample.at)]
     before = known.get(topic.id)
     if before is None or sample.at - before.sample.at > LIVE_WITHIN:
         known[topic.id] = _WriterHistory(sample)

@@ -7,11 +7,11 @@ metadata shows that the commit happened, so the next operator can continue after
 from __future__ import annotations
 
 import asyncio
-from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from typing import Final
+from weakref import WeakValueDictionary
 
 from sluice.api.capabilities import Capability
 from sluice.api.objects import Key, ReplayJob, cluster_key
@@ -148,11 +148,12 @@ class RewindSteps:
     def __init__(self, context: Context) -> None:
         self._context = context
         self._audit = ReplayAudit(context)
-        self._groups: dict[tuple[Key, str], asyncio.Lock] = defaultdict(asyncio.Lock)
+        self._groups: WeakValueDictionary[tuple[Key, str], asyncio.Lock] = WeakValueDictionary()
 
     def turn(self, job: ReplayJob) -> asyncio.Lock:
         """The lock of the job's consumer group: its Rewinds run in turn, so that each sees the moves of the last."""
-        return self._groups[cluster_key(job.spec.cluster_ref, job.namespace), job.spec.rewind.group]
+        group = cluster_key(job.spec.cluster_ref, job.namespace), job.spec.rewind.group
+        return self._groups.setdefault(group, asyncio.Lock())
 
     async def prepare(self, job: ReplayJob) -> RewindMove | ReplayReport:
         """Plan a Rewind or its undo; return the offset commit that is due, or a report on why there is none."""

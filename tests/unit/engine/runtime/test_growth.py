@@ -1,0 +1,91 @@
+"""What the operator remembers of objects that stay doesn't grow with time."""
+
+import asyncio
+import gc
+import re
+from datetime import timedelta
+from pathlib import Path
+
+import sluice
+from sluice.api.objects import Key
+from sluice.engine.runtime import audit
+from sluice.engine.runtime.python_gc import freeze_heap
+from sluice.engine.runtime.queue import Lane, WorkQueue
+from sluice.journal.audit_entries import AuditEntry, AuditFact
+from sluice.kafka.admin import requests
+from tests.unit.engine.world import CLUSTER, World
+
+
+def test_frozen_objects_are_skipped_by_the_garbage_collector():
+    stays = [[number] for number in range(100)]
+    freeze_heap()
+    try:
+        known = {id(one) for one in gc.get_objects()}
+        assert not any(id(one) in known for one in stays)
+    finally:
+        gc.unfreeze()
+
+
+def test_the_operator_freezes_its_heap_only_once_since_frozen_cycles_are_never_freed():
+    package = Path(sluice.__file__).parent
+    sources = [path for path in package.rglob("*.py") if path.relative_to(package).parts[0] not in ("cli", "worker")]
+    calls = [
+        (path.name, call)
+        for path in sorted(sources)
+        for call in re.findall(r"gc\.freeze|gc\.callbacks|(?<!def )freeze_heap\(", path.read_text())
+    ]
+    assert calls == [("python_gc.py", "gc.freeze"), ("process.py", "freeze_heap(")]
+
+
+def test_an_object_that_is_due_in_months_leaves_no_timer_behind_at_each_reconciliation():
+    queue, lane = WorkQueue(), Lane("User", "a")
+    renewed, next_one = Key("User", "ns", "renewed"), Key("User", "ns", "next")
+    queue.add(next_one, lane, 10_000, 0)
+    for now in range(5000):
+        queue.add(renewed, lane, now, now)
+        assert queue.take(now).keys == (renewed,)
+        queue.add(renewed, lane, 5_000_000, now)
+        queue.done(lane)
+    assert len(queue._timers) < 200
+    for key, due in ((next_one, 10_000), (renewed, 5_000_000)):
+        assert queue.take(due - 1) is None
+        assert queue.take(due).keys == (key,)
+        queue.done(lane)
+
+
+def test_a_cluster_that_is_deleted_or_replaced_loses_its_cached_entries():
+    world = World()
+    index = world.context.index
+    other = world.put("MessagingCluster", "other", {"external": {"bootstrapServers": ["b:1"]}})
+    cache = index.make_cluster_cache()
+    cache |= {CLUSTER: 1, other: 2, Key("MessagingCluster", "ns", "long-gone"): 3}
+    world.merge(CLUSTER, {"spec": {"allowedNamespaces": ["more"]}})
+    assert len(cache) == 3
+    world.delete(other)
+    assert cache == {CLUSTER: 1}
+    body = index.get(CLUSTER)
+    index.put({**body, "metadata": {**body["metadata"], "uid": "new", "resourceVersion": "999999"}})
+    assert cache == {}
+
+
+async def test_audit_entries_are_forgotten_a_day_after_they_were_last_asked_for(monkeypatch):
+    monkeypatch.setattr(audit, "FEW_ENTRIES", 10)
+    world = World()
+    service, cluster, admin = world.context.audit, world.resource(CLUSTER), await world.admin()
+    in_status = AuditEntry(AuditFact.ARCHIVE_CREATED, {"message": "asked for in each reconciliation"})
+    for day in range(50):
+        world.now += timedelta(days=1)
+        daily = AuditEntry(AuditFact.TIMELINE_BEGUN, {"message": "written once"}, str(day))
+        await service.write(cluster, cluster, admin, [in_status, daily])
+    assert len(service._written) <= 10
+    assert len(world.read_audit()) == 51
+
+
+async def test_coordinators_of_groups_that_are_no_longer_used_are_forgotten(monkeypatch):
+    monkeypatch.setattr(requests, "COORDINATORS_KEPT_SECONDS", 0)
+    world = World()
+    admin = await world.admin()
+    for number in range(20):
+        await admin.coordinators(["stays", f"replay-{number}"])
+        await asyncio.sleep(0)
+    assert {name for _, name in admin._coordinators} == {"stays", "replay-18", "replay-19"}
