@@ -959,9 +959,17 @@ spec:
                       maximum: 7200
                       minimum: 45
                       type: integer
-                      description: Seconds that a node gets for stopping, before Kubernetes kills it. The node gets the same
-                        time for checking its logs when it starts. 45 unless set; brokers with thousands of partitions may
-                        need more.
+                      description: Seconds that a node gets for stopping, before Kubernetes kills it. A broker that is killed
+                        has to recover its logs when it starts again. 45 unless set; brokers with thousands of partitions
+                        may need more.
+                      format: int32
+                    startupTimeoutSeconds:
+                      maximum: 604800
+                      minimum: 600
+                      type: integer
+                      description: Seconds that a node gets for starting, before Kubernetes kills it and it begins again.
+                        This includes the recovery of a broker's logs after a crash, so large disks may need more. 7200 unless
+                        set. A change restarts the pool's nodes.
                       format: int32
                   required:
                   - name
@@ -2674,7 +2682,8 @@ spec:
                     default: 1h
                     description: 'Time for which a broker may be unavailable (`30m`, `1h30m`, `2d`) before Sluice creates
                       its replicas on other brokers, spread over as many racks as are left. The broker gets them back when
-                      it returns. `Never`: Sluice waits for the broker, and moves no replicas.'
+                      it returns. Sluice waits longer for a broker that is recovering its logs and makes progress. `Never`:
+                      Sluice waits for the broker, and moves no replicas.'
                     maxLength: 28
                     type: string
                     x-kubernetes-validations:

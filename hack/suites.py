@@ -141,9 +141,14 @@ SUITES: Final = (
     Suite(
         "upgrade",
         minutes=22,
-        tests=(*_integration("cluster/test_upgrade.py"), *_scenarios("test_releases.py", "test_upgrade.py")),
+        tests=(
+            *_integration("cluster/test_upgrade.py", "cluster/test_log_recovery.py"),
+            *_scenarios("test_releases.py", "test_upgrade.py"),
+        ),
         sources=(
-            *_package("*upgrade*", "*/restart_gate.py", "*/pod_health.py", "manifests/*", "versions.py"),
+            *_package(
+                "*upgrade*", "*/restart_gate.py", "*/pod_health.py", "*/log_recovery.py", "manifests/*", "versions.py"
+            ),
             "crds/*",
             "helm/*",
         ),

@@ -64,6 +64,7 @@ class Failover(Model):
         ),
         description="Time for which a broker may be unavailable (`30m`, `1h30m`, `2d`) before Sluice creates its replicas on other "
         "brokers, spread over as many racks as are left. The broker gets them back when it returns. "
+        "Sluice waits longer for a broker that is recovering its logs and makes progress. "
         "`Never`: Sluice waits for the broker, and moves no replicas.",
     )
     lost_volume: LostVolume = Field(

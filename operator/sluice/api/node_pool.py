@@ -116,5 +116,11 @@ class NodePool(Model):
         default=None,
         ge=45,
         le=7200,
-        description="Seconds that a node gets for stopping, before Kubernetes kills it. The node gets the same time for checking its logs when it starts. 45 unless set; brokers with thousands of partitions may need more.",
+        description="Seconds that a node gets for stopping, before Kubernetes kills it. A broker that is killed has to recover its logs when it starts again. 45 unless set; brokers with thousands of partitions may need more.",
+    )
+    startup_timeout_seconds: int | None = Field(
+        default=None,
+        ge=600,
+        le=604_800,
+        description="Seconds that a node gets for starting, before Kubernetes kills it and it begins again. This includes the recovery of a broker's logs after a crash, so large disks may need more. 7200 unless set. A change restarts the pool's nodes.",
     )

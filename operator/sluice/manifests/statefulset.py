@@ -177,7 +177,7 @@ def _pod(
             **check,
             "periodSeconds": PROBE_SECONDS,
             "timeoutSeconds": 2,
-            "failureThreshold": STARTUP_SECONDS // PROBE_SECONDS,
+            "failureThreshold": (node.pool.startup_timeout_seconds or STARTUP_SECONDS) // PROBE_SECONDS,
         },
         "readinessProbe": {**check, "periodSeconds": 5, "timeoutSeconds": 3, "failureThreshold": 2},
         # Only a process that no longer accepts connections at all is ended: being behind is no reason.

@@ -13,6 +13,7 @@ import aiohttp
 from prometheus_client.parser import text_string_to_metric_families
 
 from sluice.observability.http_pages import FetchError, fetch_page
+from sluice.plan.cluster.log_recovery import LogRecovery
 from sluice.plan.cluster.upgrade.load_analysis import LoadCounters
 
 STARTED: Final = "process_start_time_seconds"
@@ -25,6 +26,9 @@ LEADERLESS: Final = "kafka_controller_kafkacontroller_offlinepartitionscount"
 """Each controller counts the offline partitions of the whole cluster."""
 BELOW_MIN_ISR: Final = "kafka_server_replicamanager_underminisrpartitioncount"
 """Each broker counts the partitions that it leads."""
+REMAINING_LOGS: Final = "kafka_log_logmanager_remaininglogstorecover"
+REMAINING_SEGMENTS: Final = "kafka_log_logmanager_remainingsegmentstorecover"
+"""A broker has these two only while it loads its logs."""
 
 _SECONDS: Final = 3.0
 _CONCURRENT: Final = "Cycles"
@@ -37,12 +41,28 @@ async def read_node(address: str, broker: bool, clock: Callable[[], datetime]) -
     Raises:
         FetchError: the node doesn't answer, or lacks a metric.
     """
+    page = await _fetch_metrics(address, STARTED, IDLE, COLLECTING, OFFLINE)
+    return parse_node_metrics(page, broker, clock().timestamp())
+
+
+async def read_log_recovery(address: str) -> LogRecovery | None:
+    """The logs and segments that the broker at ``address`` has yet to load; None if it isn't loading logs.
+
+    Raises:
+        FetchError: the broker doesn't answer.
+    """
+    totals = sum_metrics(await _fetch_metrics(address, REMAINING_LOGS, REMAINING_SEGMENTS))
+    if REMAINING_LOGS not in totals:
+        return None
+    return LogRecovery(int(totals[REMAINING_LOGS]), int(totals.get(REMAINING_SEGMENTS, 0)))
+
+
+async def _fetch_metrics(address: str, *names: str) -> str:
     async with aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=_SECONDS)) as session:
-        wanted = [("name[]", name) for name in (STARTED, IDLE, COLLECTING, OFFLINE)]
-        status, page = await fetch_page(session, f"http://{address}/metrics", wanted)
+        status, page = await fetch_page(session, f"http://{address}/metrics", [("name[]", name) for name in names])
     if status != 200:
         raise FetchError(f"{address} answers with status {status}")
-    return parse_node_metrics(page.decode(errors="replace"), broker, clock().timestamp())
+    return page.decode(errors="replace")
 
 
 def sum_metrics(page: str) -> dict[str, float]:

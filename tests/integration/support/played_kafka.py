@@ -175,6 +175,10 @@ class PlayedProbing(ProbeTargets):
         return self.warm
 
 
+async def no_recovery(address: str) -> None:
+    """The answer of a broker that isn't loading its logs."""
+
+
 async def calm_node(address: str, broker: bool, clock: Callable[[], datetime]) -> LoadCounters:
     """Metrics of a node that has nothing to do."""
     now = clock().timestamp()

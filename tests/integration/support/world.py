@@ -37,8 +37,8 @@ from sluice.kafka.tls_handshake import shake_hands
 from sluice.kube.client import Kube
 from sluice.observability.events import Events
 from sluice.observability.metrics import Metrics
-from sluice.observability.node_metrics import read_node
-from tests.integration.support.played_kafka import PlayedProbing, calm_node
+from sluice.observability.node_metrics import read_log_recovery, read_node
+from tests.integration.support.played_kafka import PlayedProbing, calm_node, no_recovery
 from tests.integration.support.played_nodes import PlayedNodes
 from tests.integration.support.served_crds import serve_crds
 from tests.integration.support.waiting import eventually
@@ -167,8 +167,11 @@ class World:
     def restart_reconcilers(self, *kinds: str) -> None:
         """Have the reconcilers of these kinds, or all, forget what is only in their memory."""
         read = calm_node if self._is_played else read_node
+        read_recovery = no_recovery if self._is_played else read_log_recovery
         makers: dict[str, Callable[[Context], Reconciler]] = {
-            "MessagingCluster": lambda context: ClusterReconciler(context, self.probing, read, self.shake_hands),
+            "MessagingCluster": lambda context: ClusterReconciler(
+                context, self.probing, read, self.shake_hands, read_recovery
+            ),
             "Topic": TopicReconciler,
             "User": UserReconciler,
             "ConsumerGroup": ConsumerGroupReconciler,

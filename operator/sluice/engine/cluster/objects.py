@@ -19,6 +19,7 @@ from sluice.manifests.metadata import Body, decode_secret, encode_secret_data, m
 from sluice.manifests.pods import PodDependency
 from sluice.plan.cluster.changed_pods import with_rewritten_images
 from sluice.plan.cluster.identity import ClusterIdentity
+from sluice.plan.cluster.log_recovery import RecoveryProgress
 
 KINDS: Final = {
     "StatefulSet": "apps/v1",
@@ -78,6 +79,8 @@ class ClusterObjects:
         self.cluster = cluster
         self.absent: frozenset[PodDependency] = frozenset()
         """Missing objects and keys that the user's pod templates refer to."""
+        self.recoveries: Mapping[str, RecoveryProgress] = {}
+        """The progress of brokers that run but aren't ready, by the node's name."""
         self.delays: Mapping[str, str] = {}
         """Kubernetes' reasons why pods don't exist or don't start, by the name of their node."""
         self._found: dict[tuple[str, str], Body] = {}

@@ -15,6 +15,7 @@ from sluice.engine.cluster.keys.expiry_metrics import export_stored_expiry
 from sluice.engine.cluster.keys.listener_files import ShakeHands
 from sluice.engine.cluster.keys.rotation import load_keys
 from sluice.engine.cluster.keys.untrusted_brokers import UntrustedBrokers
+from sluice.engine.cluster.log_recovery import ReadRecovery, RecoveryWatches
 from sluice.engine.cluster.nodes import delete_unused_files, keep_running_order
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.cluster.observation import ensure_nodes, observe_cluster
@@ -39,7 +40,7 @@ from sluice.engine.runtime.reconciler import Context, Outcome
 from sluice.engine.topic.retention_classes import warn_of_longer_retention
 from sluice.kafka.errors import KafkaError
 from sluice.kafka.tls_handshake import shake_hands
-from sluice.observability.node_metrics import read_node
+from sluice.observability.node_metrics import read_log_recovery, read_node
 from sluice.plan.cluster.changed_pods import warn_of_small_limits
 from sluice.plan.cluster.restart_gate import NodesUpToDate, RestartNode
 from sluice.plan.cluster.upgrade.steps import AdvanceNode, DeferRestarts, RecordUpgrade
@@ -53,7 +54,12 @@ class ClusterReconciler:
     kind = "MessagingCluster"
 
     def __init__(
-        self, context: Context, probing: ProbeTargets, read: ReadNode = read_node, shake: ShakeHands = shake_hands
+        self,
+        context: Context,
+        probing: ProbeTargets,
+        read: ReadNode = read_node,
+        shake: ShakeHands = shake_hands,
+        read_recovery: ReadRecovery = read_log_recovery,
     ) -> None:
         self._context = context
         self._probing = probing
@@ -62,6 +68,7 @@ class ClusterReconciler:
         self._data = ClusterData(context)
         self._kafka = RunningKafka(context, probing)
         self._watches = UpgradeWatches(context, read)
+        self._recoveries = RecoveryWatches(context.clock, read_recovery)
         self._reassignments = ReplicaMover(context)
         self._leaderships = LeaderBalancer(context)
         self._token_keys = TokenKeys(context)
@@ -120,6 +127,7 @@ class ClusterReconciler:
         self._kafka.forget(key)
         self._untrusted.forget(key)
         self._watches.forget(key)
+        self._recoveries.forget(key)
         self._surveys.forget(key)
         self._restores.forget(key)
         self._token_keys.forget(key)
@@ -150,6 +158,7 @@ class ClusterReconciler:
         """
         objects = ClusterObjects(self._context.kube, cluster)
         await objects.load()
+        objects.recoveries = await self._recoveries.observe(objects)
         export_stored_expiry(self._context, objects)
         cluster = objects.cluster = keep_running_order(cluster, objects)
         await self._data.protect(cluster, objects)

@@ -10,6 +10,7 @@ from typing import Final
 
 from sluice.api.failover import Failover
 from sluice.api.objects import Cluster, Key
+from sluice.api.placement import Transfer
 from sluice.api.reasons import Reason
 from sluice.engine.archive.writer import ARCHIVE_WORKERS
 from sluice.engine.cluster import disruption_budget
@@ -70,7 +71,7 @@ class RunningKafka:
             admin = await self._context.clusters.admin_of(cluster.key)
             description, quorum = await asyncio.gather(admin.describe_cluster(), admin.describe_quorum())
             serving = {broker.id for broker in description.active_brokers}
-            away, gone = self._absences(cluster, observed, serving)
+            away, gone = self._absences(cluster, objects, observed, serving)
             view = replace(view, description=description, away=away, gone=gone)
             if not view.identity.bootstrapped and identity.is_quorum_complete(view.identity, quorum):
                 known = await record_identity(objects, replace(view.identity, bootstrapped=True))
@@ -106,7 +107,7 @@ class RunningKafka:
         return view
 
     def _absences(
-        self, cluster: Cluster, observed: ObservedCluster, serving: set[int]
+        self, cluster: Cluster, objects: ClusterObjects, observed: ObservedCluster, serving: set[int]
     ) -> tuple[Mapping[int, str], frozenset[int]]:
         """Brokers that don't serve, and those among them that have been waited for long enough."""
         now, patience = self._context.clock(), (cluster.spec.failover or Failover()).patience
@@ -117,4 +118,11 @@ class RunningKafka:
         ]
         up_since = min((since for since in ready if since is not None), default=None)
         away = broker_transfers.away_since(cluster.status.nodes, observed.desired.staying, serving, now)
-        return away, broker_transfers.find_gone_brokers(away, up_since, patience, now)
+        # A broker that recovers its logs is coming back with its data. A replacement that has begun goes on.
+        coming = {
+            node.id
+            for node in cluster.status.nodes
+            if node.transfer is not Transfer.REPLACED
+            if node.name in objects.recoveries and objects.recoveries[node.name].is_worth_waiting_for(now)
+        }
+        return away, broker_transfers.find_gone_brokers(away, up_since, patience, now) - coming

@@ -6,12 +6,15 @@ from collections.abc import Mapping
 from datetime import datetime, timedelta
 from typing import Any, Final
 
+from sluice.api.containers import OWN_CONTAINER
 from sluice.plan.cluster.failover.termination_message import (
     describe_termination,
     infrastructure_failure_time,
+    last_termination,
     termination_message,
 )
 from sluice.plan.cluster.kafka_pod import is_serving, kafka_status, pod_condition
+from sluice.plan.cluster.log_recovery import RecoveryProgress
 from sluice.plan.cluster.restart_gate import NodeHealth
 
 STUCK_REASONS: Final = frozenset(
@@ -32,10 +35,14 @@ ended not long ago."""
 _SOON: Final = timedelta(minutes=10)
 """A short run, as the kubelet defines it. A node that crashed after a longer run is recovering its log, which takes
 long and must not be disturbed, however often the node has crashed before."""
+_INEXACT: Final = timedelta(minutes=1)
+"""Tolerance for the times of probes and of a pod's conditions."""
 
 
-def pod_health(pod: Mapping[str, Any] | None, now: datetime) -> tuple[NodeHealth, str]:
-    """Health of a pod, and why it isn't ready."""
+def pod_health(
+    pod: Mapping[str, Any] | None, now: datetime, recovery: RecoveryProgress | None = None
+) -> tuple[NodeHealth, str]:
+    """Health of a pod, and why it isn't ready. ``recovery``: the progress of its broker, if that runs."""
     if pod is None:
         return NodeHealth.STARTING, "its pod doesn't exist yet (if this lasts, the Events of its StatefulSet say why)"
     if "deletionTimestamp" in pod["metadata"]:
@@ -70,9 +77,19 @@ def pod_health(pod: Mapping[str, Any] | None, now: datetime) -> tuple[NodeHealth
         how = f"{how}: {words.error or words.text}" if words.error or words.text else how
         if waiting.get("reason") in STUCK_REASONS:
             return NodeHealth.STUCK, f"{waiting['reason']} ({how}): see the log of its pod {pod['metadata']['name']}"
+        if exceeded_startup_timeout(pod):
+            # The next attempt needs as long, and only a new pod can have more time.
+            return NodeHealth.STUCK, (
+                "Kubernetes has stopped it, because it wasn't ready within startupTimeoutSeconds. If it needs longer "
+                "to recover its logs, raise that field of its pool"
+            )
+        if recovery is not None and recovery.recovering:
+            return NodeHealth.STARTING, recovery.describe()
         often = container.get("restartCount", 0) >= _CRASHES and not container.get("ready")
         if often and _crashed_soon(ended, now):
             return NodeHealth.STUCK, f"it has crashed {container['restartCount']} times ({how}): see the log of its pod"
+    if recovery is not None and (state := recovery.describe()):
+        return NodeHealth.STARTING, f"it is starting; {state}"
     return NodeHealth.STARTING, "it is starting" if container else "its pod is being created"
 
 
@@ -81,6 +98,19 @@ def explain_unschedulable(pod: Mapping[str, Any] | None) -> str | None:
     condition = pod_condition(pod, "PodScheduled")
     refused = (condition.get("status"), condition.get("reason")) == ("False", "Unschedulable")
     return condition.get("message", "") if refused else None
+
+
+def exceeded_startup_timeout(pod: Mapping[str, Any] | None) -> bool:
+    """Whether the startup probe ended the last run of Kafka's container: it was unready for all the time allowed."""
+    containers = ((pod or {}).get("spec") or {}).get("containers") or ()
+    probe = next((item.get("startupProbe") for item in containers if item["name"] == OWN_CONTAINER), None)
+    ended, ready = last_termination(kafka_status(pod)), pod_condition(pod, "Ready")
+    times = [ended.get("startedAt"), ended.get("finishedAt"), ready.get("lastTransitionTime")]
+    if not probe or not all(times):
+        return False
+    begun, end, changed = (datetime.fromisoformat(str(time)) for time in times)
+    allowed = timedelta(seconds=probe["periodSeconds"] * probe["failureThreshold"])
+    return end - begun >= allowed - _INEXACT and changed <= begun + _INEXACT
 
 
 def _crashed_soon(ended: Mapping[str, Any], now: datetime) -> bool:

@@ -57,6 +57,8 @@ class NodeState:
     """The node runs with an expired certificate, so no TLS connection to or from it succeeds."""
     pod_blocked: bool = False
     """Kubernetes refuses its pod, or hasn't started Kafka in it for a minute. Only another template may help."""
+    recovering: bool = False
+    """The broker is recovering its logs, and makes progress. A restart would make it begin again."""
 
     @property
     def is_broken(self) -> bool:

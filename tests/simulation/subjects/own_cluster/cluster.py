@@ -12,7 +12,7 @@ from sluice.handlers import startup
 from sluice.kafka.broker_fencing import ControllerClient
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.kube import pki
-from tests.integration.support.played_kafka import calm_node
+from tests.integration.support.played_kafka import calm_node, no_recovery
 from tests.simulation.obstacles import OBSTACLES
 from tests.simulation.subject import Subject, action
 from tests.simulation.subjects.cluster import CLUSTER, NAMESPACES
@@ -91,7 +91,7 @@ class OwnCluster(Subject):
         simulation.network.add(f".{CLUSTER.namespace}.svc", kafka)
         for namespace in (*NAMESPACES, CLUSTER.namespace):
             simulation.kubernetes.put({"kind": "Namespace", "metadata": {"name": namespace}})
-        reconciler = partial(ClusterReconciler, read=calm_node, shake=self.nodes.shake_hands)
+        reconciler = partial(ClusterReconciler, read=calm_node, shake=self.nodes.shake_hands, read_recovery=no_recovery)
         simulation.keep(patch.object(startup, "ClusterReconciler", reconciler))
         simulation.keep(patch.object(ControllerClient, "open", _refuse_connection))
         simulation.keep(patch.multiple(pki, **{name: _cache_results(getattr(pki, name)) for name in _READERS}))

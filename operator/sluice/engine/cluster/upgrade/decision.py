@@ -160,6 +160,7 @@ def view_revisions(
                 unready_since=unready_since(objects.get("Pod", node.pod)),
                 restarts=_count_restarts(objects.get("Pod", node.pod)),
                 ended=describe_termination(kafka_status(objects.get("Pod", node.pod))),
+                progress_at=objects.recoveries[node.name].at if node.name in objects.recoveries else None,
                 release_only=_is_unrequested(objects, node, targets.get(node.id)),
                 hopeless=state.health is NodeHealth.STUCK and _is_to_blame(objects.get("Pod", node.pod)),
             )

@@ -52,7 +52,8 @@ def node_states(
         pod = objects.get("Pod", node.pod)
         claim = objects.get("PersistentVolumeClaim", names.volume_claim(node.name))
         wanted = desired.get(node.id)
-        health, trouble = pod_health(pod, now)
+        recovery = objects.recoveries.get(node.name)
+        health, trouble = pod_health(pod, now, recovery)
         if pod is None and stateful_set is not None:
             trouble = f"it has no pod yet; if that lasts, the Events of StatefulSet {node.name} say why"
         if pod_blocked := health is NodeHealth.STARTING and node.name in objects.delays:
@@ -80,6 +81,7 @@ def node_states(
                 lacks=lacks,
                 certificate_expired=certificate_expired,
                 pod_blocked=pod_blocked,
+                recovering=recovery is not None and recovery.recovering,
             )
         )
     return states

@@ -127,4 +127,4 @@ def _time_unready(member: UpgradeNode, node: UpgradedNode, now: datetime) -> tim
     began = member.unready_since
     if began is None and (node.ready or node.interruptions):
         return timedelta(0)  # it ran, and its next pod is about to be made
-    return now - max(filter(None, (member.since, began)), default=now)
+    return now - max(filter(None, (member.since, began, member.progress_at)), default=now)

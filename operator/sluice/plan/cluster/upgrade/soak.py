@@ -26,6 +26,7 @@ class UpgradeNode:
         release_only: ``why_target`` comes of another release of Sluice, and not of a change of the spec.
         hopeless: it crashes or has no image, so waiting doesn't help. A missing machine or failing disk doesn't count.
         worked: the node worked at the time of its upgrade.
+        progress_at: the latest progress of a broker that is starting; see `RecoveryProgress.at`.
     """
 
     node: NodeState
@@ -40,6 +41,7 @@ class UpgradeNode:
     hopeless: bool = False
     release_only: bool = False
     worked: bool = True
+    progress_at: datetime | None = None
 
     @property
     def current(self) -> bool:

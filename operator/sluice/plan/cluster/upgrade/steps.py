@@ -328,7 +328,12 @@ def _decide_restarts(state: ObservedUpgrade) -> RestartNode | RestartWait | Node
     nodes, back = [], set()
     for member in state.members:
         node = member.node
-        if member.rolling_back and node.why_stale is not None and node.health is not NodeHealth.READY:
+        if (
+            member.rolling_back
+            and node.why_stale is not None
+            and node.health is not NodeHealth.READY
+            and not (node.recovering and node.health is NodeHealth.STARTING)
+        ):
             node = dataclasses.replace(node, health=NodeHealth.STUCK)
             back.add(node.id)
         nodes.append(node)

@@ -1,0 +1,101 @@
+"""A broker that recovers its logs is slow, and one that makes no progress hangs."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+
+from sluice.engine.cluster.log_recovery import RecoveryWatches
+from sluice.engine.cluster.upgrade.restarts import node_states
+from sluice.observability.http_pages import FetchError
+from sluice.plan.cluster.log_recovery import LogRecovery
+from sluice.plan.cluster.restart_gate import NodeHealth
+from sluice.plan.times import format_time
+from tests.unit.engine.cluster.upgrade.test_decision import NODES, NOW, made, objects_of
+
+
+class StartingBroker:
+    """A broker whose container runs, and isn't ready."""
+
+    def __init__(self, node=NODES[0]):
+        self.now, self.node, self.answer, self.asked = NOW, node, None, []
+        self.uid, self.container = "first", {"name": "kafka", "state": {"running": {}}}
+        self.watches = RecoveryWatches(lambda: self.now, self.read)
+
+    async def read(self, address):
+        self.asked.append(address)
+        if isinstance(self.answer, FetchError):
+            raise self.answer
+        return self.answer
+
+    def ended(self, after, restarts):
+        """Its last run began with the pod, and has just ended."""
+        self.now = NOW + after
+        ended = {"exitCode": 137, "startedAt": format_time(NOW), "finishedAt": format_time(self.now)}
+        self.container |= {"restartCount": restarts, "lastState": {"terminated": ended}}
+
+    async def look(self, answer, minutes=1):
+        self.answer, self.now = answer, self.now + timedelta(minutes=minutes)
+        unready = {"type": "Ready", "status": "False", "lastTransitionTime": format_time(NOW)}
+        pod = {
+            "kind": "Pod",
+            "metadata": {"name": self.node.pod, "uid": self.uid},
+            "spec": made(self.node)["spec"]["template"]["spec"],
+            "status": {"conditions": [unready], "containerStatuses": [self.container]},
+        }
+        objects = objects_of(made(self.node), pod)
+        objects.recoveries = await self.watches.observe(objects)
+        return node_states(objects, [self.node], {self.node.id: made(self.node)}, {}, self.now)[0]
+
+
+async def test_a_broker_recovers_for_as_long_as_the_numbers_change_and_then_hangs():
+    broker = StartingBroker()
+    assert not (await broker.look(None)).recovering
+    for segments in (3, 9, 8, 2):
+        state = await broker.look(LogRecovery(15, segments), minutes=9)
+        assert (state.recovering, state.trouble) == (True, "it is recovering its logs (15 logs left)")
+    assert (await broker.look(FetchError("no answer within 3 s"), minutes=9)).recovering
+    state = await broker.look(LogRecovery(15, 2), minutes=2)
+    assert not state.recovering
+    assert state.trouble == "it is starting; the recovery of its logs makes no progress (15 logs left)"
+    assert set(broker.asked) == {f"{NODES[0].host}:9404"}
+
+
+async def test_the_end_of_a_recovery_is_progress_once_and_the_next_pod_begins_without_any():
+    broker = StartingBroker()
+    await broker.look(LogRecovery(1, 1))
+    assert (await broker.look(None, minutes=9)).recovering
+    assert (await broker.look(None, minutes=9)).recovering
+    assert not (await broker.look(None, minutes=9)).recovering
+    await broker.look(LogRecovery(1, 1))
+    broker.uid = "second"
+    assert not (await broker.look(None)).recovering
+
+
+async def test_metrics_that_cannot_be_read_are_named():
+    state = await StartingBroker().look(FetchError("no answer within 3 s"))
+    assert state.trouble.endswith("would show a recovery of logs, can't be read: no answer within 3 s")
+
+
+async def test_a_broker_that_crashed_twice_is_not_stuck_while_it_recovers():
+    broker = StartingBroker()
+    broker.ended(timedelta(minutes=1), restarts=2)
+    assert (await broker.look(None)).health is NodeHealth.STUCK
+    assert (await broker.look(LogRecovery(15, 3))).health is NodeHealth.STARTING
+
+
+async def test_a_broker_that_the_startup_probe_has_killed_is_stuck_so_that_a_longer_timeout_can_reach_it():
+    broker = StartingBroker()
+    broker.ended(timedelta(hours=2), restarts=1)
+    state = await broker.look(LogRecovery(15, 3))
+    assert state.is_broken
+    assert "startupTimeoutSeconds" in state.trouble
+
+
+async def test_a_pool_sets_the_time_of_the_startup_probe():
+    node = NODES[0]
+    patient = type(node)("demo", "here", node.pool.model_copy(update={"startup_timeout_seconds": 36_000}), 0)
+    probes = [made(each)["spec"]["template"]["spec"]["containers"][0]["startupProbe"] for each in (node, patient)]
+    assert [probe["periodSeconds"] * probe["failureThreshold"] for probe in probes] == [7200, 36_000]
+    broker = StartingBroker(patient)
+    broker.ended(timedelta(hours=2), restarts=1)
+    assert (await broker.look(LogRecovery(15, 3))).health is NodeHealth.STARTING
