@@ -31,7 +31,7 @@ class Rebalance(Model):
         default=50 * 1024 * 1024,
         ge=1024,
         le=1024**4,
-        description="Highest number of bytes that each broker sends, and receives, in a second for replicas that are moved or added. It can be changed during a move. It has to exceed what producers write to the moved partitions, or the move never ends.",
+        description="Highest number of bytes that each broker sends, and receives, in a second for replicas that are moved or added. It can be changed during a move. It has to exceed what producers write to the partitions that are moving, or the move never ends.",
     )
     disk_limit_percent: int | None = Field(
         default=None,

@@ -211,15 +211,13 @@ class Reassignment:
         return len(self.adding) > len(self.removing)
 
 
-@dataclass(frozen=True, slots=True)
-class LogDirReplica:
-    """A replica on a broker's disk. ``offset_lag`` is records behind the high watermark (0 on the leader)."""
+class LogDirReplica(NamedTuple):
+    """A replica on a broker's disk."""
 
     broker: int
     topic: str
     partition: int
     size_bytes: int
-    offset_lag: int
 
 
 @dataclass(frozen=True, slots=True)

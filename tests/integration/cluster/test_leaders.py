@@ -15,6 +15,7 @@ from e2e.support.waiting import PATIENCE
 from sluice.api.failover import UncleanElectionRecord
 from sluice.api.objects import Cluster, parse
 from sluice.engine.cluster.failover.unclean_elections import run_unclean_elections
+from sluice.engine.cluster.kafka_snapshot import KafkaSnapshot
 from sluice.engine.cluster.replicas.leadership import LeaderBalancer
 from sluice.engine.cluster.step_values import UncleanElectionsView
 from sluice.journal.audit import AuditLog
@@ -80,7 +81,7 @@ async def test_a_broker_that_coordinated_nobody_gets_its_share_of_groups(kubecon
         leaderships = LeaderBalancer(here.context)
 
         async def restored() -> bool:
-            return await leaderships.restore(cluster, here.admin, {"demo-0": here.now})
+            return await leaderships.restore(cluster, KafkaSnapshot(here.admin), {"demo-0": here.now})
 
         await eventually(restored, seconds=60)
 

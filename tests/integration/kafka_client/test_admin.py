@@ -154,9 +154,12 @@ async def test_disks_are_described(admin: KafkaAdmin) -> None:
         (folder,) = await admin.describe_log_dirs()
         assert 0 < (folder.free_bytes or 0) < (folder.volume_bytes or 0)
         found = [replica for replica in folder.replicas if replica.topic == "disk"]
-        return {(replica.partition, replica.broker, replica.offset_lag) for replica in found} == {(0, 0, 0), (1, 0, 0)}
+        return {(replica.partition, replica.broker) for replica in found} == {(0, 0), (1, 0)}
 
     await eventually(seen)
+    ((folder,), (volume,)) = await admin.describe_log_dirs(), await admin.describe_volumes()
+    assert (volume.volume_bytes, volume.replicas) == (folder.volume_bytes, ())
+    assert 0 < (volume.free_bytes or 0) < (volume.volume_bytes or 0)
 
 
 async def test_many_topics_are_split_by_partitions_not_only_by_number(kafka: KafkaCluster) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from typing import Any
 
@@ -132,8 +132,14 @@ class PlayedKafka:
                 self.defaults[key] = ConfigValue(value, True)
 
     async def describe_log_dirs(self) -> list[LogDir]:
-        replicas = {1: (LogDirReplica(1, "orders", 0, 100, 7),)}
+        replicas = {1: (LogDirReplica(1, "orders", 0, 100),)}
         return [LogDir(i, 2**30, 2**29, replicas.get(i, ())) for i in sorted(self.ready() - self.fenced)]
+
+    async def describe_volumes(self) -> list[LogDir]:
+        return [replace(folder, replicas=()) for folder in await self.describe_log_dirs()]
+
+    async def log_end_offsets(self, broker: int, partitions: Iterable[TopicPartition]) -> dict[TopicPartition, int]:
+        return dict.fromkeys(partitions, 0)  # nobody writes
 
     async def describe_features(self) -> list[Feature]:
         return [Feature(name, level, highest) for name, (level, highest) in self.features.items()]

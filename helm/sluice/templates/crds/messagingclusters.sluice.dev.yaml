@@ -2665,8 +2665,8 @@ spec:
                   bytesPerSecond:
                     default: 52428800
                     description: Highest number of bytes that each broker sends, and receives, in a second for replicas that
-                      are moved or added. It can be changed during a move. It has to exceed what producers write to the moved
-                      partitions, or the move never ends.
+                      are moved or added. It can be changed during a move. It has to exceed what producers write to the partitions
+                      that are moving, or the move never ends.
                     maximum: 1099511627776
                     minimum: 1024
                     type: integer

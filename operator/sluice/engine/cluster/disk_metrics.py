@@ -2,22 +2,26 @@
 
 from __future__ import annotations
 
+import logging
 from collections import deque
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import Final
 
 from sluice.api.objects import Cluster, Key
 from sluice.api.reasons import Reason
 from sluice.api.storage_status import BrokerStorage, Room
+from sluice.engine.cluster.kafka_snapshot import KafkaSnapshot
 from sluice.engine.runtime.reconciler import Context
-from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.errors import KafkaUnreachableError
 from sluice.observability.metrics import Labels
 from sluice.plan.cluster.disk_forecast import WINDOW, DiskSample, assess_disk, warn_of_full_disk
-from sluice.plan.kafka_types import LogDir
+from sluice.plan.replicas.follower_lag import find_lagging_replicas, largest_lags, logs_to_compare
+
+_LOG = logging.getLogger(__name__)
 
 AGAIN: Final = timedelta(seconds=20)
-"""The shortest time between measurements: a roll reconciles every few seconds, and listing all replicas is costly."""
+"""The shortest time between measurements: a roll reconciles every few seconds, and every broker is asked."""
 
 
 class DiskMonitor:
@@ -28,7 +32,9 @@ class DiskMonitor:
         self._at: dict[Key, datetime] = {}
         self._room: dict[Key, dict[int, deque[DiskSample]]] = {}
 
-    async def measure(self, cluster: Cluster, admin: KafkaAdmin, serving: Collection[int]) -> Sequence[BrokerStorage]:
+    async def measure(
+        self, cluster: Cluster, snapshot: KafkaSnapshot, serving: Collection[int]
+    ) -> Sequence[BrokerStorage]:
         """Measure brokers' disks and follower lag for the metrics, unless that was done a moment ago.
 
         Returns:
@@ -42,7 +48,9 @@ class DiskMonitor:
         # The status must have the brokers too: a failed reconciliation may have measured without writing it.
         if last is not None and now - last < AGAIN and reported_brokers.issuperset(serving):
             return cluster.status.storage
-        log_dirs = await admin.describe_log_dirs()
+        log_dirs = await snapshot.admin.describe_volumes()
+        # A broker that has just failed to answer isn't waited for again.
+        lags = await _measure_lags(cluster, snapshot, {log_dir.broker for log_dir in log_dirs})
         self._at[cluster.key] = now
         size: dict[Labels, float] = {}
         free: dict[Labels, float] = {}
@@ -60,7 +68,7 @@ class DiskMonitor:
             after = storage[log_dir.broker] = assess_disk(log_dir.broker, measured, before)
             if after != before and after.room is not Room.ENOUGH:
                 self._context.events.publish(cluster, "Warning", Reason.DISK_FILLING, warn_of_full_disk(after))
-        metrics.replace(cluster.key, metrics.follower_lag, _lags(cluster, log_dirs))
+        metrics.replace(cluster.key, metrics.follower_lag, lags)
         metrics.replace(cluster.key, metrics.disk_size, size)
         metrics.replace(cluster.key, metrics.disk_free, free)
         return [storage[broker] for broker in sorted(storage)]
@@ -85,10 +93,17 @@ class DiskMonitor:
         self._room.pop(key, None)
 
 
-def _lags(cluster: Cluster, found: Iterable[LogDir]) -> Mapping[Labels, float]:
-    """The largest lag over the partitions of a topic, by follower."""
-    worst: dict[Labels, float] = {}
-    for replica in (replica for log_dir in found for replica in log_dir.replicas):
-        labels = (cluster.namespace, cluster.name, str(replica.broker), replica.topic)
-        worst[labels] = max(worst.get(labels, 0.0), float(replica.offset_lag))
-    return worst
+async def _measure_lags(cluster: Cluster, snapshot: KafkaSnapshot, brokers: Collection[int]) -> Mapping[Labels, float]:
+    """The series of the lag metric: one for each of ``brokers`` and each topic that lags there."""
+    lagging = find_lagging_replicas((await snapshot.topics()).values(), brokers)
+    ends = {}
+    # One broker at a time: when a zone comes back, all requests and answers together would be too large.
+    for broker, partitions in logs_to_compare(lagging).items():
+        try:
+            ends[broker] = await snapshot.admin.log_end_offsets(broker, partitions)
+        except KafkaUnreachableError as error:
+            _LOG.info("%s: the replication lag on broker %d isn't known: %s", cluster.key, broker, error.message)
+    return {
+        (cluster.namespace, cluster.name, str(broker), topic): float(lag)
+        for (broker, topic), lag in largest_lags(lagging, ends).items()
+    }

@@ -13,12 +13,12 @@ from __future__ import annotations
 
 import logging
 
+from sluice.engine.cluster.kafka_snapshot import KafkaSnapshot
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.cluster.step_values import NodesView
 from sluice.engine.cluster.upgrade.restarts import read_kafka_state
 from sluice.engine.runtime.errors import ClusterNotReadyError
 from sluice.engine.runtime.reconciler import Context
-from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError
 from sluice.manifests import labels, names, protection
 from sluice.plan.cluster.pod_health import pod_health
@@ -63,9 +63,9 @@ async def sync_disruption_budget(
     return not evictable
 
 
-async def needs_restart_gate(objects: ClusterObjects, admin: KafkaAdmin, quorum: QuorumDescription) -> bool:
+async def needs_restart_gate(objects: ClusterObjects, snapshot: KafkaSnapshot, quorum: QuorumDescription) -> bool:
     """Whether evictions need a check of every partition: the budget is closed, or a replica or voter lags."""
-    return not allows_eviction(objects) or not all_in_sync((await admin.describe_topics()).values(), quorum)
+    return not allows_eviction(objects) or not all_in_sync((await snapshot.topics()).values(), quorum)
 
 
 async def protect_existing_nodes(context: Context, objects: ClusterObjects) -> None:

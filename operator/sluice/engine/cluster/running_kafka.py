@@ -18,6 +18,7 @@ from sluice.engine.cluster.controllers import settle_votes
 from sluice.engine.cluster.disk_metrics import DiskMonitor
 from sluice.engine.cluster.dynamic_config import apply_dynamic_config
 from sluice.engine.cluster.failover.unclean_elections import run_unclean_elections
+from sluice.engine.cluster.kafka_snapshot import KafkaSnapshot
 from sluice.engine.cluster.objects import ClusterObjects, record_identity
 from sluice.engine.cluster.step_values import KafkaView, ObservedCluster
 from sluice.engine.cluster.upgrade.feature_levels import finalise_features
@@ -72,7 +73,8 @@ class RunningKafka:
             description, quorum = await asyncio.gather(admin.describe_cluster(), admin.describe_quorum())
             serving = {broker.id for broker in description.active_brokers}
             away, gone = self._absences(cluster, objects, observed, serving)
-            view = replace(view, description=description, away=away, gone=gone)
+            snapshot = KafkaSnapshot(admin)
+            view = replace(view, description=description, snapshot=snapshot, away=away, gone=gone)
             if not view.identity.bootstrapped and identity.is_quorum_complete(view.identity, quorum):
                 known = await record_identity(objects, replace(view.identity, bootstrapped=True))
                 view = replace(view, identity=known)
@@ -82,11 +84,11 @@ class RunningKafka:
                     self._context.events.publish(cluster, "Normal", Reason.VOTERS_CHANGED, change)
                 view, quorum = replace(view, votes=votes), votes.quorum
             changing = observed.view.stale or observed.settling or (view.votes is not None and view.votes.waits)
-            if changing or await disruption_budget.needs_restart_gate(objects, admin, quorum):
-                view = replace(view, state=await kafka_state(admin, description, quorum))
+            if changing or await disruption_budget.needs_restart_gate(objects, snapshot, quorum):
+                view = replace(view, state=await kafka_state(snapshot, description, quorum))
             configured = await apply_dynamic_config(self._context, cluster, admin, observed.desired.brokers)
             view = replace(view, rates=configured.rates, problems=configured.problems)
-            view = replace(view, storage=await self._disks.measure(cluster, admin, serving))
+            view = replace(view, storage=await self._disks.measure(cluster, snapshot, serving))
             elections = await run_unclean_elections(self._context, cluster, admin, description)
             view = replace(view, elections=elections, problems=[*view.problems, *elections.problems])
             former = [node.name for node in observed.desired.leftover]

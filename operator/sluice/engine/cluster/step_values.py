@@ -14,6 +14,7 @@ from sluice.api.failover import UncleanElectionRecord
 from sluice.api.placement import Transfer
 from sluice.api.storage_status import BrokerStorage
 from sluice.api.upgrade import FeatureChange, UpgradePhase, UpgradeStatus
+from sluice.engine.cluster.kafka_snapshot import KafkaSnapshot
 from sluice.engine.runtime.errors import UserError
 from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
@@ -236,6 +237,7 @@ class KafkaView:
         identity: identity of the cluster, after what Kafka's answers have changed of it.
         away: since when brokers haven't served, by broker id.
         gone: brokers that have been away for too long.
+        snapshot: all topics and replicas, shared by the steps; None if Kafka wasn't asked, or doesn't answer.
         state: partitions and quorum for the restart gate; None if no restart or eviction needs them.
         votes: controllers that vote; None until the first ones are complete.
         rates: replication throttle rates among the broker defaults: set while replicas are moved.
@@ -254,6 +256,7 @@ class KafkaView:
     away: Mapping[int, str] = field(default_factory=dict)
     gone: frozenset[int] = frozenset()
     description: ClusterDescription | None = None
+    snapshot: KafkaSnapshot | None = None
     state: KafkaState | None = None
     votes: VoterState | None = None
     rates: Mapping[str, str] = field(default_factory=dict)

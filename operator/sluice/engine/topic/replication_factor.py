@@ -1,10 +1,10 @@
-"""Changes of a topic's replication factor: throttled, and a few partitions at a time.
+"""Changes of a topic's replication factor: throttled, and a limited number of partitions at a time.
 
 New replicas go where disks have room (`sluice.plan.replicas.disk_limit`); otherwise the Topic reports which brokers
 lack how much. If an external cluster reports no sizes, they aren't checked, and an Event says so.
 
-The cluster's reconciler recognizes the throttles (`sluice.plan.replicas.throttles`) by their rate, and removes them
-when no reassignment is left (`sluice.engine.cluster.replicas.reassignment`).
+The cluster's reconciler recognizes the throttles (`sluice.plan.replicas.throttles`) by their rate, and removes each
+partition's when its reassignment has ended (`sluice.engine.cluster.replicas.reassignment`).
 """
 
 from __future__ import annotations
@@ -13,9 +13,8 @@ import asyncio
 import logging
 import sys
 from collections.abc import Collection, Iterable, Mapping
-from contextlib import nullcontext
+from contextlib import nullcontext, suppress
 from dataclasses import dataclass, field
-from itertools import islice
 from typing import Final
 
 from sluice.api.objects import Cluster
@@ -28,8 +27,8 @@ from sluice.kafka.errors import KafkaError, KafkaRefusedError, KafkaUnreachableE
 from sluice.plan.kafka_types import Broker, ClusterDescription, Reassignment, TopicPartition
 from sluice.plan.replicas import throttles
 from sluice.plan.replicas.disk_limit import DiskSizes, limit_percent, measure_disks, place_where_room
+from sluice.plan.replicas.move_limits import MOST_AT_ONCE, limit_moves
 from sluice.plan.replicas.moves import Placements
-from sluice.plan.replicas.reassignment import MOST_AT_ONCE
 from sluice.plan.text import name_items
 
 _LOG = logging.getLogger(__name__)
@@ -115,15 +114,21 @@ async def _choose_moves(
         moving = await admin.list_reassignments()
     except KafkaRefusedError:  # the reassignment will be refused too, and that is reported
         return _Choice(moves)
-    free = max(0, count_free_moves(cluster, moving.values()))
     # Another reassignment may have begun since the plan was made.
     possible = {place: to for place, to in sorted(moves.items()) if place not in moving}
     growing = {place: to for place, to in possible.items() if not set(to) <= set(before.get(place, to))}
     blocked: dict[TopicPartition, KafkaError] = {}
+    disks = DiskSizes()
     if growing:
-        placed, blocked = await _place_replicas(context, cluster, admin, before, growing, moving)
+        with suppress(KafkaRefusedError):  # `_place_replicas` reports that the sizes aren't known
+            folders = await admin.describe_log_dirs()
+            disks = await asyncio.to_thread(measure_disks, folders, moving, limit_percent(cluster.spec))
+        placed, blocked = await _place_replicas(context, cluster, admin, before, growing, disks)
         possible = {place: placed.get(place, to) for place, to in possible.items() if place not in blocked}
-    begin = dict(islice(possible.items(), free))
+    begin = possible
+    if cluster.spec.external is None:
+        running = {place: move for place, move in moving.items() if move.grows}
+        begin = limit_moves(possible, before, running, disks, (cluster.spec.rebalance or Rebalance()).bytes_per_second)
     return _Choice(begin, moves.keys() - begin.keys() - blocked.keys(), blocked)
 
 
@@ -133,14 +138,9 @@ async def _place_replicas(
     admin: KafkaAdmin,
     before: Placements,
     growing: Placements,
-    moving: Mapping[TopicPartition, Reassignment],
+    known: DiskSizes,
 ) -> tuple[Placements, dict[TopicPartition, KafkaError]]:
     """Replica assignments for growing partitions on disks with room, and errors for the partitions that don't fit."""
-    try:
-        folders = await admin.describe_log_dirs()
-        known = await asyncio.to_thread(measure_disks, folders, moving, limit_percent(cluster.spec))
-    except KafkaRefusedError:
-        known = DiskSizes()
     racks = {broker.id: broker.rack for broker in eligible_brokers(cluster, await admin.describe_cluster())}
     if silent := sorted(racks.keys() - known.left.keys()):
         cause = f"the free disk space of {name_items('broker', list(map(str, silent)))} isn't known"
@@ -178,5 +178,6 @@ async def _throttle(
         return {}
     rate = (cluster.spec.rebalance or Rebalance()).bytes_per_second
     await admin.alter_broker_configs(throttles.throttle_rates(rate))
-    answers = await admin.alter_topic_configs(throttles.plan_throttle_lists(copied, lists))
+    changes = throttles.plan_throttle_lists(copied, await admin.list_reassignments(), lists)
+    answers = await admin.alter_topic_configs(changes)
     return {topic: error for topic, error in answers.items() if error is not None}

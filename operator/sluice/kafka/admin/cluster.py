@@ -8,11 +8,13 @@ from typing import Any, Final
 from kafka.protocol.admin import (
     DescribeClusterRequest,
     DescribeLogDirsRequest,
+    DescribeLogDirsResponse,
     DescribeQuorumRequest,
     UpdateFeaturesRequest,
 )
 from kafka.protocol.metadata import ApiVersionsRequest, MetadataRequest
 
+from sluice.kafka.admin.large_answers import LOG_DIRS_VERSIONS, decode_log_dirs
 from sluice.kafka.admin.requests import RequestChannel
 from sluice.kafka.admin.security import OPERATIONS
 from sluice.kafka.errors import KafkaRefusedError, KafkaUnreachableError, check_error_code, code_name
@@ -146,8 +148,17 @@ class ClusterAdmin(RequestChannel):
 
     async def describe_log_dirs(self) -> list[LogDir]:
         """Log folders of every broker that answers, with their replicas; brokers out of reach are left out."""
+        return await self._all_log_dirs(with_replicas=True)
+
+    async def describe_volumes(self) -> list[LogDir]:
+        """Like `describe_log_dirs`, but without the replicas, which are costly to list."""
+        return await self._all_log_dirs(with_replicas=False)
+
+    async def _all_log_dirs(self, *, with_replicas: bool) -> list[LogDir]:
         brokers = [broker.id for broker in (await self.describe_cluster()).active_brokers]
-        answers = await asyncio.gather(*(self._log_dirs(broker) for broker in brokers), return_exceptions=True)
+        answers = await asyncio.gather(
+            *(self._log_dirs(broker, with_replicas=with_replicas) for broker in brokers), return_exceptions=True
+        )
         log_dirs: list[LogDir] = []
         for answer in answers:
             if isinstance(answer, KafkaUnreachableError):
@@ -162,9 +173,15 @@ class ClusterAdmin(RequestChannel):
         response = await self.read(DescribeLogDirsRequest(topics=[]), "disks of brokers")
         check_error_code(getattr(response, "error_code", 0) or 0, "disks of brokers")
 
-    async def _log_dirs(self, broker: int) -> list[LogDir]:
-        response = await self.read(DescribeLogDirsRequest(topics=None), f"disks of broker {broker}", node=broker)
-        check_error_code(getattr(response, "error_code", 0) or 0, f"disks of broker {broker}")
+    async def _log_dirs(self, broker: int, *, with_replicas: bool) -> list[LogDir]:
+        request, what = DescribeLogDirsRequest(topics=None if with_replicas else []), f"disks of broker {broker}"
+        body, version = await self.read_body(request, what, node=broker)
+        if version in LOG_DIRS_VERSIONS:
+            error_code, folders = decode_log_dirs(body, version, broker)
+            check_error_code(error_code, what)
+            return folders
+        response = DescribeLogDirsResponse.decode(body, version=version)
+        check_error_code(getattr(response, "error_code", 0) or 0, what)
         return [_log_dir(broker, directory) for directory in response.results if directory.error_code == 0]
 
     async def describe_features(self) -> list[Feature]:
@@ -198,7 +215,7 @@ def _log_dir(broker: int, found: Any) -> LogDir:
     size, free = (getattr(found, name, None) for name in ("total_bytes", "usable_bytes"))
     has_sizes = size is not None and free is not None and size >= 0 and free >= 0
     replicas = tuple(
-        LogDirReplica(broker, topic.name, partition.partition_index, partition.partition_size, partition.offset_lag)
+        LogDirReplica(broker, topic.name, partition.partition_index, partition.partition_size)
         for topic in found.topics
         for partition in topic.partitions
         if not partition.is_future_key

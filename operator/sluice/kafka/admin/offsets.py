@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import defaultdict
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
@@ -23,7 +23,7 @@ from sluice.kafka.errors import (
     error_from_code,
 )
 from sluice.kafka.records.leader_epochs import EpochEnd
-from sluice.plan.kafka_types import OffsetAndTime, TopicDescription, TopicPartition
+from sluice.plan.kafka_types import OffsetAndTime, TopicDescription, TopicPartition, partitions_by_topic
 
 if TYPE_CHECKING:
     from sluice.plan.group.lag import BatchTime, PartitionEnds
@@ -32,6 +32,8 @@ EARLIEST: Final = -2
 LATEST: Final = -1
 NEWEST: Final = -3
 """The record with the latest timestamp (Kafka 3.0)."""
+ANY_REPLICA: Final = -2
+"""Kafka's "debugging" replica id. With it, followers answer too, and the latest offset is the end of the log."""
 READ_UNCOMMITTED: Final = 0
 READ_COMMITTED: Final = 1
 TOPICS_BY_NAME: Final = 12
@@ -94,6 +96,33 @@ class OffsetAdmin(TopicAdmin):
     ) -> ResultsByKey[TopicPartition, int]:
         """The high watermark of each partition, or the partition's own error."""
         return await self._each_offset(partitions, LATEST, topics)
+
+    async def log_end_offsets(self, broker: int, partitions: Iterable[TopicPartition]) -> dict[TopicPartition, int]:
+        """The ends of a broker's own logs, as leader or follower. Partitions that it reports no end of are left out.
+
+        Raises:
+            KafkaUnreachableError: the broker doesn't answer.
+        """
+        topic = ListOffsetsRequest.ListOffsetsTopic
+        request = ListOffsetsRequest(
+            replica_id=ANY_REPLICA,
+            isolation_level=READ_UNCOMMITTED,
+            topics=[
+                topic(
+                    name=name,
+                    partitions=[topic.ListOffsetsPartition(partition_index=one, timestamp=LATEST) for one in numbers],
+                )
+                for name, numbers in partitions_by_topic(partitions).items()
+            ],
+            min_version=2,
+        )
+        response = await self.read(request, f"log ends of broker {broker}", node=broker)
+        return {
+            TopicPartition(answered.name, partition.partition_index): partition.offset
+            for answered in response.topics
+            for partition in answered.partitions
+            if not partition.error_code and partition.offset >= 0
+        }
 
     async def partitions_by_leader(
         self, partitions: Sequence[TopicPartition], topics: Topics | None = None

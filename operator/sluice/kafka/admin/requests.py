@@ -189,6 +189,11 @@ class RequestChannel:
         answer: bytes = (await self._send(RawRequest(request), what, None, again=True)).payload
         return answer[4:]  # without throttle_time_ms, with which every answer starts
 
+    async def read_body(self, request: ApiMessage, what: str, *, node: int | None = None) -> tuple[bytes, int]:
+        """Send a request as `read` does, and return the undecoded response and its version."""
+        response: RawResponse = await self._send(RawRequest(request), what, node, again=True)
+        return response.payload, request.API_VERSION
+
     async def write(self, request: ApiMessage, what: str, *, node: int | None = None) -> Any:
         """Send a request that changes something, to broker ``node`` or the controller (KRaft brokers forward).
 

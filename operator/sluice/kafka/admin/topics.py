@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from kafka.protocol.admin import (
@@ -16,8 +16,9 @@ from kafka.protocol.admin import (
     ElectLeadersRequest,
     ListPartitionReassignmentsRequest,
 )
-from kafka.protocol.metadata import MetadataRequest
+from kafka.protocol.metadata import MetadataRequest, MetadataResponse
 
+from sluice.kafka.admin.large_answers import METADATA_VERSIONS, decode_topics
 from sluice.kafka.admin.requests import RequestChannel, batch_by_weight, chunks
 from sluice.kafka.errors import KafkaError, ResultsByKey, check_error_code, code_name, error_from_code
 from sluice.plan.kafka_types import (
@@ -40,6 +41,8 @@ Results = dict[str, KafkaError | None]
 """Outcome of each thing in a batch, by name: None is success."""
 _PARTITIONS_A_STEP: Final = 2_000
 """After describing so many, other tasks get their turn."""
+_MANY_TOPICS: Final = 50
+"""From so many topics on, an answer is worth decoding with `sluice.kafka.admin.large_answers`."""
 
 
 class TopicAdmin(RequestChannel):
@@ -55,24 +58,34 @@ class TopicAdmin(RequestChannel):
 
     async def each_topic(self, names: Sequence[str] | None = None) -> ResultsByKey[str, TopicDescription]:
         """Describe the named topics (None: all), each with its own error. Topics that don't exist are left out."""
-        requests = [None] if names is None else chunks(names)
-        responses = [await self.read(describe_topics_request(chunk), "topics") for chunk in requests]
         answers: ResultsByKey[str, TopicDescription] = ResultsByKey()
         partitions = 0
-        for response in responses:
-            for described in response.topics:
-                error = code_name(described.error_code) if described.error_code else None
+        for chunk in [None] if names is None else chunks(names):
+            for error_code, topic in await self._read_topics(chunk):
+                error = code_name(error_code) if error_code else None
                 if error in ("UNKNOWN_TOPIC_OR_PARTITION", "UNKNOWN_TOPIC_ID"):
                     continue
                 # A topic whose leader is being elected is described all the same.
                 if error in (None, "LEADER_NOT_AVAILABLE"):
-                    answers.found[described.name] = _topic(described)
-                    if (partitions := partitions + len(described.partitions)) >= _PARTITIONS_A_STEP:
+                    answers.found[topic.name] = topic
+                    if (partitions := partitions + len(topic.partitions)) >= _PARTITIONS_A_STEP:
                         partitions = 0
                         await asyncio.sleep(0)
                 else:
-                    answers.errors[described.name] = error_from_code(described.error_code, f"topic {described.name}")
+                    answers.errors[topic.name] = error_from_code(error_code, f"topic {topic.name}")
         return answers
+
+    async def _read_topics(self, names: Sequence[str] | None) -> Iterator[tuple[int, TopicDescription]]:
+        """Error code and description of each topic, from one request. They are decoded as they are iterated."""
+        request = describe_topics_request(names)
+        if names is not None and len(names) < _MANY_TOPICS:
+            response = await self.read(request, "topics")
+        else:
+            body, version = await self.read_body(request, "topics")
+            if version in METADATA_VERSIONS:
+                return decode_topics(body)
+            response = MetadataResponse.decode(body, version=version)
+        return ((described.error_code, _topic(described)) for described in response.topics)
 
     async def create_topics(self, topics: Sequence[NewTopic], *, validate_only: bool = False) -> Results:
         """Make topics; each succeeds or fails by itself (one that exists: ``TOPIC_ALREADY_EXISTS``)."""

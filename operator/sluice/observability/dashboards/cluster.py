@@ -163,7 +163,9 @@ _BROKERS: Final = (
     _by_broker(
         "Copies behind",
         "How many records a broker's replicas are behind, at most. A broker whose line stays high doesn't keep up.",
-        f"max by (broker) (sluice_replication_lag_records{{{OF_CLUSTER}}})",
+        # A broker without lag has no series. Its disk is measured at the same time, and shows that it has answered.
+        f"max by (broker) (sluice_replication_lag_records{{{OF_CLUSTER}}})"
+        f" or 0 * max by (broker) (sluice_disk_size_bytes{{{OF_CLUSTER}}})",
     ),
     _by_broker(
         "Partitions led by others",

@@ -6,7 +6,7 @@ Kafka does only when its successor is in sync.
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Final
@@ -69,24 +69,26 @@ def measure_disks(found: Iterable[LogDir], moving: Mapping[TopicPartition, Reass
 
     Of a broker with several disks the fullest counts: Kafka chooses among them by number of replicas, not by room.
     """
-    sizes: dict[TopicPartition, int] = {}
-    stored: dict[tuple[int, TopicPartition], int] = {}
+    by_topic: dict[str, dict[int, int]] = defaultdict(dict)
+    copied = {(broker, *name): 0 for name, move in moving.items() for broker in move.adding}
     left: dict[int, int] = {}
     capacity: dict[int, int] = {}
     for folder in found:
-        for replica in folder.replicas:
-            name = TopicPartition(replica.topic, replica.partition)
-            sizes[name] = max(sizes.get(name, 0), replica.size_bytes)
-            stored[replica.broker, name] = replica.size_bytes
+        for broker, topic, number, size in folder.replicas:
+            if size > by_topic[topic].get(number, -1):
+                by_topic[topic][number] = size
+            if (broker, topic, number) in copied:
+                copied[broker, topic, number] = size
         if folder.volume_bytes is None or folder.free_bytes is None:
             continue
         below = folder.volume_bytes * percent // 100 - (folder.volume_bytes - folder.free_bytes)
         if below < left.get(folder.broker, below + 1):
             left[folder.broker], capacity[folder.broker] = below, folder.volume_bytes
+    sizes = {TopicPartition(topic, number): size for topic, own in by_topic.items() for number, size in own.items()}
     for name, move in moving.items():
         for broker in move.adding:
             if broker in left:
-                left[broker] -= max(0, sizes.get(name, 0) - stored.get((broker, name), 0))
+                left[broker] -= max(0, sizes.get(name, 0) - copied[broker, name.topic, name.partition])
     return DiskSizes(left, capacity, sizes, percent)
 
 

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Final
 
 from sluice.api.reasons import Reason
 from sluice.plan.kafka_types import Reassignment, TopicDescription, TopicPartition
@@ -16,15 +15,10 @@ from sluice.plan.problem import Problem
 from sluice.plan.replicas import throttles
 from sluice.plan.replicas.broker_transfers import find_removal_problem
 from sluice.plan.replicas.disk_limit import find_overfilling_moves
+from sluice.plan.replicas.move_limits import MOST_AT_ONCE, limit_moves
 from sluice.plan.replicas.moves import PlacedPartition, PlacementBrokers, Placements, ReplicaMoves, plan_moves
 from sluice.plan.replicas.throttles import Lists
 from sluice.plan.text import name_items
-
-MOST_AT_ONCE: Final = 20
-"""Partitions that move at the same time: few share the throttle, so each is done sooner.
-
-Reassignments that raise a Topic's replication factor are counted separately, so neither kind waits for the other.
-"""
 
 
 @dataclass(frozen=True)
@@ -39,6 +33,7 @@ class ObservedReplicas:
         records: placements from before other brokers took over the replicas, by broker.
         calm: moves may begin; else nodes are about to be restarted.
         silent: unfenced brokers that don't report their free disk space.
+        ended: moves that have ended since ``topics`` were described, which may still have their former replicas.
     """
 
     topics: Sequence[TopicDescription]
@@ -50,6 +45,7 @@ class ObservedReplicas:
     records: Mapping[int, Placements] = field(default_factory=dict)
     calm: bool = True
     silent: Sequence[int] = ()
+    ended: Mapping[TopicPartition, Reassignment] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
@@ -58,10 +54,9 @@ class ReassignmentStep:
 
     Attributes:
         rates: rates to be set as default of all brokers.
-        lists: throttles to be set, by topic.
+        lists: changes of throttled replicas, by topic: those that begin to move are added, the finished are removed.
         cancel: Sluice's moves to brokers that can no longer take them, or whose disks would get too full.
         begin: new replicas of partitions.
-        unthrottle: topics whose throttles must be removed, with the changes.
         unrate: the rates must be removed after that.
         forget: brokers whose ``records`` (placements from before a takeover) are no longer needed.
         running: number of partitions that Sluice is moving.
@@ -70,10 +65,9 @@ class ReassignmentStep:
 
     records: Mapping[int, Placements]
     rates: Mapping[str, str]
-    lists: Mapping[str, Mapping[str, str]]
+    lists: Mapping[str, Mapping[str, str | None]]
     cancel: Sequence[TopicPartition]
     begin: Placements
-    unthrottle: Mapping[str, Mapping[str, str | None]]
     unrate: bool
     forget: Sequence[int]
     moves: ReplicaMoves
@@ -98,21 +92,21 @@ def plan_reassignment(state: ObservedReplicas, rate: int) -> ReassignmentStep:
     may_take = brokers.staying - brokers.gone
     cancel = {name for name in ours if not set(moving[name].adding) <= may_take}
     cancel |= find_overfilling_moves(brokers.disks, {name: moving[name] for name in ours - cancel})
-    begun = sum(not moving[name].grows for name in ours)
-    moves = plan_moves(partitions, brokers, MOST_AT_ONCE - begun if state.calm else 0)
-
+    unmarked = {name for name in moving if throttles.is_wholly_throttled(state.lists.get(name.topic, {}))}
+    begun = {name: moving[name] for name in ours | unmarked if not moving[name].grows}
+    moves = plan_moves(partitions, brokers, MOST_AT_ONCE - len(begun) if state.calm else 0)
     before = {partition.name: partition.replicas for partition in partitions}
+    moves = replace(moves, begin=limit_moves(moves.begin, before, begun, brokers.disks, rate))
+
     changes = {name: (before[name], replicas) for name, replicas in moves.begin.items()}
-    busy = {name.topic for name in (*ours, *moves.begin)}
-    working = bool(busy)
+    working = bool(ours or moves.begin)
     wanted = throttles.throttle_rates(rate)
     return ReassignmentStep(
         records=_records(state, brokers, moves, before),
         rates=wanted if working and dict(state.rates) != wanted else {},
-        lists=throttles.plan_throttle_lists(changes, state.lists),
+        lists=throttles.plan_throttle_lists(changes, moving, state.lists),
         cancel=sorted(cancel),
         begin=moves.begin,
-        unthrottle=throttles.plan_throttle_removal(state.lists, busy),
         unrate=bool(state.rates) and not working and not moving,
         forget=sorted(moves.restored | (state.records.keys() - state.brokers.staying)),
         moves=moves,
@@ -125,13 +119,12 @@ def plan_reassignment(state: ObservedReplicas, rate: int) -> ReassignmentStep:
 def placements_after_moves(state: ObservedReplicas) -> list[PlacedPartition]:
     """Partitions as they will be when all running moves are done."""
     foreign = {topic for topic, lists in state.lists.items() if throttles.is_foreign_throttle(lists)}
-    placements = []
+    placements, moving = [], {**state.ended, **state.moving}
     for topic in state.topics:
         for part in topic.partitions:
             name = TopicPartition(topic.name, part.id)
-            move = state.moving.get(name)
-            away = move.removing if move else ()
-            replicas = tuple(replica for replica in part.replicas if replica not in away)
+            move = moving.get(name)
+            replicas = tuple(one for one in part.replicas if one not in move.removing) if move else part.replicas
             free = part.leader is not None and topic.name not in foreign
             placements.append(PlacedPartition(name, replicas, moving=move is not None, free=free))
     return placements

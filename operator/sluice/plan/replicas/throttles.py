@@ -4,14 +4,18 @@ Sluice adds an entry with an impossible broker id to a topic's throttled replica
 that the list and its moves are Sluice's; other tools' lists are never touched. The rate is a cluster-wide default, set
 before any list and removed after the last, so one key shows whether lists may be left. (Other tools set the rate for
 each broker, which can't be undone while a broker is down.)
+
+Kafka counts all traffic of a listed replica against the rate, also when the replica is in sync. So a partition leaves
+the lists as soon as its move has ended: otherwise its producers would use up the rate of the remaining moves.
 """
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from typing import Final
 
-from sluice.plan.kafka_types import ConfigValue, Reassignment, TopicPartition
+from sluice.plan.kafka_types import ConfigValue, Reassignment, TopicPartition, partitions_by_topic
 from sluice.plan.replicas.replication_factor import Placement
 
 LEADERS: Final = "leader.replication.throttled.replicas"
@@ -40,9 +44,9 @@ def read_throttle_lists(configs: Mapping[str, Mapping[str, ConfigValue]]) -> dic
     }
 
 
-def is_own_throttle(lists: Lists) -> bool:
-    """Whether a topic's throttled-replica lists have Sluice's marker."""
-    return any(_OURS in _entries(value) for value in lists.values())
+def is_wholly_throttled(lists: Lists) -> bool:
+    """Whether somebody throttles every replica of a topic. Sluice then sets no lists, and its moves have no marker."""
+    return _EVERY_REPLICA in lists.values()
 
 
 def is_foreign_throttle(lists: Lists) -> bool:
@@ -57,34 +61,37 @@ def is_own_move(name: TopicPartition, move: Reassignment, lists: Lists) -> bool:
 
 
 def plan_throttle_lists(
-    moves: Mapping[TopicPartition, tuple[Placement, Placement]], present: Mapping[str, Lists]
-) -> dict[str, dict[str, str]]:
-    """Throttle lists to set before moves begin, by topic. Topics whose lists are right already are left out.
+    moves: Mapping[TopicPartition, tuple[Placement, Placement]],
+    moving: Iterable[TopicPartition],
+    present: Mapping[str, Lists],
+) -> dict[str, dict[str, str | None]]:
+    """Changes of topics' settings after which Sluice's lists name only moving partitions. None removes a list.
+
+    Entries of a moving partition stay as they are, since another tool may have added them to Sluice's list.
 
     Args:
-        moves: replicas before and after each move.
+        moves: replicas before and after each move that begins next.
+        moving: partitions whose reassignment is running, whoever has begun it.
         present: the topics' present throttled-replica lists.
     """
-    wanted: dict[str, dict[str, set[str]]] = {}
+    running = partitions_by_topic(moving)
+    wanted: dict[tuple[str, str], set[str]] = defaultdict(set)
+    for topic, lists in present.items():
+        numbers = set(map(str, running.get(topic, ())))
+        for key, value in lists.items():
+            if _OURS in (entries := _entries(value)):
+                wanted[topic, key] = {entry for entry in entries - {_OURS} if entry.partition(":")[0] in numbers}
     for name, (before, after) in moves.items():
-        topic_lists = present.get(name.topic, {})
-        if _EVERY_REPLICA in topic_lists.values():
-            continue
-        lists = wanted.setdefault(name.topic, {key: _entries(topic_lists.get(key, "")) | {_OURS} for key in LISTS})
-        lists[LEADERS] |= {f"{name.partition}:{broker}" for broker in before}
-        lists[FOLLOWERS] |= {f"{name.partition}:{broker}" for broker in set(after) - set(before)}
-    texts = {topic: {key: ",".join(sorted(named)) for key, named in lists.items()} for topic, lists in wanted.items()}
-    return {topic: lists for topic, lists in texts.items() if lists != dict(present.get(topic, {}))}
-
-
-def plan_throttle_removal(present: Mapping[str, Lists], moving: Iterable[str]) -> dict[str, dict[str, str | None]]:
-    """Config changes that remove Sluice's throttled-replica lists from all topics but those still ``moving``."""
-    busy = set(moving)
-    return {
-        topic: dict.fromkeys(LISTS, None)
-        for topic, lists in present.items()
-        if topic not in busy and is_own_throttle(lists)
-    }
+        lists = present.get(name.topic, {})
+        if not is_wholly_throttled(lists) and not is_foreign_throttle(lists):
+            wanted[name.topic, LEADERS] |= {f"{name.partition}:{broker}" for broker in before}
+            wanted[name.topic, FOLLOWERS] |= {f"{name.partition}:{broker}" for broker in set(after) - set(before)}
+    changes: dict[str, dict[str, str | None]] = {}
+    for (topic, key), named in wanted.items():
+        text = ",".join(sorted({_OURS, *named})) if named else None
+        if text != present.get(topic, {}).get(key):
+            changes.setdefault(topic, {})[key] = text
+    return changes
 
 
 def _entries(value: str) -> set[str]:

@@ -12,6 +12,7 @@ from tests.simulation.kafka.errors import RefusalError
 from tests.simulation.kafka.topics import INTERNAL_TOPICS
 
 _LATEST, _EARLIEST, _NEWEST, _EARLIEST_LOCAL = -1, -2, -3, -4
+_ANY_REPLICA = -2
 
 
 def _name_topic(kafka, name, topic_id):
@@ -143,8 +144,12 @@ def list_offsets(kafka, request, call):
     def find(name, wanted):
         with Outcome(partition_index=wanted.partition_index, timestamp=-1, offset=-1, leader_epoch=-1) as reply:
             call.require("Describe", "Topic", name)
-            partition = call.find_led(name, wanted.partition_index)
-            end = partition.stable_end if request.isolation_level else partition.end
+            if request.replica_id == _ANY_REPLICA:
+                partition = kafka.find_partition(name, wanted.partition_index)
+                end = _find_log_end(partition, call.node)
+            else:
+                partition = call.find_led(name, wanted.partition_index)
+                end = partition.stable_end if request.isolation_level else partition.end
             if wanted.timestamp == _LATEST:
                 reply.offset, reply.leader_epoch = end, partition.leader_epoch
             elif wanted.timestamp in (_EARLIEST, _EARLIEST_LOCAL):
@@ -164,6 +169,18 @@ def list_offsets(kafka, request, call):
     return Reply(
         topics=[Reply(name=t.name, partitions=[find(t.name, p) for p in t.partitions]) for t in request.topics]
     )
+
+
+def _find_log_end(partition, node):
+    """The end of a broker's own log: before the batches that it lacks."""
+    if node not in partition.replicas:
+        raise RefusalError("NOT_LEADER_OR_FOLLOWER")
+    end, missing = partition.end, partition.behind.get(node, 0)
+    for batch in reversed(partition.batches):
+        if missing <= 0:
+            break
+        end, missing = batch.base, missing - batch.size
+    return end
 
 
 @answers(admin.DeleteRecordsRequest, writes=True)

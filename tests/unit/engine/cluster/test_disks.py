@@ -3,37 +3,26 @@
 from __future__ import annotations
 
 from datetime import timedelta
-from typing import Any
 
 import pytest
 
 from sluice.api.storage_status import BrokerStorage, Room
 from sluice.engine.cluster.disk_metrics import AGAIN, DiskMonitor
+from sluice.engine.cluster.kafka_snapshot import KafkaSnapshot
+from sluice.plan.replicas.follower_lag import TOPICS_PER_BROKER
 from tests.unit.engine.cluster.clusters import DEMO, list_ready_nodes, read_broker_metric
-from tests.unit.engine.world import ADDRESS, World, edit_replies
+from tests.unit.engine.world import ADDRESS, World
 
 GIB = 2**30
 
 
 @pytest.fixture
-def lags(world: World) -> dict[int, int]:
-    """By broker: how far its worst partition is behind. Both have half of their disks free."""
-    lags = {0: 0, 1: 5}
-
-    def add_lags(reply: Any, node: int) -> None:
-        for partition in reply.results[0].topics[0].partitions:
-            partition.offset_lag = lags[node] - partition.partition_index
-
+def disks(world: World) -> DiskMonitor:
+    """Two brokers with half of their disks free. Broker 0 leads both partitions of a topic."""
     world.kafka = world.add_kafka(ADDRESS, brokers=2)
     world.kafka.create_topic("orders", placements=[[0, 1]] * 2)
     for broker in world.kafka.brokers.values():
         broker.other_bytes = 50 * GIB
-    edit_replies(world.kafka, "DescribeLogDirs", add_lags)
-    return lags
-
-
-@pytest.fixture
-def disks(world: World, lags: dict[int, int]) -> DiskMonitor:
     world.merge(DEMO, {"status": {"nodes": list_ready_nodes("n", 2)}})
     return DiskMonitor(world.context)
 
@@ -41,26 +30,58 @@ def disks(world: World, lags: dict[int, int]) -> DiskMonitor:
 async def measure(world: World, disks: DiskMonitor) -> list[BrokerStorage]:
     """Measure the brokers that run, and write the result to the status."""
     serving = [broker.id for broker in world.kafka.brokers.values() if not broker.fenced]
-    found = list(await disks.measure(world.resource(DEMO), world.connect(), serving))
+    found = list(await disks.measure(world.resource(DEMO), KafkaSnapshot(world.connect()), serving))
     world.merge(DEMO, {"status": {"storage": [one.manifest() for one in found]}})
     return found
 
 
-def read_lag(world: World, broker: int) -> float | None:
-    return read_broker_metric(world, "sluice_replication_lag_records", broker, topic="orders")
+def read_lag(world: World, broker: int, topic: str = "orders") -> float | None:
+    return read_broker_metric(world, "sluice_replication_lag_records", broker, topic=topic)
+
+
+def fall_behind(world: World, partition: int, records: int, topic: str = "orders") -> None:
+    """Write records that broker 1 doesn't copy."""
+    log = world.kafka.find_partition(topic, partition)
+    world.kafka.fall_behind(1, [log.place])
+    world.kafka.produce(topic, partition, *[b"x"] * records)
+    log.behind[1] += log.batches[-1].size
 
 
 async def test_the_worst_partition_counts_and_brokers_are_not_asked_at_every_look(
-    world: World, disks: DiskMonitor, lags: dict[int, int]
+    world: World, disks: DiskMonitor
 ) -> None:
+    world.kafka.produce("orders", 0, b"copied")
+    fall_behind(world, 0, 5)
+    fall_behind(world, 1, 3)
     await measure(world, disks)
-    assert (read_lag(world, 0), read_lag(world, 1)) == (0, 5)
-    lags[1] = 900
+    assert (read_lag(world, 0), read_lag(world, 1)) == (None, 5)
+    fall_behind(world, 1, 87)
     await measure(world, disks)
     assert (read_lag(world, 1), world.asked["DescribeLogDirs"]) == (5, 2), "one request to each broker"
     world.now += AGAIN
     await measure(world, disks)
-    assert read_lag(world, 1) == 900
+    assert read_lag(world, 1) == 90
+
+
+async def test_a_topic_whose_replicas_have_caught_up_has_no_series_and_costs_no_request(
+    world: World, disks: DiskMonitor
+) -> None:
+    fall_behind(world, 0, 5)
+    await measure(world, disks)
+    world.kafka.catch_up(1)
+    world.now += AGAIN
+    world.asked.clear()
+    await measure(world, disks)
+    assert (read_lag(world, 1), world.asked["ListOffsets"]) == (None, 0)
+
+
+async def test_of_very_many_lagging_topics_those_that_lag_most_have_a_series(world: World, disks: DiskMonitor) -> None:
+    lags = range(1, TOPICS_PER_BROKER + 3)
+    for lag in lags:
+        world.kafka.create_topic(f"t{lag}", placements=[[0, 1]])
+        fall_behind(world, 0, lag, f"t{lag}")
+    await measure(world, disks)
+    assert [read_lag(world, 1, f"t{lag}") for lag in lags] == [None, None, *lags[2:]]
 
 
 async def test_a_broker_that_begins_to_serve_is_asked_at_once(world: World, disks: DiskMonitor) -> None:
@@ -83,15 +104,16 @@ async def test_what_a_look_that_came_to_nothing_has_measured_is_told_by_the_next
 async def test_a_broker_out_of_reach_has_no_lag_and_without_any_answer_nobody_has(
     world: World, disks: DiskMonitor
 ) -> None:
+    fall_behind(world, 0, 5)
     await measure(world, disks)
+    disks.clear_metrics(DEMO)
+    assert read_lag(world, 1) is None
+    await measure(world, disks)  # at once, as soon as they answer again
+    assert read_lag(world, 1) == 5
     world.kafka.stop_broker(1)
     world.now += timedelta(minutes=1)
     await measure(world, disks)
-    assert (read_lag(world, 0), read_lag(world, 1)) == (0, None)
-    disks.clear_metrics(DEMO)
-    assert read_lag(world, 0) is None
-    await measure(world, disks)  # at once, as soon as they answer again
-    assert read_lag(world, 0) == 0
+    assert read_lag(world, 1) is None
 
 
 async def test_free_bytes_are_metrics_and_the_status_changes_only_when_a_disk_is_nearly_full(

@@ -11,6 +11,7 @@ import pytest
 from sluice.api.objects import Key
 from sluice.api.reasons import Reason
 from sluice.engine.cluster.dynamic_config import apply_dynamic_config
+from sluice.engine.cluster.kafka_snapshot import KafkaSnapshot
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.cluster.replicas.reassignment import ReplicaMover
 from sluice.engine.cluster.step_values import DesiredNodes, KafkaView, NodeDecision, NodesView, ObservedCluster
@@ -24,10 +25,11 @@ from sluice.plan.cluster.identity import ClusterIdentity
 from sluice.plan.cluster.restart_gate import NodesUpToDate
 from sluice.plan.kafka_types import TopicPartition
 from sluice.plan.replicas import throttles
-from sluice.plan.replicas.reassignment import MOST_AT_ONCE
+from sluice.plan.replicas.move_limits import LARGE_PER_BROKER, MOST_AT_ONCE
 from tests.unit.engine.world import CLUSTER, KilledError, World, hide_disk_sizes, pause
 
 RATE = 1_000_000
+LARGE = 60 * RATE
 POOL = {"name": "n", "roles": ["controller", "broker"], "replicas": 3, "storage": {"size": "1Gi"}}
 
 
@@ -60,9 +62,10 @@ def find_moves(world: World) -> dict[TopicPartition, Any]:
     return {TopicPartition(*log.place): log.moving for log in logs if log.moving}
 
 
-def grows(world: World, name: str, partitions: int = 1) -> Key:
+def grows(world: World, name: str, partitions: int = 1, size: int = 0) -> Key:
     """A topic with one replica that is to have two."""
-    world.kafka.create_topic(name, placements=[[0]] * partitions)
+    for partition in world.kafka.create_topic(name, placements=[[0]] * partitions).partitions:
+        partition.extra_bytes = size
     return world.put("Topic", name, {"partitions": partitions, "replicas": 2})
 
 
@@ -96,7 +99,9 @@ async def look_after_cluster(world: World) -> None:
     identity = ClusterIdentity("c", {}, {}, "", "4.4.0", "4.4.0", bootstrapped=True)
     seen = ObservedCluster(identity, "4.4.0", DesiredNodes(nodes, {}, Addresses({}, {}, {})), NodesView({}, []))
     rates = (await apply_dynamic_config(world.context, cluster, kafka, 3)).rates
-    answers = KafkaView(identity, description=await kafka.describe_cluster(), rates=rates)
+    answers = KafkaView(
+        identity, description=await kafka.describe_cluster(), snapshot=KafkaSnapshot(kafka), rates=rates
+    )
     objects = ClusterObjects(world.context.kube, cluster)
     await ReplicaMover(world.context).advance(cluster, objects, seen, answers, NodeDecision(NodesUpToDate(), seen.view))
 
@@ -117,6 +122,19 @@ async def test_new_replicas_are_copied_at_the_clusters_rate(world: World) -> Non
     assert not throttled(world)
     await world.settle(key)
     assert world.condition(key) == ("True", "Ready")
+
+
+@pytest.mark.parametrize("first", ["topic", "cluster"])
+async def test_a_partition_that_has_its_replicas_is_no_longer_throttled_while_the_others_are_copied(
+    world: World, first: str
+) -> None:
+    key = grows(world, "orders", 2 * LARGE_PER_BROKER, LARGE)
+    await world.reconcile(key)
+    world.kafka.finish_reassignment(world.kafka.find_partition("orders", 1))
+    await (world.reconcile(key) if first == "topic" else look_after_cluster(world))
+    for setting in throttles.LISTS:
+        listed = {int(entry.partition(":")[0]) for entry in world.kafka.topics["orders"].config[setting].split(",")}
+        assert listed == {place.partition for place in find_moves(world)} >= {0, 2, 3, 4}
 
 
 async def copy(world: World, key: Key) -> None:
@@ -143,10 +161,10 @@ async def test_no_throttle_is_left_wherever_the_operator_was_killed(world: World
     assert [len(part.replicas) for part in world.kafka.topics["orders"].partitions] == [2, 2]
 
 
-async def test_a_few_partitions_of_all_topics_are_copied_at_a_time(world: World) -> None:
-    keys = [grows(world, "a", MOST_AT_ONCE - 5), grows(world, "b", 10)]
+async def test_a_broker_sends_a_few_large_partitions_of_all_topics_at_a_time(world: World) -> None:
+    keys = [grows(world, "a", LARGE_PER_BROKER - 2, LARGE), grows(world, "b", 4, LARGE)]
     assert set((await world.reconcile(*keys)).values()) == {Outcome(requeue_after=5.0)}
-    assert len(find_moves(world)) == MOST_AT_ONCE
+    assert len(find_moves(world)) == LARGE_PER_BROKER
     world.asked.clear()
     await world.reconcile(*keys)
     assert world.condition(keys[1]) == ("False", "Reassigning")
@@ -175,9 +193,9 @@ async def test_a_topic_without_room_for_more_replicas_says_who_lacks_how_much_an
 
 
 async def test_partitions_without_room_hold_up_none_behind_them(world: World) -> None:
-    world.kafka.create_topic("a", placements=[[0]] * (MOST_AT_ONCE + 5))
-    half_full(world, {"a": 400}, MOST_AT_ONCE)
-    keys = [world.put("Topic", "a", {"partitions": MOST_AT_ONCE + 5, "replicas": 2}), grows(world, "b", 2)]
+    world.kafka.create_topic("a", placements=[[0]] * 25)
+    half_full(world, {"a": 400}, 20)
+    keys = [world.put("Topic", "a", {"partitions": 25, "replicas": 2}), grows(world, "b", 2)]
     first = (await world.reconcile(*keys))[keys[0]]
     assert {str(place) for place in find_moves(world)} == {*(f"a-{n}" for n in range(20, 25)), "b-0", "b-1"}
     assert isinstance(first, WaitingError), "it is looked at again soon, as the others may need another turn"
@@ -232,6 +250,6 @@ async def test_fewer_replicas_external_clusters_and_other_tools_throttles_get_no
     assert throttled(world) == {f"theirs {throttles.FOLLOWERS}": "0:1"}
     world.kafka.finish_reassignments()
     world.cluster(["ns"])
-    await world.reconcile(grows(world, "elsewhere", 2 * MOST_AT_ONCE))
-    assert len(find_moves(world)) == 2 * MOST_AT_ONCE
+    await world.reconcile(grows(world, "elsewhere", MOST_AT_ONCE + 1))
+    assert len(find_moves(world)) == MOST_AT_ONCE + 1
     assert throttled(world) == {f"theirs {throttles.FOLLOWERS}": "0:1"}

@@ -36,7 +36,7 @@ def folders(
     found = []
     for broker in range(brokers):
         replicas = tuple(
-            LogDirReplica(broker, name.topic, name.partition, sizes[name], 0)
+            LogDirReplica(broker, name.topic, name.partition, sizes[name])
             for name, on in placed.items()
             if broker in on
         )
@@ -107,8 +107,8 @@ def test_a_broker_that_is_gone_is_replaced_only_as_far_as_the_others_have_room()
 def test_what_is_on_its_way_is_counted() -> None:
     name = TopicPartition("orders", 0)
     folder = [
-        LogDir(0, SIZE, SIZE - 300 * GIB, (LogDirReplica(0, "orders", 0, 300 * GIB, 0),)),
-        LogDir(1, SIZE, SIZE - 100 * GIB, (LogDirReplica(1, "orders", 0, 100 * GIB, 5),)),
+        LogDir(0, SIZE, SIZE - 300 * GIB, (LogDirReplica(0, "orders", 0, 300 * GIB),)),
+        LogDir(1, SIZE, SIZE - 100 * GIB, (LogDirReplica(1, "orders", 0, 100 * GIB),)),
     ]
     known = measure_disks(folder, {name: Reassignment((0, 1), (1,), ())}, 85)
     assert known.left == {0: 550 * GIB, 1: 550 * GIB}
@@ -118,7 +118,7 @@ def test_moves_stop_when_others_have_filled_the_disk_meanwhile() -> None:
     placed = {TopicPartition("orders", n): (0, 1) for n in range(3)}
     sizes = {TopicPartition("orders", n): (n + 1) * 50 * GIB for n in range(3)}
     moving = {name: Reassignment((0, 2, 1), (2,), (1,)) for name in placed}
-    lists = throttles.plan_throttle_lists(dict.fromkeys(placed, ((0, 1), (0, 2))), {})
+    lists = throttles.plan_throttle_lists(dict.fromkeys(placed, ((0, 1), (0, 2))), (), {})
     for other, cancelled in ((550, []), (650, [TopicPartition("orders", 2)]), (890, sorted(placed))):
         known = measure_disks(folders(placed, sizes, 3, {2: other * GIB}), moving, 85)
         now = seen(placed, known, 3, 3, frozenset({1}))

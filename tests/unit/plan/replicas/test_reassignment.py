@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
-from dataclasses import dataclass, field
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass, field, replace
 
 import pytest
 from hypothesis import given, settings
@@ -12,8 +12,9 @@ from hypothesis import strategies as st
 from sluice.api.reasons import Reason
 from sluice.plan.kafka_types import PartitionDescription, Reassignment, TopicDescription, TopicPartition
 from sluice.plan.replicas import throttles
+from sluice.plan.replicas.move_limits import SMALL_PER_BROKER
 from sluice.plan.replicas.moves import PlacementBrokers, Placements
-from sluice.plan.replicas.reassignment import MOST_AT_ONCE, ObservedReplicas, ReassignmentStep, plan_reassignment
+from sluice.plan.replicas.reassignment import ObservedReplicas, ReassignmentStep, plan_reassignment
 
 RATE = 1000
 
@@ -68,18 +69,30 @@ class Played:
         if step.rates:
             yield lambda: self.rates.update(step.rates)
         for topic, lists in step.lists.items():
-            yield lambda topic=topic, lists=lists: self.lists.update({topic: dict(lists)})  # type: ignore[misc]
+            yield lambda topic=topic, lists=lists: self.throttle(topic, lists, step)  # type: ignore[misc]
         for name in step.cancel:
             yield lambda name=name: self.cancel(name)  # type: ignore[misc]
         for name, replicas in step.begin.items():
             yield lambda name=name, replicas=replicas: self.begin(name, replicas)  # type: ignore[misc]
-        for topic in step.unthrottle:
-            yield lambda topic=topic: self.lists.pop(topic)  # type: ignore[misc]
         if step.unrate:
             yield self.rates.clear
         for broker in step.forget:
             yield lambda broker=broker: self.records.pop(broker)  # type: ignore[misc]
         self.new -= step.moves.filled
+
+    def throttle(self, topic: str, changes: Mapping[str, str | None], step: ReassignmentStep) -> None:
+        lists = {key: value for key, value in {**self.lists.pop(topic, {}), **changes}.items() if value is not None}
+        if lists:
+            self.lists[topic] = lists
+        assert self.throttled(topic) <= {*self.moving, *step.begin}, "only moving partitions are throttled"
+
+    def throttled(self, topic: str) -> set[TopicPartition]:
+        entries = [entry.split(":") for value in self.lists.get(topic, {}).values() for entry in value.split(",")]
+        return {TopicPartition(topic, int(number)) for number, broker in entries if broker != "2147483647"}
+
+    def step(self) -> None:
+        for effect in self.effects(plan_reassignment(self.seen(), RATE)):
+            effect()
 
     def begin(self, name: TopicPartition, replicas: tuple[int, ...]) -> None:
         assert name not in self.moving, "running moves are never written over"
@@ -260,7 +273,7 @@ def test_moves_and_throttles_of_other_tools_are_left_alone_and_named() -> None:
     step = plan_reassignment(played.seen(), RATE)
     assert {name.topic for name in step.begin} == {"a"}
     assert TopicPartition("a", 0) not in {*step.begin, *step.cancel}
-    assert "b" not in {*step.lists, *step.unthrottle}
+    assert "b" not in step.lists
     assert any("another tool is moving" in why and "topic a" in why for why in step.waits)
     assert any("another tool" in why and "topic b" in why for why in step.waits)
 
@@ -289,30 +302,70 @@ def test_brokers_stay_if_topics_have_more_replicas_than_would_be_left() -> None:
     assert "small" not in step.problem.message
 
 
-def test_a_few_partitions_move_at_a_time_and_another_rate_counts_at_once() -> None:
-    placed = {TopicPartition("a", number): (3,) for number in range(100)}
+def test_a_limited_number_of_partitions_move_at_a_time_and_another_rate_counts_at_once() -> None:
+    placed = {TopicPartition("a", number): (3,) for number in range(300)}
     played = Played(placed, {0, 1, 2})
     for effect in played.effects(plan_reassignment(played.seen(), RATE)):
         effect()
-    assert len(played.moving) == MOST_AT_ONCE
+    assert len(played.moving) == SMALL_PER_BROKER
     step = plan_reassignment(played.seen(), 2 * RATE)
     assert not step.begin
     assert set(step.rates.values()) == {str(2 * RATE)}
 
 
 def test_replicas_that_topics_ask_for_hold_up_no_move_and_keep_their_throttle_until_they_are_there() -> None:
-    lost = {TopicPartition("a", number): (3,) for number in range(30)}
-    grown = {TopicPartition("b", number): (0,) for number in range(30)}
+    lost = {TopicPartition("a", number): (3,) for number in range(300)}
+    grown = {TopicPartition("b", number): (0,) for number in range(500)}
     played = Played({**lost, **grown}, {0, 1, 2}, rates=throttles.throttle_rates(RATE))
-    played.lists = throttles.plan_throttle_lists(dict.fromkeys(grown, ((0,), (0, 1))), {})
+    played.lists = throttles.plan_throttle_lists(dict.fromkeys(grown, ((0,), (0, 1))), (), {})
     played.moving = {name: Reassignment((0, 1), (1,), ()) for name in grown}
     step = plan_reassignment(played.seen(), RATE)
-    assert len(step.begin) == MOST_AT_ONCE
-    assert not step.unthrottle
+    assert len(step.begin) == SMALL_PER_BROKER
+    assert "b" not in step.lists
     settle(played)
     assert {played.placed[name] for name in grown} == {(0, 1)}
     assert not played.lists
     assert not played.rates
+
+
+def test_a_partition_is_no_longer_throttled_when_its_move_has_ended_though_others_of_its_topic_move() -> None:
+    played = Played({TopicPartition("a", number): (3,) for number in range(300)}, {0, 1, 2})
+    played.step()
+    while played.moving:
+        assert played.throttled("a") == played.moving.keys()
+        for name in list(played.moving)[:70]:
+            played.finish(name)
+        played.step()
+    assert (len(played.begun), played.lists) == (300, {})
+
+
+def test_entries_that_another_tool_has_added_to_our_lists_stay_until_its_move_ends() -> None:
+    theirs = TopicPartition("a", 1)
+    played = Played({TopicPartition("a", 0): (3,), theirs: (0,)}, {0, 1, 2})
+    played.step()
+    played.moving[theirs] = Reassignment((1, 0), (1,), (0,))
+    played.lists["a"][throttles.LEADERS] += ",1:0,1:1"
+    played.finish(TopicPartition("a", 0))
+    played.step()
+    assert played.lists == {"a": {throttles.LEADERS: "0:2147483647,1:0,1:1"}}
+    assert played.rates
+    settle(played)
+    assert (played.lists, played.rates) == ({}, {})
+
+
+def test_a_move_that_has_ended_since_the_topics_were_described_is_not_begun_again() -> None:
+    played = Played({TopicPartition("a", 0): (3,)}, {0, 1, 2})
+    played.step()
+    step = plan_reassignment(replace(played.seen(), moving={}, ended=played.moving), RATE)
+    assert (step.begin, step.lists) == ({}, {"a": dict.fromkeys(throttles.LISTS)})
+
+
+def test_moves_of_a_topic_whose_replicas_are_all_throttled_are_limited_too() -> None:
+    played = Played({TopicPartition("a", number): (3,) for number in range(300)}, {0, 1, 2})
+    played.lists["a"] = dict.fromkeys(throttles.LISTS, "*")
+    begun = plan_reassignment(played.seen(), RATE).begin
+    played.moving = {name: Reassignment((*to, 3), to, (3,)) for name, to in begun.items()}
+    assert (len(begun), plan_reassignment(played.seen(), RATE).begin) == (SMALL_PER_BROKER, {})
 
 
 @pytest.mark.parametrize("value", ["*", ""])

@@ -9,8 +9,8 @@ from typing import Final
 
 from sluice.api.objects import Cluster, Key
 from sluice.api.reasons import Reason
+from sluice.engine.cluster.kafka_snapshot import KafkaSnapshot
 from sluice.engine.cluster.step_values import KafkaView, NodeDecision
-from sluice.engine.runtime.errors import ClusterNotReadyError
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError
@@ -30,7 +30,7 @@ _AGAIN: Final = timedelta(minutes=5)
 class LeaderBalancer:
     """Restores preferred leaders, which Kafka itself does within five minutes, and reports those that are misplaced.
 
-    Describing all partitions is costly. So this runs after a node has become ready, then until all leaders are back,
+    Checking all partitions is costly. So this runs after a node has become ready, then until all leaders are back,
     and otherwise every few minutes: a broker may lose its session and stay ready.
     """
 
@@ -45,19 +45,19 @@ class LeaderBalancer:
 
         Returns whether leaders are still misplaced. ``ready``: the time of each node's last change of readiness.
         """
-        if not (decided.calm and kafka.answers):
+        if not (decided.calm and kafka.answers) or kafka.snapshot is None:
             self.clear_metrics(cluster.key)
             return False
         if decided.cold:
             return True
         try:
-            return not await self.restore(cluster, await self._context.clusters.admin_of(cluster.key), ready)
-        except (KafkaError, ClusterNotReadyError) as error:  # the cluster serves all the same
+            return not await self.restore(cluster, kafka.snapshot, ready)
+        except KafkaError as error:  # the cluster serves all the same
             _LOG.info("%s: can't return leaderships to the preferred brokers yet: %s", cluster.key, error.message)
             self.clear_metrics(cluster.key)
             return True
 
-    async def restore(self, cluster: Cluster, admin: KafkaAdmin, ready: Mapping[str, datetime]) -> bool:
+    async def restore(self, cluster: Cluster, snapshot: KafkaSnapshot, ready: Mapping[str, datetime]) -> bool:
         """Run preferred leader elections; return whether none is left. ``ready``: each node's readiness time.
 
         Raises:
@@ -68,13 +68,14 @@ class LeaderBalancer:
         if known == ready and now - at < _AGAIN:
             return True
         wanted = cluster.spec.config.get(_AUTOMATIC, "true").strip().lower() != "false"
-        topics = (await admin.describe_topics()).values()
+        admin, topics = snapshot.admin, (await snapshot.topics()).values()
         if wanted and await _spread_internal_topics(admin, topics):
             return False  # brokers hear of it a moment later
         leaders = assess_leadership(topics)
         if wanted and leaders.electable:
             await admin.elect_preferred(leaders.electable)
-            leaders, before = assess_leadership((await admin.describe_topics()).values()), leaders
+            elected = await admin.describe_topics(sorted({place.topic for place in leaders.electable}))
+            leaders, before = assess_leadership(elected.get(topic.name, topic) for topic in topics), leaders
             if message := _describe_elections(before, leaders):
                 self._context.events.publish(cluster, "Normal", Reason.LEADERS_RESTORED, message)
         metrics = self._context.metrics
@@ -95,7 +96,10 @@ class LeaderBalancer:
 
 async def _spread_internal_topics(admin: KafkaAdmin, topics: Iterable[TopicDescription]) -> bool:
     """Spread the preferred leaders of Kafka's internal topics over the brokers; return whether any changed."""
-    orders = {place: order for topic in topics if topic.internal for place, order in spread_leaders(topic).items()}
+    uneven = [topic.name for topic in topics if topic.internal and spread_leaders(topic)]
+    # They are described again: a move may have begun since, and another order of the former replicas would undo it.
+    fresh = await admin.describe_topics(uneven) if uneven else {}
+    orders = {place: order for topic in fresh.values() for place, order in spread_leaders(topic).items()}
     if orders:
         for error in (await admin.reassign(orders, resizes=False)).values():
             if error is not None:

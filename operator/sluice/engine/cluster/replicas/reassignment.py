@@ -15,6 +15,7 @@ from sluice.api.placement import REBALANCE_ANNOTATION, Rebalance, Transfer
 from sluice.api.reasons import Reason
 from sluice.api.topic import DeletionPolicy
 from sluice.engine.cluster.controllers import observe_departure
+from sluice.engine.cluster.kafka_snapshot import KafkaSnapshot
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.cluster.step_values import KafkaView, NodeDecision, ObservedCluster, ReplicaProgress
 from sluice.engine.runtime import conditions
@@ -77,7 +78,7 @@ def wanted_transfers(
 class ReplicaMover:
     """Moves replicas off brokers that go or are gone, back to those that return, and to new ones.
 
-    Describing all partitions is costly, so this is done only while a move is needed or throttles are left.
+    Planning for all partitions is costly, so this is done only while a move is needed or throttles are left.
     """
 
     def __init__(self, context: Context) -> None:
@@ -112,14 +113,16 @@ class ReplicaMover:
     ) -> ReplicaProgress:
         """Take one step for replicas that must be, or would better be, on other brokers."""
         replicas = ReplicaProgress(observed.transfers)
-        if not kafka.answers or not (observed.transfers or kafka.gone or kafka.rates):
+        if kafka.snapshot is None or not kafka.answers or not (observed.transfers or kafka.gone or kafka.rates):
             self.clear_metrics(cluster.key)
             return replicas
         try:
-            admin = await self._context.clusters.admin_of(cluster.key)
+            admin = kafka.snapshot.admin
             rate = (cluster.spec.rebalance or Rebalance()).bytes_per_second
             async with self._context.clusters.throttle_lock(cluster.key):
-                placed = await self._observe(objects, admin, observed, kafka, calm=decided.may_move(kafka.gone))
+                placed = await self._observe(
+                    objects, kafka.snapshot, observed, kafka, calm=decided.may_move(kafka.gone)
+                )
                 # (This takes a second, with tens of thousands of partitions.)
                 step = await asyncio.to_thread(plan_reassignment, placed, rate)
                 await self._carry_out(cluster, objects, admin, step)
@@ -159,13 +162,19 @@ class ReplicaMover:
         self._context.metrics.replace(key, self._context.metrics.replicas_to_move, {})
 
     async def _observe(
-        self, objects: ClusterObjects, admin: KafkaAdmin, observed: ObservedCluster, kafka: KafkaView, *, calm: bool
+        self,
+        objects: ClusterObjects,
+        snapshot: KafkaSnapshot,
+        observed: ObservedCluster,
+        kafka: KafkaView,
+        *,
+        calm: bool,
     ) -> ObservedReplicas:
-        # List moves first: a move that ends meanwhile then counts as running, and isn't planned again.
+        admin, topics = snapshot.admin, await snapshot.topics()
+        # Moves and throttles are read under the lock: a Topic may have begun some since the snapshot.
         moving = await admin.list_reassignments()
-        folders = await admin.describe_log_dirs()
+        folders = await snapshot.log_dirs()
         room = await asyncio.to_thread(measure_disks, folders, moving, limit_percent(objects.cluster.spec))
-        topics = await admin.describe_topics()
         lists = throttles.read_throttle_lists(
             await admin.describe_topic_configs(dict.fromkeys(topics, throttles.LISTS))
         )
@@ -195,6 +204,7 @@ class ReplicaMover:
             records=records,
             calm=calm,
             silent=sorted(silent),
+            ended={name: move for name, move in (await snapshot.reassignments()).items() if name not in moving},
         )
 
     async def _carry_out(
@@ -221,8 +231,6 @@ class ReplicaMover:
             refused = {name: error for name, error in answers.items() if error is not None}
             if refused:  # a topic was deleted, or a move has ended: it is planned again
                 _LOG.info("%s: not moved: %s", cluster.key, join_some([f"{name}: {e}" for name, e in refused.items()]))
-        if step.unthrottle:
-            _raise_first((await admin.alter_topic_configs(step.unthrottle)).values())
         if step.unrate:
             await admin.alter_broker_configs(dict.fromkeys(throttles.RATES))
 
@@ -238,7 +246,7 @@ def _remaining_transfers(
     if step.problem is not None:  # they stay, as they were
         ended |= placed.leaving.keys()
     left = {broker: transfer for broker, transfer in left.items() if broker not in ended}
-    moving = bool(step.running or step.begin or step.cancel or (step.moves.left and placed.calm))
+    moving = bool(step.running or step.begin or step.cancel or placed.ended or (step.moves.left and placed.calm))
     return ReplicaProgress(left, step.waits, moving, [step.problem] if step.problem is not None else [])
 
 

@@ -5,9 +5,12 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime, timedelta
+from functools import cache
 from typing import Any, Final
 
 from sluice.api.containers import OWN_CONTAINER
+from sluice.concurrent_tasks import iterate_cooperatively
+from sluice.engine.cluster.kafka_snapshot import KafkaSnapshot
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.cluster.pod_templates import explain_missing_needs
 from sluice.engine.cluster.step_values import ObservedCluster
@@ -164,29 +167,31 @@ async def read_kafka_state(admin: KafkaAdmin) -> KafkaState:
     Raises:
         KafkaError: Kafka doesn't answer.
     """
-    return await kafka_state(admin, *await asyncio.gather(admin.describe_cluster(), admin.describe_quorum()))
+    description, quorum = await asyncio.gather(admin.describe_cluster(), admin.describe_quorum())
+    return await kafka_state(KafkaSnapshot(admin), description, quorum)
 
 
-async def kafka_state(admin: KafkaAdmin, description: ClusterDescription, quorum: QuorumDescription) -> KafkaState:
+async def kafka_state(
+    snapshot: KafkaSnapshot, description: ClusterDescription, quorum: QuorumDescription
+) -> KafkaState:
     """State of Kafka for the gate of restarts: every partition with its in-sync replicas and min ISR."""
-    topics = await admin.describe_topics()
-    configs = await admin.describe_topic_configs({name: ["min.insync.replicas"] for name in topics})
-    moving = await admin.list_reassignments()
+    topics, moving = await snapshot.topics(), await snapshot.reassignments()
+    configs = await snapshot.admin.describe_topic_configs(dict.fromkeys(topics, ("min.insync.replicas",)))
+    shared: dict[frozenset[int], frozenset[int]] = {}
+
+    @cache
+    def as_set(brokers: tuple[int, ...]) -> frozenset[int]:
+        """Equal sets are shared: four sets for each of 100,000 partitions would take 80 MB."""
+        return shared.setdefault(frozenset(brokers), frozenset(brokers))
+
     partitions = []
-    for name, topic in topics.items():
+    async for name, topic in iterate_cooperatively(topics.items()):
         least = configs.get(name, {}).get("min.insync.replicas")
+        min_isr = int(least.value) if least is not None and least.value else 1
         for partition in topic.partitions:
-            place = TopicPartition(name, partition.id)
+            place, replicas = TopicPartition(name, partition.id), as_set(partition.replicas)
             move = moving.get(place)
-            replicas = frozenset(partition.replicas)
-            partitions.append(
-                PartitionState(
-                    name=place,
-                    replicas=replicas,
-                    isr=frozenset(partition.isr),
-                    min_isr=int(least.value) if least is not None and least.value else 1,
-                    staying=replicas - frozenset(move.removing if move else ()),
-                    adding=frozenset(move.adding if move else ()),
-                )
-            )
+            staying = replicas.difference(move.removing) if move else replicas
+            adding = as_set(move.adding if move else ())
+            partitions.append(PartitionState(place, replicas, as_set(partition.isr), min_isr, staying, adding))
     return KafkaState(frozenset(broker.id for broker in description.active_brokers), quorum, partitions)

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from sluice.engine.cluster.kafka_snapshot import KafkaSnapshot
 from sluice.engine.cluster.replicas.leadership import LeaderBalancer
 from tests.unit.engine.cluster.clusters import DEMO, make_cluster, read_broker_metric
 from tests.unit.engine.world import NOW, World, spy_on
@@ -35,12 +36,12 @@ def count_astray(world: World, broker: int) -> float | None:
 async def test_leaderships_go_back_once_and_brokers_are_asked_again_only_after_a_restart(
     world: World, balancer: LeaderBalancer, admin: Any
 ) -> None:
-    assert await balancer.restore(make_cluster(), admin, READY)
+    assert await balancer.restore(make_cluster(), KafkaSnapshot(admin), READY)
     assert (count_astray(world, 0), count_astray(world, 1), world.asked["ElectLeaders"]) == (0, 0, 1)
     asked = admin.describe_topics.await_count
-    assert await balancer.restore(make_cluster(), admin, READY)
+    assert await balancer.restore(make_cluster(), KafkaSnapshot(admin), READY)
     assert admin.describe_topics.await_count == asked
-    assert await balancer.restore(make_cluster(), admin, READY | {"demo-1": NOW + timedelta(seconds=30)})
+    assert await balancer.restore(make_cluster(), KafkaSnapshot(admin), READY | {"demo-1": NOW + timedelta(seconds=30)})
     assert (admin.describe_topics.await_count, world.asked["ElectLeaders"]) == (asked + 1, 1)
 
 
@@ -48,23 +49,25 @@ async def test_a_broker_that_is_not_in_sync_yet_is_waited_for(
     world: World, balancer: LeaderBalancer, admin: Any
 ) -> None:
     world.kafka.find_partition("orders", 0).isr = [1]
-    assert not await balancer.restore(make_cluster(), admin, READY)
+    assert not await balancer.restore(make_cluster(), KafkaSnapshot(admin), READY)
     assert (count_astray(world, 0), world.asked["ElectLeaders"]) == (1, 0)
     world.kafka.find_partition("orders", 0).isr = [1, 0]
-    assert await balancer.restore(make_cluster(), admin, READY)
+    assert await balancer.restore(make_cluster(), KafkaSnapshot(admin), READY)
     assert count_astray(world, 0) == 0
 
 
 async def test_who_switches_kafkas_own_balancing_off_is_told_and_nothing_moves(
     world: World, balancer: LeaderBalancer, admin: Any
 ) -> None:
-    assert await balancer.restore(make_cluster(config={"auto.leader.rebalance.enable": "false"}), admin, READY)
+    assert await balancer.restore(
+        make_cluster(config={"auto.leader.rebalance.enable": "false"}), KafkaSnapshot(admin), READY
+    )
     assert (count_astray(world, 0), world.asked["ElectLeaders"]) == (1, 0)
 
 
 async def test_while_a_node_is_away_nothing_is_said(world: World, balancer: LeaderBalancer, admin: Any) -> None:
-    await balancer.restore(make_cluster(), admin, READY)
+    await balancer.restore(make_cluster(), KafkaSnapshot(admin), READY)
     balancer.clear_metrics(DEMO)
     assert count_astray(world, 0) is None
-    assert await balancer.restore(make_cluster(), admin, READY)
+    assert await balancer.restore(make_cluster(), KafkaSnapshot(admin), READY)
     assert count_astray(world, 0) == 0
