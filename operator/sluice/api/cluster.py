@@ -264,6 +264,7 @@ class NodeStatus(Model):
     id: int = Field(description="Kafka's node id.")
     name: str = Field(description="Name of the StatefulSet and the PersistentVolumeClaim.")
     pool: str = Field(description="Node pool.")
+    zone: str | None = Field(default=None, description="The zone in which the node stays, if its pool has `zones`.")
     ready: bool = Field(description="Whether the pod is ready.")
     current: bool = Field(description="Whether the pod runs what the spec asks for.")
     away_since: str | None = Field(

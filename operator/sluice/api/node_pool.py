@@ -12,6 +12,15 @@ from sluice.api.choices import Role
 from sluice.api.kubernetes import ResourceRequirements
 from sluice.api.pods import PodTemplate
 
+Zone = Annotated[
+    str,
+    Field(
+        pattern=r"^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$",
+        max_length=63,
+        json_schema_extra=pattern_message("each entry of zones has to be the value of a label, such as eu-west-1a"),
+    ),
+]
+
 
 class Encryption(StrEnum):
     """Whether volumes have to be encrypted at rest."""
@@ -77,10 +86,14 @@ class Jvm(Model):
 
 
 class NodePool(Model):
-    """Nodes that are alike: same roles, storage, rack and resources."""
+    """Nodes that are alike: same roles, storage, zones and resources."""
 
     model_config = rules(
         cel("self.roles == oldSelf.roles", "roles of a pool can't be changed: add another pool"),
+        cel(
+            "!(has(self.zones) && has(self.rack))",
+            "set either zones or rack: with zones, each node's rack is its zone",
+        ),
     )
 
     name: str = Field(
@@ -99,13 +112,20 @@ class NodePool(Model):
     )
     replicas: int = Field(ge=1, le=100, description="Number of nodes.")
     storage: Storage = Field(description="Each node's volume.")
+    zones: list[Zone] | None = Field(
+        default=None,
+        min_length=1,
+        max_length=20,
+        description="Zones over which the nodes are spread evenly, by the values of the label that `rackTopologyKey` names. Each node stays in its zone, and Kafka gets the zone as `broker.rack`. Consumers with `client.rack` read from a replica in their own zone. A node that has a volume keeps the zone of that volume, so the list has to include it. Can't be combined with `rack`.",
+        json_schema_extra={"x-kubernetes-list-type": "set"},
+    )
     rack: str | None = Field(
         default=None,
         min_length=1,
         description="Rack (zone) of these nodes. Kafka gets it as `broker.rack`. The pods run only on Kubernetes nodes that have this value in the label that `rackTopologyKey` names.",
     )
     rack_topology_key: str = Field(
-        default="topology.kubernetes.io/zone", description="Label of Kubernetes nodes that names the rack."
+        default="topology.kubernetes.io/zone", description="Label of Kubernetes nodes that names the rack or zone."
     )
     resources: ResourceRequirements | None = Field(
         default=None, description="Requests and limits of the Kafka container."

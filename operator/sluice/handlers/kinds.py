@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from datetime import UTC, datetime
 from typing import Any
 
 import kopf
@@ -10,6 +11,7 @@ from sluice.api.base import GROUP, VERSION
 from sluice.api.objects import KINDS
 from sluice.engine.cluster.encryption import check_encryption
 from sluice.engine.cluster.pod_templates import list_template_trials, run_template_trials
+from sluice.engine.cluster.zones import check_zones
 from sluice.handlers.admission import INVALID, admit_or_refuse
 from sluice.handlers.schemas import admit_schema
 
@@ -40,6 +42,9 @@ async def validate(body: kopf.Body, memo: Any, **kwargs: Any) -> None:
         # As in `admit_or_refuse`: the StorageClass may be among what is about to be applied.
         kwargs["warnings"] += [*warnings, *unencrypted] if kwargs.get("dryrun") else warnings
         refused += [] if kwargs.get("dryrun") else unencrypted
+        misplaced, warnings = await check_zones(memo.operator.own, body, kwargs.get("old"), datetime.now(UTC))
+        kwargs["warnings"] += warnings
+        refused += misplaced
     if refused:
         raise kopf.AdmissionError("; ".join(refused), code=INVALID)
 

@@ -37,6 +37,10 @@ RETIRED_ANNOTATION: Final = f"{GROUP}/retired"
 """On volumes: the time at which their broker was removed, which made their data obsolete."""
 FORMAT_VERSION_ANNOTATION: Final = f"{GROUP}/format-version"
 """On volumes: the Kafka version that their cluster was formatted with."""
+ZONE_ANNOTATION: Final = f"{GROUP}/zone"
+"""On volumes of pools with ``zones``: the zone of their node."""
+SPREAD_ANNOTATION: Final = f"{GROUP}/spread"
+"""On pods: the node was created with the default spread over zones and machines, and keeps it."""
 ROTATIONS_ANNOTATION: Final = f"{GROUP}/rotations"
 """On the Secret of a CA: its latest replacements. On a broker's: the number of the last requested renewal."""
 UNLOADED_ANNOTATION: Final = f"{GROUP}/unloaded-since"
@@ -84,6 +88,11 @@ def nodes_selector(cluster: str) -> dict[str, str]:
 def brokers_selector(cluster: str) -> dict[str, str]:
     """Selector of the pods of a cluster's brokers."""
     return {**nodes_selector(cluster), BROKER: "true"}
+
+
+def controllers_selector(cluster: str) -> dict[str, str]:
+    """Selector of the pods of a cluster's controllers."""
+    return {**nodes_selector(cluster), CONTROLLER: "true"}
 
 
 def node_selector(cluster: str, node_id: int) -> dict[str, str]:

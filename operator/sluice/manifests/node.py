@@ -10,12 +10,24 @@ from sluice.manifests import labels, names
 
 @dataclass(frozen=True)
 class Node:
-    """A Kafka node that Sluice runs."""
+    """A Kafka node that Sluice runs.
+
+    Attributes:
+        zone: its zone, if its pool has ``zones``.
+        spreads: whether its pod prefers another zone and machine than its peers. Nodes from before 0.4.0 don't.
+    """
 
     cluster: str
     namespace: str
     pool: NodePool
     id: int
+    zone: str | None = None
+    spreads: bool = False
+
+    @property
+    def rack(self) -> str | None:
+        """The rack that the node is kept in: its zone, or the rack of its pool."""
+        return self.zone or self.pool.rack
 
     @property
     def name(self) -> str:

@@ -41,6 +41,7 @@ STARTUP_SECONDS: Final = 7200
 """After a crash a broker reads its logs again before it opens its listeners; large disks take long."""
 PROBE_SECONDS: Final = 2
 _LISTENERS_VOLUME: Final = f"{OWN_PREFIX}listeners"
+_HOST: Final = "kubernetes.io/hostname"
 _DEFAULT_HEAP: Final = 512 * 2**20
 _LARGEST_HEAP: Final = 6 * 2**30
 
@@ -232,12 +233,27 @@ def _pod(
         container["volumeMounts"].append(
             {"name": _LISTENERS_VOLUME, "mountPath": "/etc/kafka/listeners", "readOnly": True}
         )
+    if node.spreads and node.rack is None:
+        spec["topologySpreadConstraints"] = [_zone_spread(node)]  # constraints in the user's template replace it
     spec |= pod_template_fields(template)
     apply_security_contexts(spec, container, template)
     extend_pod(spec, container, template)
+    annotations = {**template.annotations, **({labels.SPREAD_ANNOTATION: "true"} if node.spreads else {})}
+    return {"metadata": {"labels": {**template.labels, **node.labels}, "annotations": annotations}, "spec": spec}
+
+
+def _zone_spread(node: Node) -> Body:
+    """A preference for the zone with the fewest controllers, or brokers.
+
+    Kubernetes' own default counts only the pods of one StatefulSet, and each node has its own. A requirement would
+    leave the pod pending on machines without the label, or while one zone has no room.
+    """
+    peers = labels.controllers_selector if node.is_controller else labels.brokers_selector
     return {
-        "metadata": {"labels": {**template.labels, **node.labels}, "annotations": dict(template.annotations)},
-        "spec": spec,
+        "maxSkew": 1,
+        "topologyKey": node.pool.rack_topology_key,
+        "whenUnsatisfiable": "ScheduleAnyway",
+        "labelSelector": {"matchLabels": peers(node.cluster)},
     }
 
 
@@ -246,21 +262,18 @@ def _affinity(node: Node, template: PodTemplate) -> Body:
     if template.affinity is not None:
         affinity: Body = copy.deepcopy(dict(template.affinity))
     else:
-        affinity = {
-            "podAntiAffinity": {
-                "preferredDuringSchedulingIgnoredDuringExecution": [
-                    {
-                        "weight": 100,
-                        "podAffinityTerm": {
-                            "topologyKey": "kubernetes.io/hostname",
-                            "labelSelector": {"matchLabels": labels.nodes_selector(node.cluster)},
-                        },
-                    }
-                ]
-            }
-        }
-    if node.pool.rack is not None:
-        in_rack = {"key": node.pool.rack_topology_key, "operator": "In", "values": [node.pool.rack]}
+        avoided = [(_HOST, labels.nodes_selector(node.cluster))]
+        if node.spreads and node.is_controller:
+            # Otherwise a machine with a controller would be as good as a machine with a broker.
+            controllers = labels.controllers_selector(node.cluster)
+            avoided += [(key, controllers) for key in dict.fromkeys((_HOST, node.pool.rack_topology_key))]
+        preferred = [
+            {"weight": 100, "podAffinityTerm": {"topologyKey": key, "labelSelector": {"matchLabels": selector}}}
+            for key, selector in avoided
+        ]
+        affinity = {"podAntiAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": preferred}}
+    if node.rack is not None:
+        in_rack = {"key": node.pool.rack_topology_key, "operator": "In", "values": [node.rack]}
         required = affinity.setdefault("nodeAffinity", {}).setdefault(
             "requiredDuringSchedulingIgnoredDuringExecution", {}
         )
@@ -282,5 +295,6 @@ def volume_claim(node: Node, *, cluster_id: str, format_version: str) -> Body:
     if storage.storage_class_name is not None:
         spec["storageClassName"] = storage.storage_class_name
     identity = {labels.CLUSTER_ID_ANNOTATION: cluster_id, labels.FORMAT_VERSION_ANNOTATION: format_version}
-    meta = metadata(node.volume_claim, node.namespace, labels.retained_labels(node.labels), annotations=identity)
+    annotations = identity | ({labels.ZONE_ANNOTATION: node.zone} if node.zone else {})
+    meta = metadata(node.volume_claim, node.namespace, labels.retained_labels(node.labels), annotations=annotations)
     return {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": meta, "spec": spec}

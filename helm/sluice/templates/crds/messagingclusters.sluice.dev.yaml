@@ -52,7 +52,7 @@ spec:
                   version in the image.'
               nodePools:
                 items:
-                  description: 'Nodes that are alike: same roles, storage, rack and resources.'
+                  description: 'Nodes that are alike: same roles, storage, zones and resources.'
                   properties:
                     name:
                       description: Name of the pool; part of the names of its nodes.
@@ -112,6 +112,21 @@ spec:
                           the other class, and remove this one'
                         rule: has(self.storageClassName) == has(oldSelf.storageClassName) && (!has(self.storageClassName)
                           || self.storageClassName == oldSelf.storageClassName)
+                    zones:
+                      items:
+                        maxLength: 63
+                        type: string
+                        x-kubernetes-validations:
+                        - rule: self.matches('^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$')
+                          message: each entry of zones has to be the value of a label, such as eu-west-1a
+                      maxItems: 20
+                      minItems: 1
+                      type: array
+                      description: Zones over which the nodes are spread evenly, by the values of the label that `rackTopologyKey`
+                        names. Each node stays in its zone, and Kafka gets the zone as `broker.rack`. Consumers with `client.rack`
+                        read from a replica in their own zone. A node that has a volume keeps the zone of that volume, so
+                        the list has to include it. Can't be combined with `rack`.
+                      x-kubernetes-list-type: set
                     rack:
                       minLength: 1
                       type: string
@@ -119,7 +134,7 @@ spec:
                         nodes that have this value in the label that `rackTopologyKey` names.
                     rackTopologyKey:
                       default: topology.kubernetes.io/zone
-                      description: Label of Kubernetes nodes that names the rack.
+                      description: Label of Kubernetes nodes that names the rack or zone.
                       type: string
                     resources:
                       description: Requests and limits of the Kafka container.
@@ -984,6 +999,8 @@ spec:
                   x-kubernetes-validations:
                   - message: 'roles of a pool can''t be changed: add another pool'
                     rule: self.roles == oldSelf.roles
+                  - message: 'set either zones or rack: with zones, each node''s rack is its zone'
+                    rule: '!(has(self.zones) && has(self.rack))'
                 maxItems: 20
                 minItems: 1
                 type: array
@@ -3637,6 +3654,9 @@ spec:
                     pool:
                       description: Node pool.
                       type: string
+                    zone:
+                      type: string
+                      description: The zone in which the node stays, if its pool has `zones`.
                     ready:
                       description: Whether the pod is ready.
                       type: boolean

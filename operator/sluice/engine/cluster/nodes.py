@@ -354,7 +354,9 @@ def hash_upgrade_target(spec: MessagingClusterSpec, version: str, settings: Sett
 def hash_pool_spec(spec: MessagingClusterSpec, pool: NodePool) -> str:
     """Hash of the spec's fields whose change restarts a pool's nodes, independent of the Sluice release."""
     versions = {"version": spec.version, "image": spec.image}
-    return names.content_hash({**versions, **_hashed_cluster_fields(spec), "pool": _hashed_pool_fields(pool)})
+    # Nodes stay in their zones when the list changes, so that is no request to restart them.
+    fields = _hashed_pool_fields(pool) | ({"zones": True} if pool.zones else {})
+    return names.content_hash({**versions, **_hashed_cluster_fields(spec), "pool": fields})
 
 
 def _hashed_cluster_fields(spec: MessagingClusterSpec) -> dict[str, Any]:
@@ -370,7 +372,8 @@ def _hashed_cluster_fields(spec: MessagingClusterSpec) -> dict[str, Any]:
 
 
 def _hashed_pool_fields(pool: NodePool) -> dict[str, Any]:
-    return {key: value for key, value in pool.dump_non_defaults().items() if key not in ("replicas", "storage")}
+    fields = {key: value for key, value in pool.dump_non_defaults().items() if key not in ("replicas", "storage")}
+    return fields | ({"zones": sorted(pool.zones)} if pool.zones else {})
 
 
 def hash_release(settings: Settings) -> str:

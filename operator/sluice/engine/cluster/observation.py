@@ -22,6 +22,7 @@ from sluice.engine.cluster.replicas.reassignment import wanted_transfers
 from sluice.engine.cluster.step_values import DesiredNodes, NodesView, ObservedCluster
 from sluice.engine.cluster.upgrade.decision import restart_permission, view_revisions
 from sluice.engine.cluster.upgrade.restarts import has_recent_start
+from sluice.engine.cluster.zones import place_nodes
 from sluice.engine.runtime.errors import UserError
 from sluice.engine.runtime.reconciler import Context
 from sluice.kube.object_events import list_events
@@ -77,8 +78,9 @@ async def observe_cluster(context: Context, objects: ClusterObjects, shake: Shak
     else:
         former = former_controllers(objects, wanted_controllers(planned.nodes, planned.leaving))
         planned, postponed = without_successors(planned, present, former, cluster_identity.format_version)
+    planned, misplaced = await place_nodes(context, objects, planned, present)
     desired = await NodeBuilder(context, objects, cluster_identity, keys, encryption).build(planned, version)
-    problems = [config_problem(cluster.spec.config), version_problem, *encryption.problems, postponed]
+    problems = [config_problem(cluster.spec.config), version_problem, *encryption.problems, *misplaced, postponed]
     # Invalid windows can be stored if the webhook was down when they were applied.
     windows = [Problem(Reason.INVALID_SPEC, why) for why in list_window_errors(cluster.spec.maintenance_windows)]
     now = context.clock()

@@ -44,6 +44,7 @@ from sluice.observability.node_metrics import read_log_recovery, read_node
 from sluice.plan.cluster.changed_pods import warn_of_small_limits
 from sluice.plan.cluster.restart_gate import NodesUpToDate, RestartNode
 from sluice.plan.cluster.upgrade.steps import AdvanceNode, DeferRestarts, RecordUpgrade
+from sluice.plan.cluster.zones import warn_of_uneven_pools
 from sluice.plan.problem import Problem
 from sluice.plan.read_only import is_read_only, says_read_only
 
@@ -195,6 +196,7 @@ class ClusterReconciler:
 
         notes = [*warn_of_longer_retention(self._context, cluster), *kafka.notes, *token_keys.notes]
         notes += warn_of_small_limits(objects.all("Pod"), objects.all("StatefulSet"))
+        notes += warn_of_uneven_pools(observed.desired.nodes, observed.desired.leaving)
         report = ClusterReport(
             observed,
             kafka,

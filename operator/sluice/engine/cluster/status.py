@@ -97,12 +97,13 @@ class ClusterReport:
     def nodes(self) -> list[NodeStatus]:
         """Status of every node that runs, or is about to."""
         desired, transfers = self.observed.desired, self.replicas.transfers
-        pools = {node.id: node.pool.name for node in desired.nodes}
+        planned = {node.id: node for node in desired.nodes}
         members = [
             NodeStatus(
                 id=member.node.id,
                 name=member.node.name,
-                pool=pools[member.node.id],
+                pool=planned[member.node.id].pool.name,
+                zone=planned[member.node.id].zone,
                 ready=member.node.health is NodeHealth.READY,
                 current=member.current and member.node.id not in desired.addresses.incomplete,
             )

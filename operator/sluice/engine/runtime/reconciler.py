@@ -12,6 +12,7 @@ from sluice.api.objects import Key, Resource
 from sluice.api.reasons import Reason
 from sluice.engine.runtime.archives import OpenArchives
 from sluice.engine.runtime.audit import AuditService
+from sluice.engine.runtime.machines import MachineCache
 from sluice.engine.runtime.schemas import TopicSchemas
 from sluice.engine.runtime.traces import OperatorTraces
 
@@ -100,11 +101,13 @@ class Context:
     fence: Callable[[], None]
     audit: AuditService = field(init=False)
     archives: OpenArchives = field(init=False)
+    machines: MachineCache = field(init=False)
     schemas: TopicSchemas = field(init=False)
     traces: OperatorTraces = field(init=False)
 
     def __post_init__(self) -> None:
         self.audit = AuditService(self)
         self.archives = OpenArchives(self)
+        self.machines = MachineCache(self.kube)
         self.schemas = TopicSchemas(self)
         self.traces = OperatorTraces(self)

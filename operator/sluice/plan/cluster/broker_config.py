@@ -346,8 +346,11 @@ def server_properties(
         raise ValueError(f"node {node.name} is neither controller nor broker")
     if node.is_controller:
         settings["controller.quorum.fetch.timeout.ms"] = str(_fetch_timeout_ms(node.id))
-    if node.pool.rack is not None and node.is_broker:
-        settings["broker.rack"] = node.pool.rack
+    if node.rack is not None and node.is_broker:
+        settings["broker.rack"] = node.rack
+    if node.zone is not None and node.is_broker:
+        # Consumers with client.rack read from their own zone. Not with ``rack``: that would restart existing brokers.
+        settings["replica.selector.class"] = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
     reloads = cluster.reloads and node.is_broker
     for endpoint in keyed:
         # The quorum's client never reloads its files.

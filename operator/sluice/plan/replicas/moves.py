@@ -1,4 +1,4 @@
-"""Moves of replicas: off brokers that are leaving or gone, back to brokers that have returned, and to new brokers.
+"""Moves of replicas: off brokers that are leaving or gone, back to those that return, to more racks, to new brokers.
 
 Pure and without memory: moves follow from the present placement, so they can be interrupted anywhere. A new replica
 takes its predecessor's position in the list, which keeps leaders spread. Kafka removes a replica only when its
@@ -13,6 +13,7 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import cache
 from itertools import islice
 from math import ceil, floor
 from statistics import fmean
@@ -55,6 +56,7 @@ class PlacementBrokers:
         gone: staying brokers that have been away for too long: their replicas are created again.
         new: staying brokers that are to be filled with their share of replicas.
         returned: former placements of brokers that were gone, which they get back.
+        repair_racks: partitions that are on too few racks are to be moved, as in a rebalance.
     """
 
     staying: frozenset[int]
@@ -64,6 +66,18 @@ class PlacementBrokers:
     new: frozenset[int] = frozenset()
     returned: Mapping[int, Placements] = field(default_factory=dict)
     disks: DiskSizes = field(default_factory=DiskSizes)
+    repair_racks: bool = False
+
+    def count_missing_racks(self, replicas: Placement) -> int:
+        """The number of further racks that a partition with these replicas could be on.
+
+        It is 0 unless every broker has a rack, since a broker without one may be anywhere. It is also 0 for replicas
+        that move off leaving or gone brokers anyway.
+        """
+        usable = self.staying - self.gone
+        if not self.racks.keys() >= self.staying or not usable.issuperset(replicas):
+            return 0
+        return min(len(replicas), self.count_racks(usable)) - self.count_racks(replicas)
 
     def count_racks(self, replicas: Iterable[int]) -> int:
         """The number of racks that these replicas are on."""
@@ -88,6 +102,7 @@ class ReplicaMoves:
         left: number of replicas that are still to be moved, including these.
         stuck: partitions that keep a replica where it should go away, since no broker can take it now.
         cramped: partitions that wait for room on a disk.
+        unspread: partitions that stay on too few racks for now, for another reason than room.
         short: bytes of room that brokers lack for the ``cramped`` partitions.
         filled: new brokers that have their share.
         restored: returned brokers that have back what can be given back.
@@ -100,10 +115,11 @@ class ReplicaMoves:
     short: Mapping[int, int] = field(default_factory=dict)
     filled: frozenset[int] = frozenset()
     restored: frozenset[int] = frozenset()
+    unspread: Sequence[TopicPartition] = ()
 
 
 def plan_moves(partitions: Sequence[PlacedPartition], brokers: PlacementBrokers, most: int) -> ReplicaMoves:
-    """Plan up to ``most`` reassignments: off leaving or gone brokers, back to returned ones, then to new ones.
+    """Plan up to ``most`` moves: off leaving or gone brokers, back to returned ones, to more racks, to new brokers.
 
     Partitions that are moving are left alone, whoever moves them, and counted where they will be.
     """
@@ -143,16 +159,55 @@ def plan_moves(partitions: Sequence[PlacedPartition], brokers: PlacementBrokers,
         if not owed and not any(name in by_name and by_name[name].moving for name in before):
             restored.add(broker)
 
+    repairs = _plan_rack_repairs(partitions, brokers, loads, begin, most)
+    begin |= repairs.begin
+    left += repairs.left
+    cramped += repairs.cramped
+
     filled: frozenset[int] = frozenset()
-    if brokers.new and not evacuates:
+    if brokers.new and not evacuates and not repairs.left:
         missing = loads.count_missing(brokers.new)
         room = max(0, most - len(begin))
         shares = list(islice(loads.fill_brokers(brokers.new), room + 1))
         begin |= dict(shares[:room])
         left += max(len(shares), missing) if shares else 0
-        if not shares and not any(partition.moving for partition in partitions):
+        if not (shares or repairs.cramped or repairs.unspread or any(partition.moving for partition in partitions)):
             filled = brokers.new & brokers.serving
-    return ReplicaMoves(begin, left, stuck, cramped, loads.room.lacking, filled, frozenset(restored))
+    return ReplicaMoves(begin, left, stuck, cramped, loads.room.lacking, filled, frozenset(restored), repairs.unspread)
+
+
+def _plan_rack_repairs(
+    partitions: Sequence[PlacedPartition],
+    brokers: PlacementBrokers,
+    loads: _BrokerLoads,
+    planned: Placements,
+    most: int,
+) -> ReplicaMoves:
+    """Moves that bring partitions onto as many racks as possible, in addition to the ``planned`` ones.
+
+    Partitions that lack the most racks go first.
+    """
+    if not brokers.repair_racks:
+        return ReplicaMoves({})
+    count_missing = cache(brokers.count_missing_racks)
+    narrow = [part for part in partitions if count_missing(part.replicas) and part.name.topic != PROBE_TOPIC]
+    begin: dict[TopicPartition, Placement] = {}
+    cramped, unspread = [], []
+    for partition in sorted(narrow, key=lambda part: -count_missing(part.replicas)):
+        if len(planned) + len(begin) >= most:
+            break
+        if partition.moving or partition.name in planned:
+            continue
+        takers = loads.list_takers_in_other_racks(partition.replicas) if partition.free else []
+        if not takers:
+            unspread.append(partition.name)
+        elif not any(loads.room.fits(taker, partition.name) for taker in takers):
+            loads.room.note_lack(takers[0], partition.name)
+            cramped.append(partition.name)
+        else:
+            begin[partition.name] = loads.with_more_racks(partition)
+            loads.move(partition, begin[partition.name])
+    return ReplicaMoves(begin, len(narrow) - len(cramped) - len(unspread), cramped=cramped, unspread=unspread)
 
 
 def _returning_replicas(
@@ -246,6 +301,29 @@ class _BrokerLoads:
         possible = min(brokers.count_racks(partition.replicas), brokers.count_racks(brokers.staying - brokers.gone))
         return tuple(replicas) if brokers.count_racks(replicas) >= possible else partition.replicas
 
+    def list_takers_in_other_racks(self, replicas: Iterable[int]) -> list[int]:
+        """Serving brokers in racks that have none of these replicas, those with the lowest load first."""
+        brokers = self._brokers
+        used = {brokers.rack(replica) for replica in replicas}
+        takers = [broker for broker in brokers.serving - brokers.gone if brokers.rack(broker) not in used]
+        return sorted(takers, key=lambda broker: (self._level(broker), broker))
+
+    def with_more_racks(self, partition: PlacedPartition) -> Placement:
+        """A partition's replicas after those that share a rack have moved to unused racks, as far as there is room."""
+        rack, replicas = self._brokers.rack, partition.replicas
+        while True:
+            on_rack = Counter(map(rack, replicas))
+            crowded = max(on_rack.values())
+            takers = [id_ for id_ in self.list_takers_in_other_racks(replicas) if self.room.fits(id_, partition.name)]
+            if crowded == 1 or not takers:
+                return replicas
+            taker = min(takers, key=lambda broker: self._of_topic[partition.name.topic, broker])
+            giver = min(
+                (replica for replica in replicas if on_rack[rack(replica)] == crowded),
+                key=lambda broker: (self._unbalances_leaders(partition, broker, taker), -self._level(broker), broker),
+            )
+            replicas = tuple(taker if replica == giver else replica for replica in replicas)
+
     def fill_brokers(self, new: Iterable[int]) -> Iterator[tuple[TopicPartition, Placement]]:
         """Moves from the most loaded brokers to the ``new`` brokers, until these have their share."""
         takers = {id_ for id_ in set(new) & self._brokers.serving if self._load[id_] < ceil(self._share(id_))}
@@ -304,18 +382,32 @@ class _BrokerLoads:
         """Whether moving this replica narrows the ``gap`` between the loads of giver and taker."""
         return self._weight(partition) * (1 / self._capacity[giver] + 1 / self._capacity[taker]) < 2 * gap
 
-    def _preference(self, partition: PlacedPartition, giver: int, taker: int) -> tuple[bool, int, int, TopicPartition]:
-        """Sort key: balance leaders first, then the most unevenly shared topic, then the largest partition."""
-        leads = partition.replicas[0] == giver
-        short = self._led[taker] * self._number[giver] <= self._led[giver] * self._number[taker]
+    def _preference(
+        self, partition: PlacedPartition, giver: int, taker: int
+    ) -> tuple[int, bool, int, int, TopicPartition]:
+        """Sort key: gain a rack first, then balance leaders, then the most unevenly shared topic, then the largest."""
+        racks = self._brokers.count_racks
+        gain = racks(taker if id_ == giver else id_ for id_ in partition.replicas) - racks(partition.replicas)
         topic = partition.name.topic
         uneven = self._of_topic[topic, taker] - self._of_topic[topic, giver]
-        return leads != short, uneven, -self._weight(partition), partition.name
+        return (
+            -gain,
+            self._unbalances_leaders(partition, giver, taker),
+            uneven,
+            -self._weight(partition),
+            partition.name,
+        )
+
+    def _unbalances_leaders(self, partition: PlacedPartition, giver: int, taker: int) -> bool:
+        """Whether the move gives a leadership to a broker that has enough, or none to a broker that has too few."""
+        leads = partition.replicas[0] == giver
+        short = self._led[taker] * self._number[giver] <= self._led[giver] * self._number[taker]
+        return leads != short
 
     def _keeps_spread(self, partition: PlacedPartition, giver: int, taker: int) -> bool:
-        """Whether the partition stays on as many racks when ``taker`` replaces ``giver``."""
-        others = {self._brokers.rack(broker) for broker in partition.replicas if broker != giver}
-        return self._brokers.rack(taker) not in others or self._brokers.rack(giver) in others
+        """Whether the partition stays as evenly spread over racks when ``taker`` replaces ``giver``."""
+        others = [self._brokers.rack(broker) for broker in partition.replicas if broker != giver]
+        return others.count(self._brokers.rack(taker)) <= others.count(self._brokers.rack(giver))
 
     def _weight(self, partition: PlacedPartition) -> int:
         return self._brokers.disks.size(partition.name) + self._extra

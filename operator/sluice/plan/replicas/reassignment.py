@@ -135,7 +135,13 @@ def _refuse_if_too_full(state: ObservedReplicas, partitions: Sequence[PlacedPart
 
     A staying broker that is being restarted is back in a moment, and counts.
     """
-    brokers = replace(state.brokers, serving=state.brokers.staying - state.brokers.gone, new=frozenset(), returned={})
+    brokers = replace(
+        state.brokers,
+        serving=state.brokers.staying - state.brokers.gone,
+        new=frozenset(),
+        returned={},
+        repair_racks=False,
+    )
     whole = plan_moves(partitions, brokers, len(partitions))
     theirs = {partition.name for partition in partitions if not state.leaving.keys().isdisjoint(partition.replicas)}
     if theirs.isdisjoint(whole.cramped):
@@ -187,6 +193,11 @@ def _describe_waits(state: ObservedReplicas, moves: ReplicaMoves, others: Sequen
         waits.append(
             f"replicas of {name_items('topic', stuck)} can't be moved: either their partitions have no leader, or "
             "they would be on fewer racks than now. Start brokers that are down, or add brokers in other racks"
+        )
+    if unspread := sorted({name.topic for name in moves.unspread} - set(foreign)):
+        waits.append(
+            f"partitions of {name_items('topic', unspread)} can't be spread over more racks yet: either they have no "
+            "leader, or no broker in another rack serves. Start brokers that are down"
         )
     if not state.calm:
         waits.append("no new moves of replicas begin while nodes are restarted")

@@ -110,8 +110,8 @@ async def _find_lost_volume(objects: ClusterObjects, view: NodesView, node: Node
 async def _has_fitting_machine(kube: Kube, cluster: Cluster, node: Node) -> bool:
     """Whether a machine fits the node selector and the rack of a node."""
     wanted = dict((node.pool.template or cluster.spec.template).node_selector)
-    if node.pool.rack is not None:
-        wanted[node.pool.rack_topology_key] = node.pool.rack
+    if node.rack is not None:
+        wanted[node.pool.rack_topology_key] = node.rack
     return not wanted or any(lost_machines.takes_pods(host) for host in await kube.list("v1", "Node", None, wanted))
 
 

@@ -181,7 +181,7 @@ class ReplicaMover:
         desired = observed.desired
         serving = {broker.id for broker in kafka.brokers if not broker.fenced}
         racks = {broker.id: broker.rack for broker in kafka.brokers if broker.rack}
-        racks |= {node.id: node.pool.rack for node in desired.nodes if node.pool.rack}
+        racks |= {node.id: node.rack for node in desired.nodes if node.rack}
         staying = frozenset(desired.staying)
         silent = staying & serving - room.left.keys()
         serving -= silent
@@ -199,6 +199,7 @@ class ReplicaMover:
                 new=frozenset(id_ for id_, what in observed.transfers.items() if what in _SHARES),
                 returned={id_: before for id_, before in records.items() if id_ in staying & serving},
                 disks=room,
+                repair_racks=Transfer.BALANCING in observed.transfers.values(),
             ),
             leaving=desired.names_of_leaving,
             records=records,

@@ -1,0 +1,153 @@
+"""Finds the zones of nodes' volumes, and records each node's zone on its claim.
+
+The claim outlives the StatefulSet and the MessagingCluster, and is part of every backup. So the record is enough while
+the node runs, and PersistentVolumes and Nodes, which not every installation may read, are seldom needed.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Collection, Mapping
+from dataclasses import replace
+from datetime import datetime
+from typing import Any, Final
+
+from pydantic import ValidationError
+
+from sluice.api.cluster import MessagingClusterSpec, NodePool
+from sluice.api.reading import read
+from sluice.engine.cluster.objects import KINDS, ClusterObjects
+from sluice.engine.runtime.machines import MachineCache
+from sluice.engine.runtime.reconciler import Context
+from sluice.kube.client import Kube
+from sluice.kube.errors import ForbiddenError, KubeError
+from sluice.manifests import labels
+from sluice.manifests.metadata import Body
+from sluice.manifests.node import Node
+from sluice.plan.cluster import zones
+from sluice.plan.cluster.identity import FIRST_IDS_APART
+from sluice.plan.cluster.nodes import NodesToRun
+from sluice.plan.cluster.pod_health import explain_unschedulable
+from sluice.plan.cluster.zones import NodeLocation
+from sluice.plan.problem import Problem
+
+_CLAIM: Final = "PersistentVolumeClaim"
+_ADMISSION_SECONDS: Final = 3.0
+
+GetObject = Callable[[str, str], Body | None]
+"""Returns an object of the cluster by its kind and name."""
+
+
+async def place_nodes(
+    context: Context, objects: ClusterObjects, planned: NodesToRun, existing: Collection[int]
+) -> tuple[NodesToRun, list[Problem]]:
+    """Add each node's zone and default spread to the plan. Also return the problems of pools' ``zones``."""
+    locations = {
+        node.id: await _locate(objects.kube, context.machines, objects.get, node, context.clock())
+        for node in planned.nodes
+        if node.pool.zones
+    }
+    planned, problems = zones.assign_zones(planned, locations, existing)
+    for node in planned.nodes:
+        claim = _get_claim(objects.get, node)
+        is_placed = node.zone is not None and node.pool.name not in problems
+        if is_placed and claim is not None and _read_record(claim) != node.zone:
+            await objects.patch(claim, {"metadata": {"annotations": {labels.ZONE_ANNOTATION: node.zone}}})
+    nodes = [replace(node, spreads=_is_spread(objects, node)) for node in planned.nodes]
+    return replace(planned, nodes=nodes), list(problems.values())
+
+
+def _is_spread(objects: ClusterObjects, node: Node) -> bool:
+    """Whether a node has the default spread, or is new. Adding it later would restart a node that can't move anyway."""
+    pod = _get_template(objects.get, node)
+    return pod is None or labels.SPREAD_ANNOTATION in ((pod.get("metadata") or {}).get("annotations") or {})
+
+
+def _get_template(get: GetObject, node: Node) -> Body | None:
+    """A node's pod template, or its pod if somebody has deleted only the StatefulSet."""
+    stateful_set = get("StatefulSet", node.name)
+    return get("Pod", node.pod) if stateful_set is None else stateful_set["spec"]["template"]
+
+
+def _get_claim(get: GetObject, node: Node) -> Body | None:
+    claim = get(_CLAIM, node.volume_claim)
+    return None if claim is None or "deletionTimestamp" in claim["metadata"] else claim
+
+
+def _read_record(claim: Body) -> str | None:
+    return (claim["metadata"].get("annotations") or {}).get(labels.ZONE_ANNOTATION) or None
+
+
+async def _locate(kube: Kube, machines: MachineCache, get: GetObject, node: Node, now: datetime) -> NodeLocation:
+    claim, template = _get_claim(get, node), _get_template(get, node)
+    required = zones.find_required_zone(template or {}, node.pool.rack_topology_key)
+    recorded = (_read_record(claim) if claim else None) or required
+    location = NodeLocation(recorded, required, has_stateful_set=template is not None)
+    if claim is None or not (volume_name := claim["spec"].get("volumeName")):
+        return location
+    as_recorded = replace(location, volume_zones=frozenset(filter(None, [recorded])))
+    # A volume can be elsewhere than recorded: after a restore, or if its class creates it before the pod is scheduled.
+    if recorded in (node.pool.zones or ()) and explain_unschedulable(get("Pod", node.pod)) is None:
+        return as_recorded
+    try:
+        volume = await kube.get("v1", "PersistentVolume", None, volume_name)
+    except ForbiddenError:
+        volume = None
+    if volume is None:
+        return as_recorded
+    if not (terms := zones.list_volume_terms(volume)):
+        return location
+    known = await machines.read(now, fresh=recorded is None) or {}
+    return replace(location, volume_zones=zones.find_volume_zones(terms, node.pool, recorded, known.values()))
+
+
+async def check_zones(
+    kube: Kube, body: Mapping[str, Any], old: Mapping[str, Any] | None, now: datetime
+) -> tuple[list[str], list[str]]:
+    """Check new and changed ``zones`` against the volumes during admission; return refusals and warnings.
+
+    A new MessagingCluster gets only warnings, so that a backup tool can always restore it.
+    """
+    before = _read_pools(old or {})
+    changed = [
+        pool
+        for name, pool in _read_pools(body).items()
+        if pool.zones and (name not in before or _describe_zones(before[name]) != _describe_zones(pool))
+    ]
+    if not changed or "deletionTimestamp" in body["metadata"]:
+        return [], []
+    try:
+        async with asyncio.timeout(_ADMISSION_SECONDS):
+            refusals = await _list_refusals(kube, body["metadata"]["namespace"], body["metadata"]["name"], changed, now)
+    except (KubeError, TimeoutError):
+        return [], ["Sluice couldn't compare zones with the volumes now: look at the cluster's condition Ready"]
+    return ([], refusals) if old is None else (refusals, [])
+
+
+async def _list_refusals(kube: Kube, namespace: str, cluster: str, pools: list[NodePool], now: datetime) -> list[str]:
+    kinds, ours = (_CLAIM, "StatefulSet", "Pod"), labels.nodes_selector(cluster)
+    listed = await asyncio.gather(*(kube.list(KINDS[kind], kind, namespace, ours) for kind in kinds))
+    found = {(body["kind"], body["metadata"]["name"]): body for bodies in listed for body in bodies}
+    machines, refusals = MachineCache(kube), []
+
+    def get(kind: str, name: str) -> Body | None:
+        return found.get((kind, name))
+
+    for pool in pools:
+        marks = [claim["metadata"]["labels"] for claim in listed[0]]
+        ids = sorted(int(mark[labels.NODE_ID]) for mark in marks if mark.get(labels.POOL) == pool.name)
+        nodes = [Node(cluster, namespace, pool, id_) for id_ in ids if id_ % FIRST_IDS_APART < pool.replicas]
+        locations = await asyncio.gather(*(_locate(kube, machines, get, node, now) for node in nodes))
+        refusals += zones.list_zone_refusals(pool, zip(nodes, locations, strict=True))
+    return refusals
+
+
+def _read_pools(body: Mapping[str, Any]) -> dict[str, NodePool]:
+    try:
+        return {pool.name: pool for pool in read(MessagingClusterSpec, body.get("spec") or {})[0].node_pools or ()}
+    except ValidationError:  # other checks report it
+        return {}
+
+
+def _describe_zones(pool: NodePool) -> tuple[str, frozenset[str]]:
+    return pool.rack_topology_key, frozenset(pool.zones or ())

@@ -1,0 +1,222 @@
+"""Pools with ``zones``, and the default spread of new nodes."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+
+import pytest
+
+from sluice.api.reasons import Reason
+from sluice.engine.cluster import zones as engine
+from sluice.engine.cluster.zones import check_zones
+from sluice.manifests import labels
+from sluice.manifests.statefulset import files_of
+from sluice.plan.cluster.zones import find_required_zone, warn_of_uneven_pools
+from tests.unit.engine.cluster.clusters import make_cluster_body
+from tests.unit.engine.cluster.zoned_nodes import (
+    CLAIM,
+    HOST,
+    ZONE,
+    add_machines,
+    apply_pools,
+    bind_volume,
+    forbid_machines,
+    list_zones,
+    make_pool,
+    read_revisions,
+    schedule_pod,
+    start_pools,
+)
+
+CONTROLLER = make_pool(1, "a", name="c", roles=["controller"])
+
+
+@pytest.fixture(autouse=True)
+def machines(world):
+    add_machines(world, "a1", "b1", "c1")
+
+
+def brokers(replicas, zones="", **more):
+    return make_pool(replicas, zones, roles=["broker"], **more)
+
+
+def read_properties(world, stateful_set):
+    (name,) = (name for name in files_of(stateful_set) if "-config-" in name)
+    text = world.kubernetes.get("ConfigMap", "ns", name)["data"]["server.properties"]
+    return dict(line.split("=", 1) for line in text.splitlines() if "=" in line)
+
+
+def list_refusals(observed):
+    return [problem.message for problem in observed.problems if problem.reason is Reason.INVALID_SPEC]
+
+
+def delete_stateful_sets(world):
+    for body in world.kubernetes.peek_all("StatefulSet"):
+        world.kubernetes.delete("StatefulSet", "ns", body["metadata"]["name"], force=True)
+
+
+async def admit(world, pools, before):
+    old = None if before is None else make_cluster_body(nodePools=before)
+    return await check_zones(world.context.kube, make_cluster_body(nodePools=pools), old, world.now)
+
+
+async def test_nodes_are_spread_evenly_kept_in_their_zones_and_serve_consumers_there(world):
+    observed = await apply_pools(world, make_pool(5, "abc"))
+    assert list_zones(observed) == "abcab"
+    for node in observed.desired.nodes:
+        stateful_set = world.kubernetes.get("StatefulSet", "ns", node.name)
+        claim = world.kubernetes.get(CLAIM, "ns", node.volume_claim)
+        properties = read_properties(world, stateful_set)
+        assert find_required_zone(stateful_set["spec"]["template"], ZONE) == node.zone
+        assert claim["metadata"]["annotations"][labels.ZONE_ANNOTATION] == properties["broker.rack"] == node.zone
+        assert properties["replica.selector.class"].endswith(".RackAwareReplicaSelector")
+
+
+async def test_controllers_of_several_pools_get_different_zones(world):
+    observed = await apply_pools(world, *(make_pool(1, "abc", name=name) for name in "xyz"))
+    assert list_zones(observed) == "abc"
+
+
+async def test_a_reordered_or_longer_list_changes_no_node_and_new_nodes_fill_the_new_zone(world):
+    first = await start_pools(world, CONTROLLER, brokers(4, "ab"))
+    longer = await apply_pools(world, CONTROLLER, brokers(4, "cba"))
+    assert longer.desired.stateful_sets == first.desired.stateful_sets
+    (warning,) = warn_of_uneven_pools(longer.desired.nodes, ())
+    assert "node pool n is spread unevenly (2 in a, 2 in b, 0 in c)" in warning
+    grown = await apply_pools(world, CONTROLLER, brokers(6, "cba"))
+    assert list_zones(grown) == "a" + "ababcc"
+    assert not list(warn_of_uneven_pools(grown.desired.nodes, ()))
+
+
+async def test_a_leaving_node_keeps_a_zone_that_left_the_list_and_so_does_its_retired_volume(world):
+    first = await start_pools(world, CONTROLLER, brokers(3, "abc"))
+    assert await admit(world, [CONTROLLER, brokers(2, "ab")], [CONTROLLER, brokers(3, "abc")]) == ([], [])
+    shrunk = await apply_pools(world, CONTROLLER, brokers(2, "ab"))
+    assert read_revisions(shrunk) == read_revisions(first)
+    assert not list_refusals(shrunk)
+    retired = {"metadata": {"annotations": {labels.RETIRED_ANNOTATION: "2026-11-24T00:00:00Z"}}}
+    world.kubernetes.merge(CLAIM, "ns", "data-demo-n-102", retired)
+    world.kubernetes.delete("StatefulSet", "ns", "demo-n-102", force=True)
+
+    refused = await apply_pools(world, CONTROLLER, brokers(3, "ab"))
+    assert list_zones(refused) == "a" + "ab"
+    assert "data-demo-n-102 is in c" in list_refusals(refused)[0]
+    assert list_zones(await apply_pools(world, CONTROLLER, brokers(3, "dcba"))) == "a" + "abc"
+
+
+async def test_a_list_without_the_zone_of_a_volume_is_refused_and_changes_nothing_if_it_is_stored(world):
+    first = await start_pools(world, make_pool(3, "abc"))
+    refusals, _ = await admit(world, [make_pool(5, "abd")], [make_pool(3, "abc")])
+    assert "data-demo-n-2 is in c" in refusals[0]
+    assert await admit(world, [make_pool(3, "abd")], None) == ([], refusals), "a restore is never refused"
+    stored = await apply_pools(world, make_pool(5, "abd"))
+    assert list_refusals(stored) == refusals
+    assert read_revisions(stored) == read_revisions(first)
+
+
+@pytest.mark.parametrize("has_shared_volume", [False, True])
+async def test_a_mistyped_zone_can_be_corrected_while_no_volume_is_tied_to_it(world, has_shared_volume):
+    first = await apply_pools(world, make_pool(3, "abx"))
+    if has_shared_volume:
+        bind_volume(world, first.desired.nodes[2])
+    assert await admit(world, [make_pool(3, "abc")], [make_pool(3, "abx")]) == ([], [])
+    assert list_zones(await apply_pools(world, make_pool(3, "abc"))) == "abc"
+    claim = world.kubernetes.get(CLAIM, "ns", "data-demo-n-2")
+    assert claim["metadata"]["annotations"][labels.ZONE_ANNOTATION] == "c"
+
+
+@pytest.mark.parametrize(("key", "value"), [(ZONE, "{}"), (HOST, "{}1"), ("topology.example.com/zone", "disk-{}")])
+async def test_existing_nodes_get_the_zones_of_their_volumes(world, key, value):
+    first = await apply_pools(world, make_pool(3))
+    for node, zone in zip(first.desired.nodes, "cca", strict=True):
+        bind_volume(world, node, key, value.format(zone))
+    refusals, _ = await admit(world, [make_pool(3, "ab")], [make_pool(3)])
+    assert "data-demo-n-0 is in c, data-demo-n-1 is in c" in refusals[0]
+    assert read_revisions(await apply_pools(world, make_pool(3, "ab"))) == read_revisions(first)
+    assert list_zones(await apply_pools(world, make_pool(5, "abc"))) == "cca" + "ba"
+
+
+async def test_without_the_right_to_read_volumes_their_zones_are_asked_for_and_never_guessed(world):
+    first = await apply_pools(world, make_pool(1))
+    bind_volume(world, first.desired.nodes[0], ZONE, "b")
+    forbid_machines(world)
+    refused = await apply_pools(world, make_pool(1, "abc"))
+    assert "kubectl annotate pvc data-demo-n-0 sluice.dev/zone=ZONE" in list_refusals(refused)[0]
+    assert read_revisions(refused) == read_revisions(first)
+    world.kubernetes.merge(CLAIM, "ns", "data-demo-n-0", {"metadata": {"annotations": {labels.ZONE_ANNOTATION: "b"}}})
+    assert list_zones(await apply_pools(world, make_pool(1, "abc"))) == "b"
+
+
+async def test_a_new_pool_and_one_that_had_a_rack_need_no_right_to_read_volumes(world):
+    forbid_machines(world)
+    first = await apply_pools(world, make_pool(1, rack="b"))
+    bind_volume(world, first.desired.nodes[0], ZONE, "b")
+    observed = await start_pools(world, make_pool(3, "abc"))
+    assert list_zones(observed) == "bac"
+    assert "data-demo-n-2 is in c" in list_refusals(await apply_pools(world, make_pool(3, "ab")))[0]
+
+
+async def test_a_node_stays_in_its_zone_if_only_its_claim_or_only_its_stateful_set_is_left(world):
+    await start_pools(world, make_pool(3, "abc"))
+    forbid_machines(world)
+    for number in range(3):
+        world.kubernetes.delete(CLAIM, "ns", f"data-demo-n-{number}", force=True)
+    assert list_zones(await start_pools(world, make_pool(3, "cab"))) == "abc"
+    delete_stateful_sets(world)
+    assert list_zones(await apply_pools(world, make_pool(3, "bca"))) == "abc"
+
+
+async def test_a_node_follows_a_volume_that_was_restored_into_another_zone(world):
+    node = (await start_pools(world, make_pool(1, "abc"))).desired.nodes[0]
+    bind_volume(world, node, HOST, "c1")
+    schedule_pod(world, node, None)
+    assert list_zones(await apply_pools(world, make_pool(1, "abc"))) == "c"
+    schedule_pod(world, node, "c1")
+    assert list_zones(await apply_pools(world, make_pool(1, "abc"))) == "c"
+
+
+async def test_a_node_with_a_regional_volume_waits_for_its_zone(world):
+    node = (await start_pools(world, make_pool(1, "abc"))).desired.nodes[0]
+    bind_volume(world, node, "topology.example.com/zone", "disk-a", "disk-b")
+    schedule_pod(world, node, None)
+    assert list_zones(await apply_pools(world, make_pool(1, "abc"))) == "a"
+    world.kubernetes.delete("Node", "", "a1")
+    world.now += timedelta(hours=1)
+    assert list_zones(await apply_pools(world, make_pool(1, "abc"))) == "a"
+
+
+async def test_new_nodes_prefer_other_zones_and_machines_but_require_none(world):
+    observed = await apply_pools(world, make_pool(3, name="c", roles=["controller"]), brokers(1))
+    controller, broker = (observed.desired.stateful_sets[id_]["spec"]["template"]["spec"] for id_ in (0, 100))
+    for pod, peers in ((controller, labels.controllers_selector("demo")), (broker, labels.brokers_selector("demo"))):
+        spread = {"maxSkew": 1, "topologyKey": ZONE, "whenUnsatisfiable": "ScheduleAnyway"}
+        assert pod["topologySpreadConstraints"] == [spread | {"labelSelector": {"matchLabels": peers}}]
+        assert "required" not in str(pod["affinity"])
+    terms = controller["affinity"]["podAntiAffinity"]["preferredDuringSchedulingIgnoredDuringExecution"]
+    assert [
+        (t["podAffinityTerm"]["topologyKey"], t["podAffinityTerm"]["labelSelector"]["matchLabels"]) for t in terms
+    ] == [
+        (HOST, labels.nodes_selector("demo")),
+        (HOST, labels.controllers_selector("demo")),
+        (ZONE, labels.controllers_selector("demo")),
+    ]
+
+
+async def test_constraints_in_the_template_replace_the_default(world):
+    own = [{"maxSkew": 2, "topologyKey": HOST, "whenUnsatisfiable": "DoNotSchedule"}]
+    observed = await apply_pools(world, make_pool(1, template={"topologySpreadConstraints": own}))
+    assert observed.desired.stateful_sets[0]["spec"]["template"]["spec"]["topologySpreadConstraints"] == own
+
+
+async def test_nodes_of_an_earlier_release_keep_their_pods_and_only_new_nodes_are_spread(world, monkeypatch):
+    with monkeypatch.context() as earlier_release:
+        earlier_release.setattr(engine, "_is_spread", lambda *_: False)
+        first = await apply_pools(world, make_pool(3))
+    for node in first.desired.nodes:
+        bind_volume(world, node)
+        schedule_pod(world, node, "a1")
+    grown = await apply_pools(world, make_pool(3), brokers(1, name="more"))
+    assert [node.spreads for node in grown.desired.nodes] == [False, False, False, True]
+    assert read_revisions(first).items() <= read_revisions(grown).items()
+    world.kubernetes.delete("StatefulSet", "ns", "demo-n-0", force=True)
+    assert read_revisions(await apply_pools(world, make_pool(3), brokers(1, name="more"))) == read_revisions(grown)
