@@ -14,8 +14,8 @@ RUN /opt/kafka/bin/archive-classes.sh /opt/kafka/classes.jsa
 COPY kafka-tool.sh /opt/kafka/bin/
 RUN /opt/kafka/bin/kafka-tool.sh /opt/kafka/bin /usr/local/bin
 # The root file system is read-only at run time: /var/lib/kafka is the volume, /tmp is for native libraries.
-ENV KAFKA_VERSION=${KAFKA_VERSION} LANG=C.UTF-8
+ENV KAFKA_VERSION=${KAFKA_VERSION} LANG=C.UTF-8 SLUICE_SUPERVISOR_ADDRESS=:9089
 USER 1001:1001
 WORKDIR /tmp
-EXPOSE 9090 9091 9404
+EXPOSE 9089 9090 9091 9404
 ENTRYPOINT ["/opt/kafka/bin/entrypoint.sh"]

@@ -56,6 +56,7 @@ if [ -n "$quorum" ] && [ -r "$hosts" ]; then
 fi
 
 # A disk that is full or can't be written is waited for, by the supervisor in this place, which then comes back here.
+export KAFKA_PROPERTIES="$properties"
 [ "${1:-}" = disk-works ] || hand_over --with-disk "${data%/*}" /bin/sh "$0" disk-works
 
 format() {

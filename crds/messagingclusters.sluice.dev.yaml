@@ -3737,6 +3737,34 @@ spec:
                 x-kubernetes-list-map-keys:
                 - broker
                 x-kubernetes-list-type: map
+              strayFolders:
+                description: Brokers that have stray folders, and brokers whose disks Sluice can't check for them.
+                items:
+                  description: 'The stray folders of a broker: data of replicas that were moved away or deleted while the
+                    broker was down.'
+                  properties:
+                    broker:
+                      description: Kafka's node id.
+                      type: integer
+                      format: int64
+                    folders:
+                      type: integer
+                      description: Number of stray folders at the last check; missing if Sluice hasn't seen any.
+                      format: int64
+                    size:
+                      type: string
+                      description: Size of the records in these folders.
+                    message:
+                      description: Why the folders still exist, or why Sluice can't see them.
+                      type: string
+                  required:
+                  - broker
+                  - message
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - broker
+                x-kubernetes-list-type: map
               uncleanElections:
                 description: Unclean elections that were allowed, and their results.
                 items:

@@ -49,6 +49,8 @@ def test_the_examples_are_all_accepted_by_the_api_server(environment: Environmen
 def test_the_operator_measures_brokers_disks_and_its_own_work(environment: Environment, trio: KafkaCluster) -> None:
     own = {"namespace": trio.space.namespace, "cluster": trio.name}
     for broker in ("0", "1", "2"):
+        # The series exists only if the broker's supervisor has answered.
+        environment.wait_for_metric("sluice_stray_bytes", own | {"broker": broker}, lambda size: size == 0)
         for measured in ("produce", "end_to_end", "commit"):
             name, labels = f"sluice_probe_{measured}_seconds_count", own | {"broker": broker}
             environment.wait_for_metric(name, labels, lambda count: count > 0)

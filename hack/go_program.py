@@ -6,7 +6,7 @@ import hashlib
 from pathlib import Path
 
 from e2e.cluster.embedded.binaries import SMALL_PROGRAMS, go_build
-from hack.cache import cached_folder, locked
+from hack.cache import cached_state, locked
 
 
 def go_program(sources: Path) -> Path:
@@ -21,4 +21,4 @@ def go_program(sources: Path) -> Path:
         with locked(SMALL_PROGRAMS):
             go_build(sources, folder, "-ldflags=-s -w", ".", settings={"GOOS": "linux"})
 
-    return cached_folder(sources.name, stamp, build) / sources.name
+    return cached_state(sources.name, stamp, build) / sources.name

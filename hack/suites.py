@@ -160,6 +160,7 @@ SUITES: Final = (
             *_integration(
                 "cluster/test_broker_fencing.py",
                 "cluster/test_leaders.py",
+                "cluster/test_stray_folders.py",
                 "support/test_broker_entrypoint.py",
                 "support/test_broker_tools.py",
                 "support/test_kafka_harness.py",
@@ -167,10 +168,15 @@ SUITES: Final = (
                 "support/test_processes.py",
                 "support/test_supervisor.py",
                 "support/test_supervisor_disk.py",
+                "support/test_supervisor_strays.py",
             ),
             *_scenarios("test_chaos.py", "test_lost_disk.py", "test_lost_machine.py", "test_node_died.py"),
         ),
-        sources=(*_package("*/failover*", "kafka/broker_fencing.py"), "broker_image/*", "e2e/chaos/*"),
+        sources=(
+            *_package("*/failover*", "kafka/broker_fencing.py", "*/stray_folders.py", "kafka/supervisors.py"),
+            "broker_image/*",
+            "e2e/chaos/*",
+        ),
     ),
     Suite(
         "install",
@@ -280,6 +286,7 @@ SKIPS: Final = {
         "test_a_broker_whose_disk_is_full_is_fenced_at_once_and_comes_back_when_the_volume_has_grown",
         "cluster/test_broker_fencing.py::"
         "test_a_broker_whose_disk_becomes_read_only_is_fenced_at_once_and_comes_back_when_it_is_mounted_anew",
+        "support/test_supervisor_strays.py::test_a_container_that_waits_for_room_lets_the_operator_make_some",
         "worker/test_faults.py::test_a_disk_that_is_full_in_the_middle_and_has_room_again",
     ),
     "in a shallow clone": ("tests/unit/api/test_released_imports.py", "e2e/test_releases.py"),

@@ -8,6 +8,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"slices"
+	"sync"
 	"syscall"
 	"time"
 )
@@ -125,6 +126,7 @@ func startWithDisk(folder string, command []string) {
 		openTestament().conclude(sentence)
 		os.Exit(code)
 	}
+	var serving sync.Once
 	for said := ""; ; {
 		found, known := examine(folder), recall()
 		if found == nil && len(known.Failures) >= mostFailures {
@@ -146,6 +148,9 @@ func startWithDisk(folder string, command []string) {
 			known.Told = found.kind
 			known.keep()
 			end(1, said)
+		}
+		if found.kind == diskFull { // deleting stray folders may make room
+			serving.Do(func() { go serveStrays(os.Getenv(propertiesVariable), false) })
 		}
 		select {
 		case <-signals:

@@ -8,6 +8,8 @@
 //
 //	supervisor --with-disk <folder> <command> [argument]...
 //
+// It also lists and deletes stray folders for the operator (server.go).
+//
 // It is Go with nothing but the standard library, since it has to act within milliseconds and may hold no more than a few
 // megabytes until then. A JVM with Kafka's Admin holds 66 MB, or needs seconds to start on a busy machine.
 package main
@@ -70,6 +72,7 @@ func main() {
 	if err != nil {
 		fail("%s can't be started: %v", os.Args[2], err)
 	}
+	go serveStrays(os.Args[1], true)
 	stopped, stop := context.WithCancel(context.Background())
 	go func() {
 		for received := range signals {

@@ -80,6 +80,8 @@ class RunningNode:
             "KAFKA_TERMINATION_LOG": str(self.termination_log),
             "TMPDIR": str(self.folder / "tmp"),  # the pod's: containers of it leave each other word there
         }
+        if "supervisor" in self.ports:
+            environment["SLUICE_SUPERVISOR_ADDRESS"] = f"127.0.0.1:{self.ports['supervisor']}"
         (self.folder / "tmp").mkdir(exist_ok=True)
         self.termination_log.unlink(missing_ok=True)  # each container has its own
         self.termination_log.touch()

@@ -42,7 +42,7 @@ from sluice.api.replay_policy import ReplayPolicy
 from sluice.api.restore import RestoreFrom, RestoreStatus
 from sluice.api.retention import Retention
 from sluice.api.schema import SchemaRegistry
-from sluice.api.storage_status import BrokerStorage
+from sluice.api.storage_status import BrokerStorage, BrokerStrayFolders
 from sluice.api.tenant import Tenant
 from sluice.api.topic import DeletionPolicy
 from sluice.api.upgrade import FINALIZE_ANNOTATION, FeatureChange, Upgrade, UpgradeStatus
@@ -302,6 +302,11 @@ class MessagingClusterStatus(Status):
     storage: list[BrokerStorage] = Field(
         default_factory=list,
         description="Usage of the brokers' disks. Sluice updates it when a disk becomes nearly full, and when it has room again.",
+        json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["broker"]},
+    )
+    stray_folders: list[BrokerStrayFolders] = Field(
+        default_factory=list,
+        description="Brokers that have stray folders, and brokers whose disks Sluice can't check for them.",
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["broker"]},
     )
     unclean_elections: list[UncleanElectionRecord] = Field(

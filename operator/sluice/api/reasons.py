@@ -47,6 +47,7 @@ class Reason(StrEnum):
     MACHINE_LOST = "MachineLost"
     DISK_FAILED = "DiskFailed"
     DISK_FILLING = "DiskFilling"
+    STRAY_FOLDERS = "StrayFolders"
     GROWING_VOLUMES = "GrowingVolumes"
     NOT_ENCRYPTED = "NotEncrypted"
     UNCLEAN_ELECTION = "UncleanElection"

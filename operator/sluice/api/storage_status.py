@@ -34,3 +34,14 @@ class BrokerStorage(Model):
         default=None,
         description="When the disk will be full, estimated from its growth when Sluice last updated this entry.",
     )
+
+
+class BrokerStrayFolders(Model):
+    """The stray folders of a broker: data of replicas that were moved away or deleted while the broker was down."""
+
+    broker: int = Field(description="Kafka's node id.")
+    folders: int | None = Field(
+        default=None, description="Number of stray folders at the last check; missing if Sluice hasn't seen any."
+    )
+    size: str | None = Field(default=None, description="Size of the records in these folders.")
+    message: str = Field(description="Why the folders still exist, or why Sluice can't see them.")

@@ -41,6 +41,7 @@ from sluice.handlers.admission_server import ReviewServer
 from sluice.handlers.dispatch import Dispatcher
 from sluice.handlers.owned_objects import OWNED
 from sluice.handlers.webhook_certificate import WebhookCertificate
+from sluice.kafka.supervisors import SupervisorClient
 from sluice.kube.client import PAGE, Kube
 from sluice.kube.lease import Elector
 from sluice.manifests.labels import MANAGED_BY
@@ -108,6 +109,7 @@ class Operator:
             clock=lambda: datetime.now(UTC),
             enqueue=workers.enqueue,
             fence=self.fence,
+            supervisors=SupervisorClient(),
         )
         self.broker_fencer = BrokerFencer(self.context)
         self.admission: ReviewServer | None = None

@@ -24,6 +24,8 @@ CONTROLLER_PORT: Final = 9090
 REPLICATION_LISTENER: Final = "REPLICATION"
 REPLICATION_PORT: Final = 9091
 METRICS_PORT: Final = 9404
+SUPERVISOR_PORT: Final = 9089
+"""Set in the broker image, and below the ports that listeners may have. Pod templates don't name it."""
 
 LONGEST_NODE_NAME: Final = 52
 """Kubernetes puts a StatefulSet's name and a hash of eleven characters into a label value (at most 63)."""

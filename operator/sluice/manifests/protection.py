@@ -86,7 +86,11 @@ def network_policy(
             "policyTypes": ["Ingress"],
             "ingress": [
                 {
-                    "ports": [_port(names.CONTROLLER_PORT), _port(names.REPLICATION_PORT)],
+                    "ports": [
+                        _port(names.CONTROLLER_PORT),
+                        _port(names.REPLICATION_PORT),
+                        _port(names.SUPERVISOR_PORT),
+                    ],
                     "from": inside,
                 },
                 for_clients,

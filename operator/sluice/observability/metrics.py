@@ -171,6 +171,11 @@ class Metrics:
         self.disk_free = gauge(
             "sluice_disk_free_bytes", "Free space of the volume that a broker's log folder is on.", _OF_BROKER
         )
+        self.stray_bytes = gauge(
+            "sluice_stray_bytes",
+            "Records in a broker's stray folders: replicas that were moved away or deleted while the broker was down.",
+            _OF_BROKER,
+        )
         self.leaders_astray = gauge(
             "sluice_leaders_astray",
             "Partitions that a broker should lead, because it is their preferred leader, and doesn't.",

@@ -25,6 +25,7 @@ from sluice.engine.cluster.restored_nodes import stop_restored_nodes
 from sluice.engine.cluster.running_kafka import RunningKafka
 from sluice.engine.cluster.status import PHASES, READY_AGAIN, ClusterReport, build_cluster_status
 from sluice.engine.cluster.step_values import NodeDecision, ObservedCluster
+from sluice.engine.cluster.stray_folders import StrayFolderCleaner
 from sluice.engine.cluster.token_keys import TokenKeys
 from sluice.engine.cluster.upgrade.decision import decide_upgrade_step
 from sluice.engine.cluster.upgrade.measurements import ReadNode, UpgradeWatches
@@ -70,6 +71,7 @@ class ClusterReconciler:
         self._kafka = RunningKafka(context, probing)
         self._watches = UpgradeWatches(context, read)
         self._recoveries = RecoveryWatches(context.clock, read_recovery)
+        self._strays = StrayFolderCleaner(context)
         self._reassignments = ReplicaMover(context)
         self._leaderships = LeaderBalancer(context)
         self._token_keys = TokenKeys(context)
@@ -132,6 +134,7 @@ class ClusterReconciler:
         self._surveys.forget(key)
         self._restores.forget(key)
         self._token_keys.forget(key)
+        self._strays.forget(key)
         self._leaderships.clear_metrics(key)
         self._reassignments.clear_metrics(key)
         await self._context.clusters.forget(key)
@@ -189,6 +192,8 @@ class ClusterReconciler:
             *token_keys.problems,
         ]
         undone += await self._untrusted.find(objects, unreachable=bool(kafka.unreachable))
+        strays = await self._strays.advance(cluster, observed, kafka, decided)
+        kafka = replace(kafka, clearing=strays.clearing)
         replicas = await self._reassignments.advance(cluster, objects, observed, kafka, decided)
         leaders_misplaced = await self._leaderships.advance(
             cluster, readiness_times(objects, observed.desired.nodes), decided, kafka
@@ -205,7 +210,8 @@ class ClusterReconciler:
             undone,
             guarded=guarded,
             leaders_misplaced=leaders_misplaced,
-            notes=notes,
+            notes=[*notes, *strays.notes],
+            strays=strays,
         )
         await self._write(cluster, report)
         return Outcome(requeue_after=min(report.requeue_after(), observed.keys.again))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
 from functools import cached_property
 from typing import Final
@@ -15,7 +15,13 @@ from sluice.api.objects import Cluster
 from sluice.api.placement import REBALANCE_ANNOTATION, Transfer
 from sluice.api.reasons import Reason
 from sluice.api.upgrade import RETRY_ANNOTATION, UpgradePhase
-from sluice.engine.cluster.step_values import KafkaView, NodeDecision, ObservedCluster, ReplicaProgress
+from sluice.engine.cluster.step_values import (
+    KafkaView,
+    NodeDecision,
+    ObservedCluster,
+    ReplicaProgress,
+    StrayFoldersView,
+)
 from sluice.engine.runtime import conditions
 from sluice.manifests import names
 from sluice.plan.cluster.keys.rotations import describe_ignored_requests
@@ -82,6 +88,7 @@ class ClusterReport:
     guarded: bool = False
     leaders_misplaced: bool = False
     notes: Sequence[str] = ()
+    strays: StrayFoldersView = field(default_factory=StrayFoldersView)
 
     @classmethod
     def before_kafka(cls, observed: ObservedCluster) -> ClusterReport:
@@ -189,7 +196,7 @@ class ClusterReport:
         rolling = view.stale and not view.rolled_back and not isinstance(step, DeferRestarts)
         if rolling or kafka.unreachable or self.decided.cold or (kafka.votes is not None and kafka.votes.waits):
             return KAFKA_AGAIN
-        if self.replicas.moving:
+        if self.replicas.moving or self.strays.clearing:
             return MOVES_AGAIN
         if self.observed.desired.addresses.missing:
             return ADDRESS_AGAIN
@@ -238,6 +245,7 @@ def build_cluster_status(cluster: Cluster, report: ClusterReport, now: datetime)
             if listener.name in bootstrap and listener.name in served
         ],
         storage=list(before.storage if kafka.storage is None else kafka.storage),
+        stray_folders=list(report.strays.entries),
         unclean_elections=list(kafka.elections.records if kafka.elections else before.unclean_elections),
         ca_secret_name=names.ca_cert_secret(cluster.name),
         logins=kafka.identity.logins or None,

@@ -12,7 +12,7 @@ from sluice.api.certificates import NOUNS, KeysStatus, Subject
 from sluice.api.cluster import NodeStatus
 from sluice.api.failover import UncleanElectionRecord
 from sluice.api.placement import Transfer
-from sluice.api.storage_status import BrokerStorage
+from sluice.api.storage_status import BrokerStorage, BrokerStrayFolders
 from sluice.api.upgrade import FeatureChange, UpgradePhase, UpgradeStatus
 from sluice.engine.cluster.kafka_snapshot import KafkaSnapshot
 from sluice.engine.runtime.errors import UserError
@@ -242,6 +242,7 @@ class KafkaView:
         votes: controllers that vote; None until the first ones are complete.
         rates: replication throttle rates among the broker defaults: set while replicas are moved.
         storage: brokers' disks for the status; None: as before.
+        clearing: as `StrayFoldersView.clearing`.
         elections: unclean elections; None: as before.
         features: feature levels that can be raised; None: as before.
         finalized: value of the finalize annotation, once the feature levels are raised.
@@ -261,6 +262,7 @@ class KafkaView:
     votes: VoterState | None = None
     rates: Mapping[str, str] = field(default_factory=dict)
     storage: Sequence[BrokerStorage] | None = None
+    clearing: frozenset[int] = frozenset()
     elections: UncleanElectionsView | None = None
     features: Sequence[FeatureChange] | None = None
     finalized: str | None = None
@@ -319,6 +321,21 @@ class NodeDecision:
         """
         idle = isinstance(self.step, DeferRestarts) or (isinstance(self.step, SoakNodes) and self.step.paused)
         return bool(gone) or idle or not self.view.stale or self.view.rolled_back
+
+
+@dataclass(frozen=True)
+class StrayFoldersView:
+    """The stray folders on a cluster's disks.
+
+    Attributes:
+        entries: ``status.strayFolders``.
+        clearing: brokers that get no replicas back yet: their stray folders are being deleted, or weren't listed yet.
+        notes: warnings for the message of the Ready condition.
+    """
+
+    entries: Sequence[BrokerStrayFolders] = ()
+    clearing: frozenset[int] = frozenset()
+    notes: Sequence[str] = ()
 
 
 @dataclass(frozen=True)

@@ -11,6 +11,7 @@ from typing import Any, Final
 
 from sluice.api.erasure import Copy
 from sluice.api.objects import Erasure, Key, cluster_key, clusters_of, key_of, with_source_topic
+from sluice.engine.erasure.stray_folders import find_stray_copies
 from sluice.engine.runtime.bulk import call_each
 from sluice.engine.runtime.reconciler import Context
 from sluice.journal.audit import AuditLog
@@ -98,13 +99,21 @@ async def find_copies(context: Context, erasure: Erasure, topic_id: str, key: by
             unknown.append(Copy(where=str(cluster), why=why))
         else:
             replays += answer
-    return truncate_copies([*unknown, *former, *trace_copies(declared.start, replays, key, declared.of_groups)])
+    strays = await find_stray_copies(context, _same_kafka(context, erasure), erasure.spec.topic)
+    traced = trace_copies(declared.start, replays, key, declared.of_groups)
+    return truncate_copies([*unknown, *former, *strays, *traced])
+
+
+def _same_kafka(context: Context, erasure: Erasure) -> list[Key]:
+    """The Erasure's MessagingCluster, and the others that lead to its Kafka."""
+    own = cluster_key(erasure.spec.cluster_ref, erasure.namespace)
+    return [cluster for cluster, first in _canonical_clusters(context, own).items() if first == own]
 
 
 def _find_known_archives(context: Context, erasure: Erasure) -> set[str | None]:
     """The ids of the archives that `ErasureArchives` reaches, or reports by itself."""
     own = cluster_key(erasure.spec.cluster_ref, erasure.namespace)
-    siblings = [cluster for cluster, first in _canonical_clusters(context, own).items() if first == own]
+    siblings = _same_kafka(context, erasure)
     restore = ((context.index.get(own) or {}).get("status") or {}).get("restore") or {}
     return {
         *(archive.status.archive_id for cluster in siblings for archive in context.archives.of_cluster(cluster)),

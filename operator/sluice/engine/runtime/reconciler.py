@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from sluice.engine.runtime.index import Index
     from sluice.engine.runtime.kafka_clients import KafkaClients
     from sluice.engine.runtime.settings import Settings
+    from sluice.kafka.supervisors import Supervisors
     from sluice.kube.client import Kube
     from sluice.observability.events import Events
     from sluice.observability.metrics import Metrics
@@ -88,6 +89,7 @@ class Context:
         clock: now, aware, UTC.
         enqueue: schedules a reconciliation of an object.
         fence: raises NotLeaderError when this process may not act. The clients call it before each effect.
+        supervisors: the way to brokers' stray folders; None in tests whose nodes have no disks.
     """
 
     kube: Kube
@@ -99,6 +101,7 @@ class Context:
     clock: Callable[[], datetime]
     enqueue: Callable[[Key], None]
     fence: Callable[[], None]
+    supervisors: Supervisors | None = None
     audit: AuditService = field(init=False)
     archives: OpenArchives = field(init=False)
     machines: MachineCache = field(init=False)

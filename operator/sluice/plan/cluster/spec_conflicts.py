@@ -16,6 +16,7 @@ from pydantic import ValidationError
 from sluice.api.cluster import MessagingClusterSpec, NodePool, Role
 from sluice.api.listener import Listener, ListenerType
 from sluice.api.reading import read
+from sluice.manifests.names import SUPERVISOR_PORT
 from sluice.plan.cluster.broker_config import list_low_replication
 from sluice.plan.cluster.volumes import quantity_bytes
 from sluice.plan.tenant.prefixes import describe_overlaps
@@ -39,6 +40,7 @@ def list_spec_conflicts(spec: MessagingClusterSpec) -> list[str]:
         *(sentence for pool in pools for sentence in (*_quantity_conflicts(pool), *_heap_conflicts(pool))),
         *(sentence for listener in spec.listeners for sentence in _listener_conflicts(listener, brokers)),
         *_shared_hosts(spec.listeners),
+        *_supervisor_port_conflicts(spec),
         *list_low_replication(spec.config, brokers),
     ]
 
@@ -91,6 +93,17 @@ def _heap_conflicts(pool: NodePool) -> Iterator[str]:
             f"node pool {pool.name} has jvm.heap {pool.jvm.heap} and a memory limit of {limit}: Kubernetes kills its "
             "nodes when the heap has grown. Set the heap to half of the limit, or leave jvm.heap out"
         )
+
+
+def _supervisor_port_conflicts(spec: MessagingClusterSpec) -> Iterator[str]:
+    for pool in spec.node_pools or ():
+        template = pool.template or spec.template
+        for container in (*template.sidecars, *template.init_containers) if Role.BROKER in pool.roles else ():
+            if any(port.container_port == SUPERVISOR_PORT for port in container.ports or ()):
+                yield (
+                    f"container {container.name} of node pool {pool.name} has port {SUPERVISOR_PORT}, at which the"
+                    " operator asks brokers for stray folders. All containers of a pod share its ports: choose another"
+                )
 
 
 def _listener_conflicts(listener: Listener, brokers: int) -> Iterator[str]:

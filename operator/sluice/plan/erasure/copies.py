@@ -10,7 +10,8 @@ from dataclasses import dataclass
 from typing import Any, Final, NamedTuple
 
 from sluice.api.erasure import Copy
-from sluice.plan.text import format_count
+from sluice.plan.replicas.stray_folders import StrayFolder
+from sluice.plan.text import format_count, name_items
 
 MOST_COPIES: Final = 200
 Spec = Mapping[str, Any]
@@ -83,6 +84,28 @@ def trace_copies(
         if feeds or source in reached:
             places |= dict.fromkeys(_places_in_sluice(replay, key))
     return [Copy(where=where, why=why) for where, why in places]
+
+
+def list_stray_copies(topic: str, disks: Mapping[int, Sequence[StrayFolder] | None]) -> list[Copy]:
+    """The disks with stray folders of a topic, or of a former topic of its name, and the disks that weren't checked.
+
+    ``disks`` has each broker's stray folders, or None if the broker didn't answer.
+    """
+    copies = []
+    for broker, folders in sorted(disks.items()):
+        if count := sum(folder.may_be_of(topic) for folder in folders or ()):
+            why = (
+                f"it had {format_count(count, 'stray folder')} of {topic}, which the erasure doesn't reach."
+                " status.strayFolders of the MessagingCluster lists the broker until Sluice has deleted them"
+            )
+            copies.append(Copy(where=f"the disk of broker {broker}", why=why))
+    if unseen := [str(broker) for broker, folders in sorted(disks.items()) if folders is None]:
+        why = (
+            f"Sluice couldn't check for stray folders of {topic} there. A broker has them if its replicas were moved"
+            " while it was down, and shows them only if it runs, with the image of Sluice 0.4.0 or later"
+        )
+        copies.append(Copy(where=f"unchecked disks of {name_items('broker', unseen)}", why=why))
+    return copies
 
 
 def merge_copies(known: Iterable[Copy], since: Sequence[Copy]) -> list[Copy]:

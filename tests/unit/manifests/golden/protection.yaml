@@ -54,6 +54,8 @@ spec:
           protocol: TCP
         - port: 9091
           protocol: TCP
+        - port: 9089
+          protocol: TCP
     - ports:
         - port: 9093
           protocol: TCP
@@ -103,6 +105,8 @@ spec:
         - port: 9090
           protocol: TCP
         - port: 9091
+          protocol: TCP
+        - port: 9089
           protocol: TCP
     - from:
         - podSelector:

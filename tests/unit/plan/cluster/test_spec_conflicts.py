@@ -154,3 +154,10 @@ def test_no_example_has_a_conflict() -> None:
     clusters = [body for body in bodies if body.get("kind") == "MessagingCluster"]
     assert clusters
     assert not [sentence for body in clusters for sentence in known_conflicts(body)]
+
+
+@pytest.mark.parametrize(("port", "count"), [(9089, 1), (9088, 0)])
+def test_a_sidecar_must_leave_the_supervisor_its_port(port: int, count: int) -> None:
+    sidecar = {"name": "agent", "image": "agent", "ports": [{"containerPort": port}]}
+    found = list_spec_conflicts(spec({"template": {"sidecars": [sidecar]}}))
+    assert ["has port 9089" in sentence for sentence in found] == [True] * count

@@ -197,7 +197,7 @@ class ReplicaMover:
                 racks=racks,
                 gone=kafka.gone,
                 new=frozenset(id_ for id_, what in observed.transfers.items() if what in _SHARES),
-                returned={id_: before for id_, before in records.items() if id_ in staying & serving},
+                returned={id_: before for id_, before in records.items() if id_ in staying & serving - kafka.clearing},
                 disks=room,
                 repair_racks=Transfer.BALANCING in observed.transfers.values(),
             ),

@@ -1,0 +1,268 @@
+"""Stray folders on brokers' disks: ask each supervisor for them, have those deleted that may go, report the rest."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from datetime import datetime, timedelta
+from typing import Final
+
+from sluice.api.objects import Cluster, Key
+from sluice.api.placement import Transfer
+from sluice.api.reasons import Reason
+from sluice.api.storage_status import BrokerStrayFolders, Room
+from sluice.engine.cluster.step_values import KafkaView, NodeDecision, ObservedCluster, StrayFoldersView
+from sluice.engine.runtime.errors import ClusterNotReadyError
+from sluice.engine.runtime.holds import all_held_topics, read_held_topics
+from sluice.engine.runtime.reconciler import Context
+from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.admin.requests import chunks
+from sluice.kafka.errors import KafkaError
+from sluice.kafka.settings import ConnectionSettings
+from sluice.kafka.supervisors import NoSupervisorError, SupervisorError, Supervisors
+from sluice.manifests import names
+from sluice.manifests.node import Node
+from sluice.observability.metrics import Labels
+from sluice.plan.cluster.nodes import LeftoverNode
+from sluice.plan.kafka_types import NewTopic
+from sluice.plan.replicas.stray_folders import (
+    HeldNames,
+    StrayFolder,
+    StrayTopics,
+    Verdict,
+    describe_deletion,
+    judge_stray_folder,
+    list_stray_warnings,
+    report_stray_folders,
+    report_unseen_folders,
+)
+
+_LOG = logging.getLogger(__name__)
+
+_AGAIN: Final = timedelta(seconds=30)
+"""The shortest time between checks of a broker that has stray folders which must stay, or that didn't answer."""
+_AGAIN_IF_NONE: Final = timedelta(minutes=5)
+"""The same for a broker without any. They arise only when Kafka starts, and each start is followed by a check."""
+_PATIENCE: Final = timedelta(minutes=2)
+"""How long replicas wait for a broker whose check fails, as when DNS still has its former address. Then they return
+as far as there is room: a check that never works must not keep them away."""
+_TOPICS_AT_ONCE: Final = 200
+"""Topics that are described together, which limits the memory for a broker that returns with thousands."""
+_COLLIDES: Final = "INVALID_TOPIC_EXCEPTION"
+"""The controller's answer to a trial creation if no topic has the name, but one has a similar one, as a.b and a_b."""
+
+_Start = tuple[datetime | None, bool]
+"""Tells one start of a broker from the next: when its pod became ready, and whether it serves."""
+
+
+@dataclass(frozen=True)
+class _Check:
+    """The last check of a broker.
+
+    Attributes:
+        start: the start of the broker that was checked; None if the broker has been away since.
+        again: when the next check is due.
+        entry: its entry in the status; None if it has no stray folders.
+        size: bytes in stray folders; None if the broker didn't answer.
+        clearing: the broker gets no replicas back yet.
+        failing_since: since when its checks have failed without interruption.
+    """
+
+    start: _Start | None
+    again: datetime
+    entry: BrokerStrayFolders | None
+    size: int | None
+    clearing: bool = False
+    failing_since: datetime | None = None
+
+
+@dataclass
+class _Disk:
+    """A broker's stray folders during one check.
+
+    Attributes:
+        folders: those that are left; None until the supervisor has listed them.
+        failure: why a request to the supervisor or to Kafka failed.
+        lasting: another attempt would fail, too.
+    """
+
+    broker: int
+    host: str
+    folders: dict[StrayFolder, Verdict] | None = None
+    failure: str = ""
+    lasting: bool = False
+    deleted: list[StrayFolder] = field(default_factory=list)
+
+
+class StrayFolderCleaner:
+    """Checks the brokers of each cluster that Sluice runs. A cluster without stray folders costs Kafka no request."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self._checks: dict[Key, dict[int, _Check]] = {}
+
+    def forget(self, key: Key) -> None:
+        """Drop the metric and the checks of a deleted cluster."""
+        self._checks.pop(key, None)
+        self._context.metrics.replace(key, self._context.metrics.stray_bytes, {})
+
+    async def advance(
+        self, cluster: Cluster, observed: ObservedCluster, kafka: KafkaView, decided: NodeDecision
+    ) -> StrayFoldersView:
+        """Check the brokers that are due. A broker that is away keeps its entry in the status."""
+        if (supervisors := self._context.supervisors) is None:
+            return StrayFoldersView()
+        now, brokers = self._context.clock(), observed.desired.broker_ids
+        serving = {broker.id for broker in kafka.brokers if not broker.fenced} & brokers
+        members = {member.node.id: member for member in observed.view.members if member.node.broker}
+        # A broker that waits for room on its disk doesn't serve, but its supervisor answers.
+        reachable = serving | {broker for broker, member in members.items() if member.node.disk_fails}
+        starts = {id_: (members[id_].ready_since if id_ in members else None, id_ in serving) for id_ in reachable}
+        checks = {id_: check for id_, check in self._checks.get(cluster.key, {}).items() if id_ in brokers}
+        if kafka.answers:
+            checks |= {id_: replace(checks[id_], start=None) for id_ in checks.keys() - reachable}
+        self._checks[cluster.key] = checks
+        entries = {entry.broker: entry for entry in cluster.status.stray_folders if entry.broker in brokers}
+        due = [
+            id_ for id_ in starts if id_ not in checks or checks[id_].start != starts[id_] or now >= checks[id_].again
+        ]
+        # The node whose pod was just deleted wouldn't answer, and the next reconciliation follows within seconds.
+        if due and kafka.answers and not decided.restarts:
+            nodes: list[Node | LeftoverNode] = [*observed.desired.nodes, *observed.desired.leftover]
+            disks = [
+                _Disk(node.id, names.node_host(cluster.name, cluster.namespace, node.name))
+                for node in nodes
+                if node.id in due
+            ]
+            try:
+                await self._clean(cluster, supervisors, disks)
+            except (KafkaError, ClusterNotReadyError) as error:
+                _LOG.info("%s: can't check stray folders now: %s", cluster.key, error.message)
+                for disk in disks:
+                    if disk.folders != {}:
+                        disk.failure = disk.failure or error.message
+            for disk in disks:
+                id_ = disk.broker
+                failing_since = (
+                    checks[id_].failing_since if id_ in checks and checks[id_].start == starts[id_] else None
+                )
+                checks[id_] = self._conclude(cluster, disk, starts[id_], entries.get(id_), failing_since)
+
+        reported = [
+            entry for id_ in sorted(brokers) if (entry := checks[id_].entry if id_ in checks else entries.get(id_))
+        ]
+        sizes: dict[Labels, float] = {
+            (cluster.namespace, cluster.name, str(id_)): check.size
+            for id_, check in checks.items()
+            if check.size is not None
+        }
+        self._context.metrics.replace(cluster.key, self._context.metrics.stray_bytes, sizes)
+        short_of_room = {disk.broker for disk in kafka.storage or () if disk.room is not Room.ENOUGH}
+        short_of_room |= {id_ for id_ in serving if observed.transfers.get(id_) is Transfer.REPLACED}
+        clearing = frozenset(
+            id_ for id_ in serving if id_ not in checks or checks[id_].start != starts[id_] or checks[id_].clearing
+        )
+        return StrayFoldersView(reported, clearing, list_stray_warnings(reported, short_of_room))
+
+    async def _clean(self, cluster: Cluster, supervisors: Supervisors, disks: Sequence[_Disk]) -> None:
+        """List, judge and delete. If Kafka stops answering, folders that were listed stay, and are reported."""
+        admin = await self._context.clusters.admin_of(cluster.key)
+        settings = await self._context.clusters.settings_of(cluster)
+
+        async def list_folders(disk: _Disk) -> None:
+            try:
+                found = await supervisors.list_stray_folders(disk.host, settings)
+                disk.folders = dict.fromkeys(found, Verdict.UNKNOWN)
+            except SupervisorError as error:
+                disk.failure, disk.lasting = str(error), isinstance(error, NoSupervisorError)
+
+        await asyncio.gather(*map(list_folders, disks))
+        if not (folders := [folder for disk in disks for folder in disk.folders or ()]):
+            return
+        # Holds from before a restore of Kubernetes are known only by their ACLs.
+        by_acl = await read_held_topics(admin)
+        verdicts = await _judge(cluster, admin, folders, self._read_holds(cluster, by_acl))
+        # Once more, for a hold that was created while Kafka was asked.
+        held = self._read_holds(cluster, by_acl)
+        for disk in disks:
+            if disk.folders:
+                disk.folders = {one: Verdict.HELD if held.cover(one) else verdicts[one] for one in disk.folders}
+        self._context.fence()
+        await asyncio.gather(*(_delete(supervisors, settings, disk) for disk in disks))
+
+    def _read_holds(self, cluster: Cluster, by_acl: Collection[str]) -> HeldNames:
+        held = all_held_topics(self._context.index)
+        return HeldNames({*by_acl, *held.within(cluster.key)}, held.by_id.keys())
+
+    def _conclude(
+        self,
+        cluster: Cluster,
+        disk: _Disk,
+        start: _Start,
+        before: BrokerStrayFolders | None,
+        failing_since: datetime | None,
+    ) -> _Check:
+        """Publish the Events of a broker's check, and return what is remembered of it."""
+        now, events = self._context.clock(), self._context.events
+        failing_since = (failing_since or now) if disk.failure else None
+        waits = failing_since is not None and not disk.lasting and now - failing_since < _PATIENCE
+        if disk.folders is None:
+            entry = report_unseen_folders(disk.broker, disk.failure, before)
+            return _Check(start, now + _AGAIN, entry, None, waits, failing_since)
+        if disk.deleted:
+            events.publish(cluster, "Normal", Reason.STRAY_FOLDERS, describe_deletion(disk.broker, disk.deleted))
+        if not disk.folders:
+            return _Check(start, now + _AGAIN_IF_NONE, None, 0)
+        entry = report_stray_folders(disk.broker, disk.folders, disk.failure)
+        size = sum(folder.size_bytes for folder in disk.folders)
+        if disk.deleted and Verdict.DELETE in disk.folders.values():  # the supervisor's time for one request was over
+            return _Check(start, now, entry, size, clearing=True)
+        if entry != before:
+            events.publish(cluster, "Warning", Reason.STRAY_FOLDERS, entry.message)
+        return _Check(start, now + _AGAIN, entry, size, waits, failing_since)
+
+
+async def _judge(
+    cluster: Cluster, admin: KafkaAdmin, folders: Sequence[StrayFolder], held: HeldNames
+) -> Mapping[StrayFolder, Verdict]:
+    """Decide on folders by fresh descriptions of their topics. Held topics aren't described: holds last for months."""
+    elections = cluster.spec.failover.unclean_election if cluster.spec.failover is not None else []
+    verdicts = {folder: Verdict.HELD for folder in folders if held.cover(folder)}
+    by_topic: dict[str, list[StrayFolder]] = {}
+    shortened: list[StrayFolder] = []
+    for folder in folders:
+        if folder not in verdicts:
+            (shortened if folder.is_shortened else by_topic.setdefault(folder.topic, [])).append(folder)
+    for batch in chunks(sorted(by_topic), _TOPICS_AT_ONCE):
+        topics = await _describe(admin, batch)
+        verdicts |= {one: judge_stray_folder(one, topics, held, elections) for name in batch for one in by_topic[name]}
+    if shortened:
+        answers = await admin.each_topic()
+        topics = StrayTopics(answers.found, complete=not answers.errors)
+        verdicts |= {folder: judge_stray_folder(folder, topics, held, elections) for folder in shortened}
+    return verdicts
+
+
+async def _describe(admin: KafkaAdmin, topics: Sequence[str]) -> StrayTopics:
+    """Describe topics. About those that the broker leaves out, a trial creation asks the controller."""
+    answers = await admin.each_topic(topics)
+    missing = [name for name in topics if name not in answers.found and name not in answers.errors]
+    trials = await admin.create_topics([NewTopic(name, 1, 1) for name in missing], validate_only=True)
+    absent = {name for name, error in trials.items() if error is None or error.code == _COLLIDES}
+    return StrayTopics(answers.found, absent)
+
+
+async def _delete(supervisors: Supervisors, settings: ConnectionSettings, disk: _Disk) -> None:
+    folders = disk.folders or {}
+    if not (due := [folder for folder, verdict in folders.items() if verdict is Verdict.DELETE]):
+        return
+    try:
+        gone = set(await supervisors.delete_stray_folders(disk.host, settings, [folder.name for folder in due]))
+    except SupervisorError as error:
+        disk.failure = str(error)
+        return
+    disk.deleted = [folder for folder in due if folder.name in gone]
+    for folder in disk.deleted:
+        del folders[folder]
