@@ -128,6 +128,7 @@ class StrayFolderCleaner:
         due = [
             id_ for id_ in starts if id_ not in checks or checks[id_].start != starts[id_] or now >= checks[id_].again
         ]
+        freed: set[int] = set()
         # The node whose pod was just deleted wouldn't answer, and the next reconciliation follows within seconds.
         if due and kafka.answers and not decided.restarts:
             nodes: list[Node | LeftoverNode] = [*observed.desired.nodes, *observed.desired.leftover]
@@ -145,6 +146,7 @@ class StrayFolderCleaner:
                         disk.failure = disk.failure or error.message
             for disk in disks:
                 id_ = disk.broker
+                freed |= {id_} if disk.deleted else set()
                 failing_since = (
                     checks[id_].failing_since if id_ in checks and checks[id_].start == starts[id_] else None
                 )
@@ -164,6 +166,8 @@ class StrayFolderCleaner:
         clearing = frozenset(
             id_ for id_ in serving if id_ not in checks or checks[id_].start != starts[id_] or checks[id_].clearing
         )
+        # This reconciliation may have measured the disks before the deletion, so the next one plans with their room.
+        clearing |= freed
         return StrayFoldersView(reported, clearing, list_stray_warnings(reported, short_of_room))
 
     async def _clean(self, cluster: Cluster, supervisors: Supervisors, disks: Sequence[_Disk]) -> None:

@@ -8,6 +8,7 @@ from datetime import timedelta
 import pytest
 
 from sluice.api.placement import Transfer
+from sluice.engine.cluster.kafka_snapshot import KafkaSnapshot
 from sluice.engine.cluster.replicas.reassignment import ReplicaMover
 from sluice.engine.cluster.step_values import DesiredNodes, KafkaView, NodeDecision, NodesView, ObservedCluster
 from sluice.engine.cluster.stray_folders import StrayFolderCleaner
@@ -79,7 +80,7 @@ async def reconcile(world, *, full=False, returns=False):
         before = {"orders": {0: (0, 2), 1: (0, 2)}}
         owner = cluster.owner_reference()
         await objects.ensure(placement_records.placements_record(CLUSTER.name, CLUSTER.namespace, 2, before, owner))
-        kafka = replace(kafka, clearing=strays.clearing)
+        kafka = replace(kafka, clearing=strays.clearing, snapshot=KafkaSnapshot(await world.admin()))
         await ReplicaMover(world.context).advance(cluster, objects, observed, kafka, decided)
     return strays
 
@@ -98,8 +99,9 @@ def put_hold(world):
 
 async def test_replicas_return_only_when_the_last_stray_folder_is_gone(world):
     world.disks.at_once = 1
-    await reconcile(world, returns=True)
-    assert (read_bytes(world), has_replicas_back(world)) == (1024, False)
+    for left in (1024, 0):
+        await reconcile(world, returns=True)
+        assert (read_bytes(world), has_replicas_back(world)) == (left, False)
     strays = await reconcile(world, returns=True)
     assert (read_bytes(world), has_replicas_back(world), strays.entries) == (0, True, [])
     assert world.events[0][2] == "Sluice deleted 1 stray folder of topic orders on broker 2, with 1Ki"
