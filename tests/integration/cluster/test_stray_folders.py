@@ -72,7 +72,7 @@ async def test_stray_folders_are_reported_and_deleted_unless_they_are_held(world
             await reconcile_cluster(world)
             return condition((await world.status(world.cluster)).get("strayFolders", []))
 
-        await eventually(reconcile)
+        await eventually(reconcile, pause=1)
         return list((await world.status(world.cluster)).get("strayFolders", []))
 
     with running_cluster(kafka):
@@ -91,6 +91,10 @@ async def test_stray_folders_are_reported_and_deleted_unless_they_are_held(world
             succeeds(lambda: admin.create_topics([NewTopic("re.created", 1, 1), NewTopic("col_liding", 1, 1)]))
         )
         await eventually(in_sync(admin, moved, {stays}))
+        # The trial creation tells a topic that exists from a name that only collides.
+        [exists] = (await admin.create_topics([NewTopic("col_liding", 1, 1)], validate_only=True)).values()
+        assert exists is not None
+        assert exists.code == "TOPIC_ALREADY_EXISTS"
         node.start()
 
         [entry] = await reconcile_until(lambda found: [one.get("folders") for one in found] == [1])

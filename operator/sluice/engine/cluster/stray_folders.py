@@ -50,7 +50,7 @@ _PATIENCE: Final = timedelta(minutes=2)
 as far as there is room: a check that never works must not keep them away."""
 _TOPICS_AT_ONCE: Final = 200
 """Topics that are described together, which limits the memory for a broker that returns with thousands."""
-_COLLIDES: Final = "INVALID_TOPIC_EXCEPTION"
+_COLLIDES: Final = "INVALID_TOPIC"
 """The controller's answer to a trial creation if no topic has the name, but one has a similar one, as a.b and a_b."""
 
 _Start = tuple[datetime | None, bool]
