@@ -1161,12 +1161,14 @@ spec:
                     kafka.metrics.reporters, listeners, log.dir, log.dirs, metadata.log.dir, metric.reporters, node.id, principal.builder.class,
                     process.roles, security.inter.broker.protocol, security.providers, super.users, unclean.leader.election.enable
                     and all keys that start with controller., inter.broker., listener., prometheus.metrics.reporter., sasl.,
-                    ssl., zookeeper. (listeners, storage, racks and authentication have fields of their own; to accept the
-                    loss of a partition''s records, use failover.uncleanElection)'
-                  rule: self.all(k, !(k in ['advertised.listeners', 'allow.everyone.if.no.acl.found', 'authorizer.class.name',
-                    'auto.include.jmx.reporter', 'broker.id', 'broker.rack', 'cluster.id', 'early.start.listeners', 'kafka.metrics.reporters',
-                    'listeners', 'log.dir', 'log.dirs', 'metadata.log.dir', 'metric.reporters', 'node.id', 'principal.builder.class',
-                    'process.roles', 'security.inter.broker.protocol', 'security.providers', 'super.users', 'unclean.leader.election.enable'])
+                    ssl., zookeeper., except controller.quorum.election.timeout.ms and controller.quorum.fetch.timeout.ms
+                    (listeners, storage, racks and authentication have fields of their own; to accept the loss of a partition''s
+                    records, use failover.uncleanElection)'
+                  rule: self.all(k, k in ['controller.quorum.election.timeout.ms', 'controller.quorum.fetch.timeout.ms'] ||
+                    !(k in ['advertised.listeners', 'allow.everyone.if.no.acl.found', 'authorizer.class.name', 'auto.include.jmx.reporter',
+                    'broker.id', 'broker.rack', 'cluster.id', 'early.start.listeners', 'kafka.metrics.reporters', 'listeners',
+                    'log.dir', 'log.dirs', 'metadata.log.dir', 'metric.reporters', 'node.id', 'principal.builder.class', 'process.roles',
+                    'security.inter.broker.protocol', 'security.providers', 'super.users', 'unclean.leader.election.enable'])
                     && !k.startsWith('controller.') && !k.startsWith('inter.broker.') && !k.startsWith('listener.') && !k.startsWith('prometheus.metrics.reporter.')
                     && !k.startsWith('sasl.') && !k.startsWith('ssl.') && !k.startsWith('zookeeper.'))
               allowShorterRetention:

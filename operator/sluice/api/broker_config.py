@@ -41,11 +41,19 @@ OWNED_PREFIXES: Final[tuple[str, ...]] = (
     "zookeeper.",
 )
 
+QUORUM_TIMEOUTS: Final[tuple[str, ...]] = (
+    "controller.quorum.election.timeout.ms",
+    "controller.quorum.fetch.timeout.ms",
+)
+"""Exceptions from `OWNED_PREFIXES`. Sluice shortens these timeouts, and controllers with slow disks need longer ones."""
+
 OWNED_MESSAGE: Final = (
     "config has a key that the operator owns: leave out "
     + ", ".join(OWNED_KEYS)
     + " and all keys that start with "
     + ", ".join(OWNED_PREFIXES)
+    + ", except "
+    + " and ".join(QUORUM_TIMEOUTS)
     + (
         " (listeners, storage, racks and authentication have fields of their own; to accept the loss of "
         "a partition's records, use failover.uncleanElection)"
@@ -64,7 +72,7 @@ RETENTION_DEFAULTS: Final = frozenset({"log.cleanup.policy", "log.retention.byte
 
 def is_owned(key: str) -> bool:
     """Whether the operator alone sets this broker configuration."""
-    return key in OWNED_KEYS or key.startswith(OWNED_PREFIXES)
+    return key not in QUORUM_TIMEOUTS and (key in OWNED_KEYS or key.startswith(OWNED_PREFIXES))
 
 
 def may_set(key: str) -> bool:
@@ -76,4 +84,5 @@ def owned_rule() -> str:
     """The check of :func:`is_owned` as a CEL rule on the map of configurations."""
     keys = ", ".join(f"'{key}'" for key in OWNED_KEYS)
     prefixes = " && ".join(f"!k.startsWith('{prefix}')" for prefix in OWNED_PREFIXES)
-    return f"self.all(k, !(k in [{keys}]) && {prefixes})"
+    allowed = ", ".join(f"'{key}'" for key in QUORUM_TIMEOUTS)
+    return f"self.all(k, k in [{allowed}] || !(k in [{keys}]) && {prefixes})"

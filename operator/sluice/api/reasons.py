@@ -48,6 +48,7 @@ class Reason(StrEnum):
     DISK_FAILED = "DiskFailed"
     DISK_FILLING = "DiskFilling"
     STRAY_FOLDERS = "StrayFolders"
+    SETTINGS_NOT_IN_EFFECT = "SettingsNotInEffect"
     GROWING_VOLUMES = "GrowingVolumes"
     NOT_ENCRYPTED = "NotEncrypted"
     UNCLEAN_ELECTION = "UncleanElection"

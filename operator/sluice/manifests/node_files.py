@@ -1,4 +1,4 @@
-"""ConfigMaps and Secrets that a node mounts. Its startup files are immutable, so a crashed node returns unchanged."""
+"""ConfigMaps and Secrets that a node mounts. Each revision has its own, so a crashed node returns unchanged."""
 
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ from sluice.manifests.node import Node
 CONFIG_PART: Final = "config"
 TLS_PART: Final = "tls"
 LISTENERS_PART: Final = "listeners"
+PROPERTIES: Final = "server.properties"
 _QUORUM_CA: Final = "quorum-ca.pem"
 
 
@@ -27,13 +28,15 @@ class PemPair(Protocol):
         """The private key, as PEM."""
 
 
-def config_map(node: Node, properties: str, owner: Mapping[str, Any]) -> Body:
-    """ConfigMap with ``server.properties``."""
-    data = {"server.properties": properties}
-    name = names.config_map(node.name, names.content_hash(data))
-    return make_config_map(
-        metadata(name, node.namespace, _labels(node, CONFIG_PART), owner=owner), data, immutable=True
-    )
+def config_map(node: Node, properties: str, owner: Mapping[str, Any], *, named_after: str | None = None) -> Body:
+    """ConfigMap with ``server.properties``.
+
+    Args:
+        named_after: the file without the lines that may change without a restart. Another name restarts the node.
+    """
+    name = names.config_map(node.name, names.content_hash({PROPERTIES: named_after or properties}))
+    meta = metadata(name, node.namespace, _labels(node, CONFIG_PART), owner=owner)
+    return make_config_map(meta, {PROPERTIES: properties})
 
 
 def tls_secret(

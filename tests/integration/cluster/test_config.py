@@ -19,6 +19,7 @@ from sluice.manifests import names
 from sluice.observability.node_metrics import read_node
 from sluice.plan.cluster import broker_config, identity
 from sluice.plan.cluster.broker_config import DYNAMIC_KEYS
+from sluice.plan.cluster.thread_counts import KAFKA_DEFAULTS
 from sluice.plan.cluster.upgrade.load_analysis import ENOUGH_SECONDS, LoadCounters, measure_load
 from sluice.plan.kafka_types import AclBinding, NewTopic, QuorumDescription
 from sluice.versions import KAFKA_VERSIONS
@@ -113,9 +114,11 @@ async def _dynamic_keys_are_as_the_table_says(version: str, admin: KafkaAdmin) -
     assert DYNAMIC_KEYS - changeable == set(), "in the table, but not dynamic in this version"
     missed = changeable - DYNAMIC_KEYS - LEFT_OUT
     assert not missed or version != KAFKA_VERSIONS[0], f"dynamic, but not in the table: {sorted(missed)}"
-    wanted = broker_config.dynamic_config({"log.cleaner.threads": "2"}, 3)
+    unset = KAFKA_DEFAULTS.keys() - {"num.network.threads"}  # which `lay_out` sets
+    assert {key: int(values[key].value) for key in unset} == {key: KAFKA_DEFAULTS[key] for key in unset}
+    wanted = broker_config.dynamic_config({"log.cleaner.backoff.ms": "20000"}, 3)
     changes = broker_config.dynamic_changes(wanted, await admin.describe_broker_defaults())
-    assert changes["log.cleaner.threads"] == "2"
+    assert changes["log.cleaner.backoff.ms"] == "20000"
     await admin.alter_broker_configs(changes)
 
     async def settled() -> bool:

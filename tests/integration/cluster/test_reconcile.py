@@ -185,13 +185,36 @@ async def test_dynamic_configuration_restarts_nothing_and_goes_when_it_is_no_lon
     await apply_cluster(world)
     await settle_cluster(world)
     before = world.nodes.revisions()
-    await apply_cluster(world, config={"log.cleaner.threads": "2"})
+    await apply_cluster(world, config={"message.max.bytes": "2000000"})
     await settle_cluster(world)
-    assert world.nodes.kafka.defaults["log.cleaner.threads"].value == "2"
+    assert world.nodes.kafka.defaults["message.max.bytes"].value == "2000000"
     await apply_cluster(world)
     await settle_cluster(world)
-    assert "log.cleaner.threads" not in world.nodes.kafka.defaults
+    assert "message.max.bytes" not in world.nodes.kafka.defaults
     assert world.nodes.revisions() == before
+
+
+async def test_thread_counts_reach_the_nodes_files_without_a_restart_also_files_of_an_earlier_release(
+    world: World,
+) -> None:
+    async def read_files() -> list[str]:
+        data = [body["data"] for body in await world.list("ConfigMap")]
+        return [files["server.properties"] for files in data if "server.properties" in files]
+
+    await apply_cluster(world)
+    await settle_cluster(world)
+    before, files = world.nodes.revisions(), await read_files()
+    name = next(
+        body["metadata"]["name"] for body in await world.list("ConfigMap") if "-config-" in str(body["metadata"])
+    )
+    await world.as_user.patch("v1", "ConfigMap", world.namespace, name, {"immutable": True})
+    await settle_cluster(world)
+    await apply_cluster(world, config={"num.replica.fetchers": "4"})
+    await settle_cluster(world)
+    assert await read_files() == [f"{text}num.replica.fetchers=4\n" for text in files]
+    await apply_cluster(world)
+    await settle_cluster(world)
+    assert (await read_files(), world.nodes.revisions()) == (files, before)
 
 
 async def test_another_order_of_listeners_restarts_nothing(world: World) -> None:

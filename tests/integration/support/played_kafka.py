@@ -121,6 +121,9 @@ class PlayedKafka:
     async def describe_broker_configs(self, brokers: Iterable[int]) -> dict[int, dict[str, ConfigValue]]:
         return {broker: dict(self.defaults) for broker in brokers}
 
+    async def describe_settings_in_effect(self, broker: int, keys: Iterable[str]) -> dict[str, ConfigValue]:
+        return {key: ConfigValue(self.defaults[key].value, False) for key in keys if key in self.defaults}
+
     async def alter_broker_configs(self, changes: dict[str, str | None], *, broker: int | None = None) -> None:
         if bad := self.refuses & changes.keys():
             raise KafkaRefusedError(Reason.KAFKA_REFUSED, f"all brokers: invalid value for {sorted(bad)[0]}")

@@ -21,7 +21,7 @@ Times are seconds since the epoch, but records' timestamps are milliseconds. Set
 - ``transactions[id]``; ``acls`` (a list of `Acl`); ``credentials[name][mechanism]``, ``accepts(name, password)``;
   ``quotas[user]``, or ``quotas[("client-id", id), ("user", name)]`` where None is the default.
 - ``brokers[id]`` (host, port, rack, fenced, disk_bytes, config), ``static_config``, ``default_config`` (dynamic, of all
-  brokers), ``setting(key)``, ``features``, ``supported_features``, ``voters`` and ``observers`` (directory ids).
+  brokers), ``setting(key, node=)``, ``features``, ``supported_features``, ``voters`` and ``observers`` (directory ids).
 
 **Rights.** A connection's principal is ``User:`` with ``map_login(SASL name)``, the certificate's common name, or
 ANONYMOUS. A SASL login needs its password (``set_password``), a certificate ``trusts(pem)``, and a token its name

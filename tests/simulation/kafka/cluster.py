@@ -25,6 +25,7 @@ FEATURES = {
     "streams.version": 1,
     "transaction.version": 2,
 }
+_SNAPSHOT_SECONDS = 3600
 _SMALL_INTERNAL_TOPICS = {"offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "3"}
 
 
@@ -43,7 +44,14 @@ class Change(NamedTuple):
 
 @dataclass
 class Broker:
-    """``config`` has its own dynamic settings. ``other_bytes`` is the room that other files take on its disk."""
+    """A broker.
+
+    Attributes:
+        other_bytes: the room that other files take on its disk.
+        config: its own dynamic settings.
+        properties: the file that it started with; None if it shares the cluster's ``static_config``.
+        stuck_with: the settings that it goes on using while it can't apply the stored ones.
+    """
 
     id: int
     host: str
@@ -56,6 +64,8 @@ class Broker:
     strays: list[Stray] = field(default_factory=list)
     unassigned: list[Stray] = field(default_factory=list)
     """Folders that become strays at its next start."""
+    properties: dict[str, str] | None = None
+    stuck_with: dict[str, str] | None = None
 
 
 class Kafka(TopicActs, ReplicationActs, QuorumActs, GroupActs, TransactionActs, SecurityActs):
@@ -69,6 +79,7 @@ class Kafka(TopicActs, ReplicationActs, QuorumActs, GroupActs, TransactionActs, 
         self.domain = f"kafka-{random.getrandbits(32):08x}.test"
         self.static_config = change_config(_SMALL_INTERNAL_TOPICS, config or {})
         self.default_config = {}
+        self._created, self._config_changes = now(), []
         self.features = dict(FEATURES)
         self.supported_features = dict(FEATURES)
         self.topics = {}
@@ -189,31 +200,71 @@ class Kafka(TopicActs, ReplicationActs, QuorumActs, GroupActs, TransactionActs, 
             raise RefusalError("COORDINATOR_NOT_AVAILABLE")
         return leader
 
-    def setting(self, key):
-        """The value in effect of one of the brokers' settings, as text."""
+    def setting(self, key, node=None):
+        """The value in effect of one of the brokers' settings, as text: on one broker, or wherever all is well."""
+        if node is not None:
+            return self.list_in_effect(node).get(key) or settings.BROKER_SETTINGS[key].default
         return self.default_config.get(key) or self.static_config.get(key) or settings.BROKER_SETTINGS[key].default
 
     def number(self, key):
         return int(self.setting(key))
 
-    def find_topic_default(self, key):
-        """The value of a topic's setting where the topic has none, and its source."""
+    def list_in_effect(self, node):
+        """The settings that a broker uses in place of Kafka's defaults."""
+        broker = self.brokers[node]
+        return (
+            self._merge(broker, self.default_config, broker.config) if broker.stuck_with is None else broker.stuck_with
+        )
+
+    def find_topic_default(self, key, node=None):
+        """The value of a topic's setting where the topic has none, and its source. ``node`` is the broker asked."""
         setting = settings.TOPIC_SETTINGS[key]
+        stuck_with = self.brokers[node].stuck_with if node in self.brokers else None
         for name in setting.synonyms:
-            if name in self.default_config:
+            if stuck_with is not None:
+                if name in stuck_with:
+                    return settings.convert_to_ms(name, stuck_with[name]), settings.STATIC
+            elif name in self.default_config:
                 return self.default_config[name], settings.OF_ALL_BROKERS
-            if name in self.static_config:
+            elif name in self.static_config:
                 return settings.convert_to_ms(name, self.static_config[name]), settings.STATIC
         return setting.default, settings.DEFAULT
 
-    def set_broker_config(self, changes, node=None, *, validate_only=False):
-        """Set dynamic settings of one broker, or the default of all; None removes one."""
+    def set_broker_config(self, changes, node=None, *, validate_only=False, validator=None):
+        """Set dynamic settings of one broker, or the default of all; None removes one.
+
+        Only the broker that receives the request, ``validator``, checks whether it could apply the result.
+        """
         config = self.default_config if node is None else self.brokers[node].config
         before, after = dict(config), settings.validate_broker_config(change_config(config, changes))
+        if (broker := self.brokers.get(validator)) is not None:
+            layers = (after, broker.config) if node is None else (self.default_config, after)
+            if fault := settings.find_thread_fault(self.list_in_effect(validator), self._merge(broker, *layers)):
+                raise RefusalError("INVALID_REQUEST", fault)
         if after != before and not validate_only:
+            used = {one: self.list_in_effect(one) for one in self.brokers if node in (None, one)}
             config.clear()
             config.update(after)
+            self._config_changes.append((self.now(), node, after))
+            for one, in_effect in used.items():
+                self._apply_stored_settings(self.brokers[one], in_effect)
             self.note("broker config", node, before, after)
+
+    def boot_broker_settings(self, node, properties, *, new_disk=False):
+        """Start a broker with this file. It takes its last snapshot's settings unchecked, and then the stored ones."""
+        broker = self.brokers[node]
+        broker.properties = {key: value for key, value in properties.items() if key in settings.BROKER_SETTINGS}
+        snapshot_time = self.now() - (self.now() - self._created) % _SNAPSHOT_SECONDS
+        snapshot = {of: config for time, of, config in self._config_changes if time < snapshot_time and not new_disk}
+        self._apply_stored_settings(broker, self._merge(broker, snapshot.get(None, {}), snapshot.get(node, {})))
+
+    def _merge(self, broker, defaults, own):
+        return {**self.static_config, **(broker.properties or {}), **defaults, **own}
+
+    def _apply_stored_settings(self, broker, in_effect):
+        """A broker applies all stored settings, or none."""
+        stored = self._merge(broker, self.default_config, broker.config)
+        broker.stuck_with = in_effect if settings.find_thread_fault(in_effect, stored) else None
 
     def _elect_all(self):
         for topic in self.topics.values():

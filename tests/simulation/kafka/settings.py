@@ -165,12 +165,27 @@ STATIC_SETTINGS = {
 }
 """The brokers' settings that change only with a restart."""
 
+THREAD_COUNTS = {
+    "background.threads": "10",
+    "log.cleaner.threads": "1",
+    "num.io.threads": "8",
+    "num.network.threads": "3",
+    "num.recovery.threads.per.data.dir": "2",
+    "num.replica.fetchers": "1",
+    "remote.log.manager.copier.thread.pool.size": "10",
+    "remote.log.manager.expiration.thread.pool.size": "10",
+    "remote.log.manager.follower.thread.pool.size": "2",
+    "remote.log.reader.threads": "10",
+}
+"""A running broker changes each of these by at most a factor of two."""
+
 _UNSET_IN_BROKERS = ("log.retention.ms", "log.roll.ms", "log.roll.jitter.ms", "log.flush.interval.ms")
 BROKER_SETTINGS = STATIC_SETTINGS | {
     name: Setting(of.type, None if name in _UNSET_IN_BROKERS else of.default, of.fault)
     for of in TOPIC_SETTINGS.values()
     for name in of.synonyms[:1]
 }
+BROKER_SETTINGS |= {name: Setting(INT, default, _between(1)) for name, default in THREAD_COUNTS.items()}
 
 
 def parse(name, text, setting, error="INVALID_CONFIG"):
@@ -245,3 +260,15 @@ def validate_broker_config(config):
         if name in BROKER_SETTINGS:
             parse(name, text, BROKER_SETTINGS[name], "INVALID_REQUEST")
     return dict(config)
+
+
+def find_thread_fault(before, after):
+    """Why a broker that runs with the settings ``before`` can't take ``after``; None if it can."""
+    for name, default in THREAD_COUNTS.items():
+        old, new = int(before.get(name, default)), int(after.get(name, default))
+        failed = f"Dynamic thread count update validation failed for {name}={new}"
+        if new > 2 * old:
+            return f"{failed}, value should not be greater than double the current value {old}"
+        if new < old // 2:
+            return f"{failed}, value should be at least half the current value {old}"
+    return None

@@ -2,61 +2,158 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+import asyncio
+from collections import deque
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
+from typing import Final
 
 from sluice.api.objects import Cluster
+from sluice.api.reasons import Reason
 from sluice.engine.runtime.holds import all_overrides
 from sluice.engine.runtime.reconciler import Context
 from sluice.engine.topic.observation import add_defaults, find_ever_written
 from sluice.journal.audit_entries import AuditEntry, AuditFact
 from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.broker_settings import read_broker_settings
 from sluice.kafka.errors import KafkaRefusedError
-from sluice.plan.cluster import broker_config
+from sluice.plan.cluster import broker_config, thread_counts
+from sluice.plan.cluster.settings_in_effect import BrokerSettings, ignored_settings_problem, warn_of_own_settings
+from sluice.plan.kafka_types import ConfigValue
 from sluice.plan.problem import Problem
 from sluice.plan.replicas import throttles
 from sluice.plan.topic import default_retention, requesters
 from sluice.plan.topic.default_retention import DEFAULTS, DefaultsVerdict
 
+_PAUSE_SECONDS: Final = 0.25
+_MOST_LOOKS: Final = 16
+"""Kafka answers a change before brokers have applied it, so they are asked again after a pause. This is enough to take
+a thread count from 1 to its limit in one reconciliation."""
+_PATIENT_LOOKS: Final = 4
+"""Looks after which a broker that ignores a default is no longer taken to be just late."""
+
 
 @dataclass(frozen=True)
 class ConfigResult:
-    """The result of applying dynamic broker config: the replication throttle ``rates`` found, and any problems."""
+    """The result of applying dynamic broker config.
+
+    Attributes:
+        rates: the replication throttle rates among the defaults.
+        unverified: brokers that aren't known to use the defaults. They must get no replicas.
+        warnings: sentences for the Ready condition.
+    """
 
     rates: Mapping[str, str]
     problems: Sequence[Problem]
+    unverified: frozenset[int] = frozenset()
+    warnings: Sequence[str] = ()
 
 
-async def apply_dynamic_config(context: Context, cluster: Cluster, admin: KafkaAdmin, brokers: int) -> ConfigResult:
-    """Set the cluster-wide broker defaults from ``spec.config``, except changes that delete records unconsented.
+async def apply_dynamic_config(
+    context: Context, cluster: Cluster, admin: KafkaAdmin, brokers: int, serving: Collection[int] = ()
+) -> ConfigResult:
+    """Bring the dynamic settings of ``spec.config`` into effect, except changes that delete records without consent.
+
+    Args:
+        brokers: the number of brokers that the cluster has.
+        serving: ids of the brokers whose values in effect are checked.
 
     Raises:
         KafkaError: Kafka doesn't answer.
     """
+    settings = await read_broker_settings(admin, serving)
+    # Thread counts come first: a broker that is stuck on one refuses every other change.
+    settings, problems = await _set_thread_counts(context, cluster, admin, settings, serving)
+    changed, refusals = await _set_defaults(context, cluster, admin, brokers, settings.defaults)
+    if changed:
+        settings = await read_broker_settings(admin, serving)
+    for _ in range(_PATIENT_LOOKS):
+        if not settings.ignored:
+            break
+        settings = await _look_again(admin, serving)
+    problems += [*refusals, *filter(None, [ignored_settings_problem(settings)])]
+    rates = {key: settings.defaults[key].value or "" for key in throttles.RATES if key in settings.defaults}
+    return ConfigResult(rates, problems, settings.unverified, warn_of_own_settings(settings))
+
+
+async def _look_again(admin: KafkaAdmin, serving: Collection[int]) -> BrokerSettings:
+    await asyncio.sleep(_PAUSE_SECONDS)
+    return await read_broker_settings(admin, serving)
+
+
+async def _set_thread_counts(
+    context: Context, cluster: Cluster, admin: KafkaAdmin, settings: BrokerSettings, serving: Collection[int]
+) -> tuple[BrokerSettings, list[Problem]]:
+    """Take the brokers to their thread counts. Returns their settings afterwards, and what remains undone."""
+    config = cluster.spec.config
+    problems = list(thread_counts.list_invalid_counts(config))
+    _report_dropped_defaults(context, cluster, settings)
+    for _ in range(_MOST_LOOKS):
+        step = thread_counts.plan_thread_step(config, settings.defaults, settings.brokers, complete=not settings.silent)
+        if not step:
+            return settings, problems
+        try:
+            for broker, changes in step.brokers.items():
+                await admin.alter_broker_configs(changes, broker=broker)
+            if step.defaults:
+                await admin.alter_broker_configs(step.defaults)
+        except KafkaRefusedError as error:
+            return settings, [*problems, _describe_refusal(error)]
+        settings = await _look_again(admin, serving)
+        if settings.silent:
+            break
+    message = "Sluice is changing the brokers' thread counts to those of spec.config, in steps that Kafka accepts"
+    return settings, [*problems, Problem(Reason.SETTINGS_NOT_IN_EFFECT, message, waiting=True)]
+
+
+def _report_dropped_defaults(context: Context, cluster: Cluster, settings: BrokerSettings) -> None:
+    """Publish an Event for each broker that is about to be repaired, since it may have deleted records already."""
+    for broker, keys in settings.ignored.items():
+        if thread_counts.KAFKA_DEFAULTS.keys() & set(keys):
+            message = (
+                f"broker {broker} ignored the cluster's settings, because it started with other thread counts: "
+                f"{settings.describe(broker, keys)}. Sluice repairs this now, without a restart"
+            )
+            context.events.publish(cluster, "Warning", Reason.SETTINGS_NOT_IN_EFFECT, message)
+
+
+async def _set_defaults(
+    context: Context, cluster: Cluster, admin: KafkaAdmin, brokers: int, present: Mapping[str, ConfigValue]
+) -> tuple[bool, list[Problem]]:
+    """Store the defaults of all brokers. Returns whether any has changed, and why others haven't."""
     config = cluster.spec.config
     wanted = broker_config.dynamic_config(config, brokers)
-    present = await admin.describe_broker_defaults()
-    rates: dict[str, str] = {key: present[key].value or "" for key in throttles.RATES if key in present}
     changes, verdict = broker_config.dynamic_changes(wanted, present), DefaultsVerdict()
     if changes.keys() & set(DEFAULTS.values()):
         verdict = await _assess_changes(context, cluster, admin, changes)
         # Set the kept values explicitly: a node's own file may have others, now or after its next restart.
         changes = broker_config.dynamic_changes({**wanted, **verdict.kept}, present)
-    problems = [verdict.problem] if verdict.problem is not None else []
-    for part in broker_config.order_alterations(changes, config):
-        shortens = bool(verdict.cuts and part.keys() & set(DEFAULTS.values()))
+    changed, problems = False, [verdict.problem] if verdict.problem is not None else []
+    parts = deque(broker_config.order_alterations(changes, config))
+    while parts:
+        part = parts.popleft()
+        is_retention = bool(part.keys() & set(DEFAULTS.values()))
+        shortens = is_retention and bool(verdict.cuts)
         try:
             if shortens:  # the audit log gets no entry on a change that Kafka refuses
                 await admin.alter_broker_configs(part, validate_only=True)
                 await _audit_shortening(context, cluster, admin, verdict)
             await admin.alter_broker_configs(part)
         except KafkaRefusedError as error:
-            problems.append(Problem(error.reason, f"Kafka refuses spec.config: {error.message}"))
+            if is_retention or len(part) == 1:
+                problems.append(_describe_refusal(error))
+            else:  # one wrong value must not keep the others from being applied
+                parts.extend({key: value} for key, value in part.items())
             continue
+        changed = True
         if shortens:
             message = f"Kafka removes records, as spec.allowShorterRetention allows: {', '.join(verdict.cuts)}"
             context.events.publish(cluster, "Warning", "RetentionShortened", message)
-    return ConfigResult(rates, problems)
+    return changed, problems
+
+
+def _describe_refusal(error: KafkaRefusedError) -> Problem:
+    return Problem(error.reason, f"Kafka refuses spec.config: {error.message}")
 
 
 async def _audit_shortening(context: Context, cluster: Cluster, admin: KafkaAdmin, verdict: DefaultsVerdict) -> None:

@@ -17,6 +17,7 @@ from sluice.engine.cluster.controllers import former_controllers
 from sluice.engine.cluster.encryption import PoolEncryption
 from sluice.engine.cluster.keys.listener_files import WantedFiles
 from sluice.engine.cluster.keys.node_keys import NodeKeys
+from sluice.engine.cluster.node_properties import ensure_properties
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.cluster.pod_templates import find_missing_needs
 from sluice.engine.cluster.routes import GatewayRoutes
@@ -279,8 +280,9 @@ class NodeBuilder:
         )
         advertised = desired.addresses.advertised.get(node.id, {})
         endpoints = broker_config.endpoints(node, self._cluster.spec.listeners, advertised)
-        config_map = node_files.config_map(node, broker_config.server_properties(node, endpoints, shared), self._owner)
-        await self._objects.ensure(config_map)
+        config_map = await ensure_properties(
+            self._objects, node, broker_config.server_properties(node, endpoints, shared)
+        )
         await self._objects.ensure(tls)
         return statefulset.NodeFileSources(
             config_map["metadata"]["name"],

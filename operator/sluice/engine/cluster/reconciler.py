@@ -199,7 +199,7 @@ class ClusterReconciler:
             cluster, readiness_times(objects, observed.desired.nodes), decided, kafka
         )
 
-        notes = [*warn_of_longer_retention(self._context, cluster), *kafka.notes, *token_keys.notes]
+        notes = [*warn_of_longer_retention(self._context, cluster), *kafka.notes, *kafka.warnings, *token_keys.notes]
         notes += warn_of_small_limits(objects.all("Pod"), objects.all("StatefulSet"))
         notes += warn_of_uneven_pools(observed.desired.nodes, observed.desired.leaving)
         report = ClusterReport(

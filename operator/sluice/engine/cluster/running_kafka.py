@@ -83,11 +83,13 @@ class RunningKafka:
                 for change in votes.changes:
                     self._context.events.publish(cluster, "Normal", Reason.VOTERS_CHANGED, change)
                 view, quorum = replace(view, votes=votes), votes.quorum
+            # Before partitions are described: a broker that ignores the defaults would report a wrong min ISR.
+            config = await apply_dynamic_config(self._context, cluster, admin, observed.desired.brokers, serving)
+            view = replace(view, rates=config.rates, problems=config.problems)
+            view = replace(view, misconfigured=config.unverified, warnings=config.warnings)
             changing = observed.view.stale or observed.settling or (view.votes is not None and view.votes.waits)
             if changing or await disruption_budget.needs_restart_gate(objects, snapshot, quorum):
                 view = replace(view, state=await kafka_state(snapshot, description, quorum))
-            configured = await apply_dynamic_config(self._context, cluster, admin, observed.desired.brokers)
-            view = replace(view, rates=configured.rates, problems=configured.problems)
             view = replace(view, storage=await self._disks.measure(cluster, snapshot, serving))
             elections = await run_unclean_elections(self._context, cluster, admin, description)
             view = replace(view, elections=elections, problems=[*view.problems, *elections.problems])

@@ -196,7 +196,7 @@ class ClusterReport:
         rolling = view.stale and not view.rolled_back and not isinstance(step, DeferRestarts)
         if rolling or kafka.unreachable or self.decided.cold or (kafka.votes is not None and kafka.votes.waits):
             return KAFKA_AGAIN
-        if self.replicas.moving or self.strays.clearing:
+        if self.replicas.moving or self.strays.clearing or kafka.misconfigured or self._are_settings_pending:
             return MOVES_AGAIN
         if self.observed.desired.addresses.missing:
             return ADDRESS_AGAIN
@@ -205,6 +205,10 @@ class ClusterReport:
         if self.leaders_misplaced or self.guarded or not self._are_disks_known:
             return LEADERS_AGAIN
         return READY_AGAIN if kafka.identity.bootstrapped else KAFKA_AGAIN
+
+    @property
+    def _are_settings_pending(self) -> bool:
+        return any(problem.reason is Reason.SETTINGS_NOT_IN_EFFECT for problem in self.kafka.problems)
 
     @property
     def _are_disks_known(self) -> bool:

@@ -241,6 +241,8 @@ class KafkaView:
         state: partitions and quorum for the restart gate; None if no restart or eviction needs them.
         votes: controllers that vote; None until the first ones are complete.
         rates: replication throttle rates among the broker defaults: set while replicas are moved.
+        misconfigured: brokers that aren't known to use the cluster's settings. They get no replicas.
+        warnings: sentences for the Ready condition.
         storage: brokers' disks for the status; None: as before.
         clearing: as `StrayFoldersView.clearing`.
         elections: unclean elections; None: as before.
@@ -261,6 +263,8 @@ class KafkaView:
     state: KafkaState | None = None
     votes: VoterState | None = None
     rates: Mapping[str, str] = field(default_factory=dict)
+    misconfigured: frozenset[int] = frozenset()
+    warnings: Sequence[str] = ()
     storage: Sequence[BrokerStorage] | None = None
     clearing: frozenset[int] = frozenset()
     elections: UncleanElectionsView | None = None

@@ -23,6 +23,7 @@ from sluice.api.reasons import Reason
 from sluice.engine.runtime.errors import WaitingError
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.admin.client import KafkaAdmin
+from sluice.kafka.broker_settings import read_broker_settings
 from sluice.kafka.errors import KafkaError, KafkaRefusedError, KafkaUnreachableError
 from sluice.plan.kafka_types import Broker, ClusterDescription, Reassignment, TopicPartition
 from sluice.plan.replicas import throttles
@@ -149,6 +150,10 @@ async def _place_replicas(
         topics = name_items("topic", sorted({place.topic for place in growing}), "get")
         message = f"{topics} more replicas, though Sluice can't check whether the disks have room: {cause}"
         context.events.publish(cluster, "Warning", Reason.REASSIGNING, message)
+    if cluster.spec.external is None and (unverified := (await read_broker_settings(admin, racks)).unverified):
+        brokers = name_items("broker", [str(broker) for broker in sorted(unverified)], "use")
+        message = f"replicas are added as soon as {brokers} the settings of the cluster's spec.config"
+        return {}, dict.fromkeys(growing, KafkaUnreachableError(message))
     placement = await asyncio.to_thread(place_where_room, before, growing, known, racks)
     return placement.placements, {
         place: KafkaRefusedError(

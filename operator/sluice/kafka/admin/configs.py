@@ -22,9 +22,10 @@ SET: Final = 0
 DELETE: Final = 1
 TOPIC_SOURCE: Final = 1
 """``ConfigSource`` of a value set on the topic."""
-BROKER_SOURCES: Final = frozenset({2, 3})
-"""``ConfigSource`` of a value set dynamically on a broker, or as default of all."""
+BROKER_SOURCE: Final = 2
 BROKER_DEFAULT_SOURCE: Final = 3
+BROKER_SOURCES: Final = frozenset({BROKER_SOURCE, BROKER_DEFAULT_SOURCE})
+"""``ConfigSource`` of a value set dynamically on a broker, or as default of all."""
 GROUP_SOURCE: Final = 8
 ALL_BROKERS: Final = ""
 """Name of the resource that holds the cluster-wide default of dynamic broker configuration."""
@@ -86,6 +87,15 @@ class ConfigAdmin(RequestChannel):
                 check_error_code(result.error_code, f"configuration of broker {broker}", result.error_message)
                 configs[broker] = _values(result, BROKER_SOURCES)
         return configs
+
+    async def describe_settings_in_effect(self, broker: int, keys: Sequence[str]) -> dict[str, ConfigValue]:
+        """The values that a broker uses for these keys; ``overridden`` are those set for this broker alone."""
+        what = f"configuration of broker {broker}"
+        (result,) = (
+            await self.read(describe_configs_request([(BROKER, str(broker), keys)]), what, node=broker)
+        ).results
+        check_error_code(result.error_code, what, result.error_message)
+        return _values(result, {BROKER_SOURCE})
 
     async def describe_broker_value(self, key: str) -> str | None:
         """The value of one key on the first broker; None if the broker doesn't have the key."""

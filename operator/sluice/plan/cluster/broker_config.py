@@ -18,6 +18,7 @@ from sluice.api.reasons import Reason
 from sluice.api.user import AuthenticationType
 from sluice.manifests import names
 from sluice.manifests.node import Node
+from sluice.plan.cluster import thread_counts
 from sluice.plan.kafka_types import ConfigValue
 from sluice.plan.problem import Problem
 from sluice.plan.text import format_count
@@ -112,6 +113,8 @@ DYNAMIC_KEYS: Final[frozenset[str]] = frozenset(
 
 Keys that are dynamic only in later versions count as static, so that nodes treat them alike during an upgrade.
 """
+_SET_AT_ONCE: Final = DYNAMIC_KEYS - thread_counts.KAFKA_DEFAULTS.keys()
+"""Dynamic keys that take any valid value in one request. `thread_counts` plans the others."""
 
 
 @dataclass(frozen=True)
@@ -155,7 +158,7 @@ class ClusterConfig:
     Attributes:
         controllers: ``host:port`` of every controller.
         brokers: number of brokers.
-        config: the user's configuration; only its static keys are used here.
+        config: the user's configuration; only its static keys and thread counts are used here.
         logins: whether nodes have `LOGIN_CLASSES`.
         tokens: brokers' settings for listeners that take tokens.
         reloads: whether brokers read their listeners' keys from `LISTENERS_FOLDER`, and reload them at runtime.
@@ -270,12 +273,12 @@ def list_low_replication(config: Mapping[str, str], brokers: int) -> Iterator[st
 
 
 def dynamic_config(config: Mapping[str, str], brokers: int) -> dict[str, str]:
-    """The desired default of all brokers: the user's dynamic keys and Sluice's own.
+    """The desired default of all brokers: the user's dynamic keys and Sluice's own, without thread counts.
 
     ``min.insync.replicas`` must be one of them, since enabling ELR (KIP-966) deletes it from single brokers.
     """
     ours = {"min.insync.replicas": str(min_insync(brokers)), "unclean.leader.election.enable": "false"}
-    return ours | {key: value for key, value in in_milliseconds(config).items() if key in DYNAMIC_KEYS}
+    return ours | {key: value for key, value in in_milliseconds(config).items() if key in _SET_AT_ONCE}
 
 
 def dynamic_changes(wanted: Mapping[str, str], observed: Mapping[str, ConfigValue]) -> dict[str, str | None]:
@@ -288,22 +291,24 @@ def dynamic_changes(wanted: Mapping[str, str], observed: Mapping[str, ConfigValu
         key: value for key, value in sorted(wanted.items()) if key not in observed or observed[key].value != value
     }
     for key in sorted(observed):
-        if key not in wanted and key in DYNAMIC_KEYS:
+        if key not in wanted and key in _SET_AT_ONCE:
             changes[key] = None
     return changes
 
 
 def order_alterations(changes: Mapping[str, str | None], config: Mapping[str, str]) -> list[dict[str, str | None]]:
-    """Split changes of the brokers' defaults into requests: Sluice's keys, the user's keys, retention keys.
+    """Split changes of the brokers' defaults into requests: the min ISR, Sluice's keys, the user's, retention keys.
 
     Kafka applies a request as a whole or not at all, and a refused value must not block the safe ones. Retention keys
     go together, since the records that one key removes depend on the other keys.
     """
     kept = {key: value for key, value in changes.items() if key in DEFAULTS.values()}
     user_keys = {key for key in config if may_set(key)}
-    ours = {key: value for key, value in changes.items() if key not in user_keys and key not in kept}
-    users = {key: value for key, value in changes.items() if key in user_keys and key not in kept}
-    return [part for part in (ours, users, kept) if part]
+    in_sync = {key: value for key, value in changes.items() if key == "min.insync.replicas"}
+    others = {key: value for key, value in changes.items() if key not in kept and key not in in_sync}
+    ours = {key: value for key, value in others.items() if key not in user_keys}
+    users = {key: value for key, value in others.items() if key in user_keys}
+    return [part for part in (in_sync, ours, users, kept) if part]
 
 
 def server_properties(
@@ -364,7 +369,8 @@ def server_properties(
         settings |= cluster.tokens
     settings |= static_defaults(cluster.brokers)
     settings |= static_config(cluster.config)
-    return "".join(f"{key}={_escape(value)}\n" for key, value in sorted(settings.items()))
+    properties = "".join(f"{key}={_escape(value)}\n" for key, value in sorted(settings.items()))
+    return thread_counts.with_thread_counts(properties, cluster.config)
 
 
 def has_logins(properties: str) -> bool:

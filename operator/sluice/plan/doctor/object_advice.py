@@ -107,6 +107,7 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
         "kubectl -n {namespace} describe persistentvolumeclaims -l sluice.dev/cluster={name}",
         transient=True,
     ),
+    Reason.SETTINGS_NOT_IN_EFFECT: Advice(Severity.ERROR, "retention and durability on these brokers", _PODS),
     Reason.NOT_ENCRYPTED: Advice(Severity.ERROR, "encryption at rest, and new volumes", "kubectl get storageclasses"),
     Reason.TOKEN_KEYS_MISSING: Advice(Severity.ERROR, "clients that log in with tokens"),
     Reason.WAITING_FOR_ADDRESS: Advice(

@@ -1,6 +1,6 @@
 """Answers about the settings of topics, brokers and groups."""
 
-from functools import lru_cache
+from functools import lru_cache, partial
 
 from kafka.protocol import admin
 
@@ -34,12 +34,14 @@ def _make_entry(name, value, source, kind, read_only=False):
     )
 
 
-def _describe_topic(kafka, name, keys):
+def _describe_topic(kafka, name, keys, node):
     if not is_valid_name(name):
         raise RefusalError("INVALID_TOPIC")
     own = kafka.find_topic(name).config
     return [
-        _make_entry(key, *((own[key], settings.OF_TOPIC) if key in own else kafka.find_topic_default(key)), of.type)
+        _make_entry(
+            key, *((own[key], settings.OF_TOPIC) if key in own else kafka.find_topic_default(key, node)), of.type
+        )
         for key, of in settings.TOPIC_SETTINGS.items()
         if not keys or key in keys
     ]
@@ -55,20 +57,22 @@ def _describe_group(kafka, name, keys):
 
 
 def _describe_broker(kafka, name, keys):
-    layers = [(kafka.default_config, settings.OF_ALL_BROKERS)]
-    values = {}
-    if name:
-        layers = [
-            (kafka.static_config, settings.STATIC),
-            *layers,
-            (kafka.brokers[int(name)].config, settings.OF_BROKER),
-        ]
-        values = {key: (of.default, settings.DEFAULT) for key, of in settings.BROKER_SETTINGS.items()}
-    for config, source in layers:
-        values |= {key: (value, source) for key, value in config.items()}
+    """A broker reports the values that it uses, but the source of the stored ones, also if it has ignored those."""
     known = settings.BROKER_SETTINGS
+    values, layers = kafka.default_config, {settings.OF_ALL_BROKERS: kafka.default_config}
+    if name:
+        broker = kafka.brokers[int(name)]
+        values = {key: known[key].default for key in keys or known if key in known} | kafka.list_in_effect(broker.id)
+        static = kafka.static_config | (broker.properties or {})
+        layers = {settings.OF_BROKER: broker.config, **layers, settings.STATIC: static}
     return [
-        _make_entry(key, *value, known[key].type if key in known else 0, key in settings.STATIC_SETTINGS)
+        _make_entry(
+            key,
+            value,
+            next((source for source, config in layers.items() if key in config), settings.DEFAULT),
+            known[key].type if key in known else 0,
+            key in settings.STATIC_SETTINGS,
+        )
         for key, value in values.items()
         if not keys or key in keys
     ]
@@ -81,7 +85,11 @@ def describe_configs(kafka, request, call):
         kind, name = resource.resource_type, resource.resource_name
         with Outcome(resource_type=kind, resource_name=name, error_message=None, configs=[]) as reply:
             _require(call, "DescribeConfigs", resource)
-            describe = {_TOPIC: _describe_topic, _BROKER: _describe_broker, _GROUP: _describe_group}[kind]
+            describe = {
+                _TOPIC: partial(_describe_topic, node=call.node),
+                _BROKER: _describe_broker,
+                _GROUP: _describe_group,
+            }[kind]
             reply.configs = describe(kafka, name, resource.configuration_keys)
         replies.append(reply)
     return Reply(results=replies)
@@ -100,7 +108,8 @@ def alter_configs(kafka, request, call):
             if kind == _TOPIC:
                 call.admit_settings(resource.configs)
             if kind == _BROKER:
-                kafka.set_broker_config(changes, int(name) if name else None, validate_only=request.validate_only)
+                node = int(name) if name else None
+                kafka.set_broker_config(changes, node, validate_only=request.validate_only, validator=call.node)
             else:
                 alter = kafka.set_config if kind == _TOPIC else kafka.set_group_config
                 alter(name, changes, validate_only=request.validate_only)

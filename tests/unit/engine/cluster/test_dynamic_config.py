@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
+import random
+from contextlib import suppress
 from typing import Any
 
 import pytest
 
+from sluice.engine.cluster import dynamic_config
 from sluice.engine.cluster.dynamic_config import ConfigResult, apply_dynamic_config
 from sluice.engine.topic.reconciler import TopicReconciler
-from tests.unit.engine.world import CLUSTER, World
+from sluice.plan.cluster.settings_in_effect import is_same_value
+from sluice.plan.kafka_types import ConfigValue
+from tests.unit.engine.world import CLUSTER, KilledError, World
 
 WEEK, DAY = "604800000", "86400000"
 POOL = {"name": "n", "roles": ["controller", "broker"], "replicas": 3, "storage": {"size": "1Gi"}}
@@ -16,8 +21,9 @@ OURS = {"min.insync.replicas": "2", "unclean.leader.election.enable": "false"}
 
 
 @pytest.fixture
-def world() -> World:
+def world(monkeypatch: pytest.MonkeyPatch) -> World:
     """A cluster with one topic, which was written to and says nothing of what it keeps."""
+    monkeypatch.setattr(dynamic_config, "_PAUSE_SECONDS", 0)
     made = World(TopicReconciler)
     made.kafka.create_topic("orders", replicas=1)
     made.kafka.produce("orders", 0, *"abcde")
@@ -30,16 +36,16 @@ async def apply_config(world: World, config: dict[str, str], **spec: Any) -> Con
     world.put("MessagingCluster", CLUSTER.name, full, namespace=CLUSTER.namespace)
     world.start_nodes()
     cluster: Any = world.context.index.resource(CLUSTER)
-    return await apply_dynamic_config(world.context, cluster, await world.admin(), 3)
+    return await apply_dynamic_config(world.context, cluster, await world.admin(), 3, list(world.kafka.brokers))
 
 
 async def test_a_shorter_default_waits_for_its_consent_and_nothing_else_waits_for_it(world: World) -> None:
-    config = {"log.retention.hours": "24", "log.cleaner.threads": "2"}
+    config = {"log.retention.hours": "24", "message.max.bytes": "2000000"}
     for _ in range(2):
         (problem,) = (await apply_config(world, config)).problems
         assert 'log.retention.hours: "24" in spec.allowShorterRetention' in problem.message
-        assert world.kafka.default_config == {**OURS, "log.cleaner.threads": "2", "log.retention.ms": WEEK}
-    assert world.asked["IncrementalAlterConfigs"] == 3, "it isn't written again and again"
+        assert world.kafka.default_config == {**OURS, "message.max.bytes": "2000000", "log.retention.ms": WEEK}
+    assert world.asked["IncrementalAlterConfigs"] == 4, "it isn't written again and again"
     assert not world.events
     allowed = {"log.retention.hours": "24"}
     assert not (await apply_config(world, config, allowShorterRetention=allowed)).problems
@@ -75,11 +81,125 @@ async def test_a_new_cluster_and_a_longer_default_need_no_consent(world: World) 
 async def test_topics_are_asked_for_only_when_what_they_keep_is_to_change(world: World) -> None:
     await apply_config(world, {"log.retention.hours": "200"})
     world.asked.clear()
-    await apply_config(world, {"log.retention.hours": "200", "log.cleaner.threads": "2"})
-    assert world.asked == {"DescribeConfigs": 1, "IncrementalAlterConfigs": 1}
+    await apply_config(world, {"log.retention.hours": "200", "message.max.bytes": "2000000"})
+    assert world.asked == {"DescribeConfigs": 2 * (1 + 3), "IncrementalAlterConfigs": 1}, "before and after"
 
 
 async def test_a_value_that_kafka_refuses_is_told_and_holds_up_no_other(world: World) -> None:
-    (problem,) = (await apply_config(world, {"log.retention.hours": "a day", "log.cleaner.threads": "2"})).problems
+    (problem,) = (await apply_config(world, {"log.retention.hours": "a day", "message.max.bytes": "2000000"})).problems
     assert "Kafka refuses spec.config" in problem.message
-    assert world.kafka.default_config == {**OURS, "log.cleaner.threads": "2"}
+    assert world.kafka.default_config == {**OURS, "message.max.bytes": "2000000"}
+
+
+async def test_a_refused_value_holds_up_none_of_the_users_other_values(world: World) -> None:
+    config = {"compression.type": "rar", "message.max.bytes": "2000000", "min.insync.replicas": "3"}
+    (problem,) = (await apply_config(world, config)).problems
+    assert "compression.type" in problem.message
+    assert [world.kafka.setting(key, 0) for key in config] == ["producer", "2000000", "3"]
+
+
+TUNED = {"log.retention.ms": "2592000000", "num.replica.fetchers": "4", "num.io.threads": "2"}
+
+
+def read_in_effect(world: World, keys: Any = TUNED) -> list[dict[str, str]]:
+    return [{key: world.kafka.setting(key, node) for key in keys} for node in world.kafka.brokers]
+
+
+async def test_thread_counts_far_from_kafkas_defaults_are_reached_and_left_again(world: World) -> None:
+    assert not (await apply_config(world, TUNED)).problems
+    assert read_in_effect(world) == [TUNED] * 3
+    world.kafka.boot_broker_settings(1, {"num.replica.fetchers": "4", "num.io.threads": "2"})
+    assert not (await apply_config(world, {"log.retention.ms": "2592000000"})).problems
+    assert read_in_effect(world) == [{**TUNED, "num.replica.fetchers": "1", "num.io.threads": "8"}] * 3
+    assert not any(broker.config for broker in world.kafka.brokers.values())
+    assert not world.events
+
+
+async def test_a_broker_that_has_dropped_the_defaults_is_repaired_and_the_others_are_left_alone(world: World) -> None:
+    await apply_config(world, TUNED)
+    world.kafka.boot_broker_settings(2, {}, new_disk=True)
+    assert world.kafka.find_topic_default("retention.ms", 2)[0] == WEEK
+    world.kafka.journal.clear()
+    result = await apply_config(world, TUNED)
+    assert (result.problems, result.unverified) == ([], set())
+    assert read_in_effect(world) == [TUNED] * 3
+    assert {change.subject for change in world.kafka.journal} == {2}
+    ((_, reason, message),) = world.events
+    assert reason == "SettingsNotInEffect"
+    assert "broker 2 ignored the cluster's settings" in message
+    assert "log.retention.ms is not set instead of 2592000000" in message
+
+
+async def test_a_broker_that_cannot_be_repaired_is_reported_and_is_to_get_no_replicas(world: World) -> None:
+    await apply_config(world, TUNED)
+    world.kafka.boot_broker_settings(2, {})
+    world.kafka.refuses["IncrementalAlterConfigs"] = "POLICY_VIOLATION"
+    result = await apply_config(world, TUNED)
+    assert result.unverified == {2}
+    assert result.problems[-1].reason == "SettingsNotInEffect"
+    assert result.problems[-1].message.startswith("broker 2 is not using the settings of spec.config")
+
+
+@pytest.mark.parametrize("seed", range(12))
+async def test_thread_counts_arrive_wherever_the_operator_dies_and_whenever_brokers_restart(
+    world: World, seed: int
+) -> None:
+    chance, kafka = random.Random(seed), world.kafka  # noqa: S311 - it has to be repeatable
+
+    def die_at_times(*_: Any) -> None:
+        if chance.random() < 0.2:
+            raise KilledError
+
+    def draw() -> dict[str, str]:
+        return {key: str(chance.choice((1, 2, 3, 7, 40))) for key in ("num.io.threads", "num.replica.fetchers")}
+
+    admin = await world.admin()
+    alter = admin.alter_broker_configs
+
+    async def alter_and_die(*arguments: Any, **options: Any) -> None:
+        await alter(*arguments, **options)
+        die_at_times()
+
+    admin.alter_broker_configs = alter_and_die
+    for _ in range(5):
+        with suppress(KilledError):
+            await apply_config(world, draw())
+        kafka.boot_broker_settings(chance.randrange(3), draw())
+    admin.alter_broker_configs = alter
+    config = {**draw(), "message.max.bytes": "2000000"}
+    assert not (await apply_config(world, config)).problems
+    assert read_in_effect(world, config) == [config] * 3
+    assert not any(broker.config or broker.stuck_with for broker in kafka.brokers.values())
+
+
+@pytest.mark.parametrize("count", ["0", "many", "2.5", "5000", ""])
+async def test_an_invalid_thread_count_is_reported_and_the_present_one_stays(world: World, count: str) -> None:
+    await apply_config(world, TUNED)
+    (problem,) = (await apply_config(world, {**TUNED, "num.replica.fetchers": count})).problems
+    assert "set a whole number from 1 to 1024" in problem.message
+    assert read_in_effect(world) == [TUNED] * 3
+
+
+async def test_a_setting_that_somebody_made_for_one_broker_stays_and_is_warned_of(world: World) -> None:
+    world.kafka.set_broker_config({"log.retention.ms": "-1", "background.threads": "20"}, 1)
+    result = await apply_config(world, TUNED)
+    assert (result.problems, result.unverified) == ([], set())
+    (warning,) = result.warnings
+    assert "On broker 1, log.retention.ms is -1 instead of 2592000000" in warning
+    assert world.kafka.brokers[1].config == {"log.retention.ms": "-1", "background.threads": "20"}
+
+
+@pytest.mark.parametrize(
+    ("stored", "in_effect", "same"),
+    [
+        ("5000000", "5000000.0", True),
+        ("1e8", "1.0E8", True),
+        (" TRUE", "true", True),
+        ("delete, compact", "delete,compact", True),
+        ("+12", "12", True),
+        ("9223372036854775807", "9223372036854775806", False),
+        ("2592000000", None, False),
+    ],
+)
+def test_values_are_compared_by_what_they_mean(stored: str, in_effect: str | None, same: bool) -> None:
+    assert is_same_value(ConfigValue(stored, True), ConfigValue(in_effect, False)) is same

@@ -246,7 +246,6 @@ data:
     super.users=User:sluice-node;User:sluice-operator
     transaction.state.log.min.isr=2
     transaction.state.log.replication.factor=3
-immutable: true
 kind: ConfigMap
 metadata:
   labels:

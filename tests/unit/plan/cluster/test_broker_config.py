@@ -5,7 +5,7 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sluice.api.broker_config import is_owned
+from sluice.api.broker_config import QUORUM_TIMEOUTS, is_owned
 from sluice.api.cluster import NodePool, Role, Storage
 from sluice.api.listener import Listener
 from sluice.api.user import AuthenticationType
@@ -82,40 +82,48 @@ def test_the_users_word_beats_defaults_but_not_what_the_operator_owns() -> None:
 
 def test_whatever_the_operator_sets_and_the_user_may_not_is_its_own() -> None:
     found = properties(node(Role.BROKER, Role.CONTROLLER, rack="zone-a"))
-    assert [key for key in found if key not in static_defaults(3) and not is_owned(key)] == []
+    assert [key for key in found if key not in {*static_defaults(3), *QUORUM_TIMEOUTS} and not is_owned(key)] == []
 
 
-def test_dynamic_keys_never_stand_in_the_file() -> None:
-    assert not DYNAMIC_KEYS & set(properties(node(Role.BROKER), log_retention_ms="1"))
+def test_of_the_dynamic_keys_only_valid_thread_counts_stand_in_the_file() -> None:
+    found = properties(node(Role.BROKER), log_retention_ms="1", num_io_threads=" 32", num_replica_fetchers="many")
+    assert {key: found[key] for key in DYNAMIC_KEYS & set(found)} == {"num.io.threads": "32"}
+
+
+def test_the_quorums_timeouts_can_be_raised_and_its_other_settings_cannot_be_set() -> None:
+    timeouts = {"controller_quorum_election_timeout_ms": "2000", "controller_quorum_fetch_timeout_ms": "5000"}
+    found = properties(node(Role.CONTROLLER), **timeouts, controller_quorum_voters="1@elsewhere:9090")
+    assert [found[key.replace("_", ".")] for key in timeouts] == ["2000", "5000"]
+    assert "controller.quorum.voters" not in found
 
 
 def test_dynamic_keys_are_altered_only_where_they_differ_and_removed_when_nobody_asks() -> None:
-    wanted = dynamic_config({"log.cleaner.threads": "2", "num.partitions": "9"}, 3)
+    wanted = dynamic_config({"message.max.bytes": "2000000", "num.partitions": "9"}, 3)
     assert "num.partitions" not in wanted
     observed = {key: ConfigValue(value, True) for key, value in wanted.items()}
     assert dynamic_changes(wanted, observed) == {}
-    observed["num.io.threads"] = ConfigValue("16", True)
+    observed["max.connections"] = ConfigValue("16", True)
     observed["leader.replication.throttled.rate"] = ConfigValue("1", True)
-    assert dynamic_changes(wanted, observed) == {"num.io.threads": None}
+    assert dynamic_changes(wanted, observed) == {"max.connections": None}
 
 
 def test_no_configuration_lets_kafka_give_up_records_by_itself() -> None:
     stored = {"unclean.leader.election.enable": "true", "log.retention.ms": "for ever"}
     changes = dynamic_changes(dynamic_config(stored, 3), {"unclean.leader.election.enable": ConfigValue("true", True)})
-    ours, _users = order_alterations(changes, stored)
-    assert ours == {"min.insync.replicas": "2", "unclean.leader.election.enable": "false"}
+    *ours, _users = order_alterations(changes, stored)
+    assert ours == [{"min.insync.replicas": "2"}, {"unclean.leader.election.enable": "false"}]
 
 
 def test_what_the_operator_sees_to_is_changed_apart_from_what_the_user_may_have_got_wrong() -> None:
     config = {"log.retention.ms": "for ever"}
-    changes = dynamic_changes(dynamic_config(config, 3), {"num.io.threads": ConfigValue("16", True)})
+    changes = dynamic_changes(dynamic_config(config, 3), {"max.connections": ConfigValue("16", True)})
     assert order_alterations(changes, config) == [
-        {"min.insync.replicas": "2", "unclean.leader.election.enable": "false", "num.io.threads": None},
+        {"min.insync.replicas": "2"},
+        {"unclean.leader.election.enable": "false", "max.connections": None},
         {"log.retention.ms": "for ever"},
     ]
-    assert order_alterations({"min.insync.replicas": "1"}, {"min.insync.replicas": "1"}) == [
-        {"min.insync.replicas": "1"}
-    ]
+    both = {"min.insync.replicas": "1", "max.connections": "many"}
+    assert order_alterations(both, both) == [{"min.insync.replicas": "1"}, {"max.connections": "many"}]
     assert order_alterations({}, config) == []
 
 

@@ -184,7 +184,7 @@ class ReplicaMover:
         racks |= {node.id: node.rack for node in desired.nodes if node.rack}
         staying = frozenset(desired.staying)
         silent = staying & serving - room.left.keys()
-        serving -= silent
+        serving -= silent | kafka.misconfigured
         records = read_placements(objects)
         return ObservedReplicas(
             topics=list(topics.values()),

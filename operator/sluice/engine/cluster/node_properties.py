@@ -1,0 +1,41 @@
+"""The ConfigMaps with a node's ``server.properties``. Only their thread counts change, and that restarts no node."""
+
+from __future__ import annotations
+
+from sluice.engine.cluster.objects import ClusterObjects
+from sluice.manifests import labels, node_files
+from sluice.manifests.metadata import Body
+from sluice.manifests.node import Node
+from sluice.manifests.node_files import CONFIG_PART, PROPERTIES
+from sluice.plan.cluster.thread_counts import with_thread_counts
+
+
+async def ensure_properties(objects: ClusterObjects, node: Node, properties: str) -> Body:
+    """Apply the ConfigMap with the configuration that the spec asks for, and return it.
+
+    The node's other ConfigMaps get the same thread counts, since it starts with one of them until it is upgraded, and
+    after a rollback.
+    """
+    owner = objects.cluster.owner_reference()
+    wanted = node_files.config_map(node, properties, owner, named_after=with_thread_counts(properties, {}))
+    present = objects.get("ConfigMap", wanted["metadata"]["name"])
+    if present is None or not present.get("immutable"):
+        await objects.ensure(wanted)
+    elif present.get("data") == wanted["data"]:
+        objects.refuse_foreign(present)
+    else:  # releases up to 0.3.0 created it as immutable
+        await objects.delete(present)
+        await objects.ensure(wanted)
+    for other in objects.all("ConfigMap"):
+        # An immutable one can't be replaced safely: its content would be lost if the operator died in between.
+        if _is_config_of(other, node) and not other.get("immutable"):
+            text = other["data"][PROPERTIES]
+            if (updated := with_thread_counts(text, objects.cluster.spec.config)) != text:
+                await objects.patch(other, {"data": {PROPERTIES: updated}})
+    return wanted
+
+
+def _is_config_of(config_map: Body, node: Node) -> bool:
+    marks = config_map["metadata"].get("labels") or {}
+    is_own = marks.get(labels.PART) == CONFIG_PART and marks.get(labels.NODE_ID) == str(node.id)
+    return is_own and PROPERTIES in (config_map.get("data") or {})

@@ -1,0 +1,105 @@
+"""Compares the defaults that Kafka has stored for all brokers with the values that each broker really uses."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+
+from sluice.api.reasons import Reason
+from sluice.plan.cluster.broker_config import DYNAMIC_KEYS
+from sluice.plan.kafka_types import ConfigValue
+from sluice.plan.problem import Problem
+from sluice.plan.text import join_some, name_items
+
+
+@dataclass(frozen=True)
+class BrokerSettings:
+    """The dynamic settings of a cluster's brokers.
+
+    Attributes:
+        defaults: the stored defaults of all brokers.
+        brokers: the values in effect, by broker id. ``overridden`` are those that are set for this broker alone.
+        silent: brokers that were asked, and didn't answer.
+    """
+
+    defaults: Mapping[str, ConfigValue]
+    brokers: Mapping[int, Mapping[str, ConfigValue]]
+    silent: frozenset[int] = frozenset()
+
+    @cached_property
+    def ignored(self) -> Mapping[int, Sequence[str]]:
+        """The defaults that brokers should use and don't, by broker id."""
+        return self._find_differences(overridden=False)
+
+    @cached_property
+    def overridden(self) -> Mapping[int, Sequence[str]]:
+        """The defaults for which brokers have another value of their own, by broker id."""
+        return self._find_differences(overridden=True)
+
+    @property
+    def unverified(self) -> frozenset[int]:
+        """Brokers that must get no replicas, because they might delete records that the spec wants kept."""
+        return self.silent | self.ignored.keys()
+
+    def describe(self, broker: int, keys: Sequence[str]) -> str:
+        """A broker's values for these keys beside the defaults. Retention comes first, since it can lose records."""
+        ordered = sorted(keys, key=lambda key: (not key.startswith("log.retention."), key))
+        values = self.brokers[broker]
+        return join_some(
+            [f"{key} is {values[key].value or 'not set'} instead of {self.defaults[key].value}" for key in ordered]
+        )
+
+    def _find_differences(self, *, overridden: bool) -> dict[int, list[str]]:
+        found: dict[int, list[str]] = {}
+        for broker, values in sorted(self.brokers.items()):
+            for key in sorted(self.defaults.keys() & values.keys() & DYNAMIC_KEYS):
+                if values[key].overridden is overridden and not is_same_value(values[key], self.defaults[key]):
+                    found.setdefault(broker, []).append(key)
+        return found
+
+
+def is_same_value(first: ConfigValue, second: ConfigValue) -> bool:
+    """Whether two values mean the same. Kafka returns a stored value as it was typed, and one in effect as parsed."""
+    return _parse(first.value or "") == _parse(second.value or "")
+
+
+def _parse(text: str) -> object:
+    # Java also reads 0.5d and 0.5f as numbers.
+    for number in (int, lambda digits: float(digits.strip().rstrip("dDfF"))):
+        try:
+            return number(text)
+        except ValueError:
+            continue
+    return {word.strip().lower() for word in text.split(",")}
+
+
+def ignored_settings_problem(settings: BrokerSettings) -> Problem | None:
+    """The problem of a cluster whose brokers don't use the stored defaults; None if all do."""
+    if not settings.ignored:
+        return None
+    first, keys = next(iter(settings.ignored.items()))
+    brokers = name_items("broker", [str(broker) for broker in settings.ignored], "are")
+    return Problem(
+        Reason.SETTINGS_NOT_IN_EFFECT,
+        f"{brokers} not using the settings of spec.config. On broker {first}, {settings.describe(first, keys)}. Sluice "
+        "moves no replicas to such a broker. If this lasts, search the broker's log for 'could not be applied', and "
+        "correct the setting that the error names",
+        waiting=True,
+    )
+
+
+def warn_of_own_settings(settings: BrokerSettings) -> list[str]:
+    """A warning if somebody has given brokers other values than the spec has.
+
+    Sluice doesn't remove these values: removing a longer retention would delete records.
+    """
+    if not settings.overridden:
+        return []
+    first, keys = next(iter(settings.overridden.items()))
+    brokers = name_items("broker", [str(broker) for broker in settings.overridden], "override")
+    return [
+        f"{brokers} spec.config with settings that were made outside of Sluice. On broker {first}, "
+        f"{settings.describe(first, keys)}. To use the spec's values, run kafka-configs.sh --alter --entity-type "
+        f"brokers --entity-name {first} --delete-config {','.join(keys)}"
+    ]
