@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import re
 import shutil
+import tomllib
 from pathlib import Path
 
 import pytest
@@ -12,6 +14,7 @@ from e2e.cluster.embedded import binaries
 from hack import release
 from sluice import __version__
 from sluice.versions import KAFKA_VERSIONS
+from tests.support.docs import PAGES, ROOT
 
 REGISTRY = "registry.example/team"
 
@@ -20,6 +23,21 @@ def test_a_tag_of_another_version_is_refused() -> None:
     release.check(f"v{__version__}")
     with pytest.raises(RuntimeError, match=r"the tag is 9\.9\.9, the package is "):
         release.check("v9.9.9")
+
+
+def test_the_package_the_chart_and_the_changelog_have_one_version() -> None:
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
+    chart = yaml.safe_load((release.CHART / "Chart.yaml").read_text(encoding="utf-8"))
+    newest = re.findall(r"^## (\d\S+)", (ROOT / "CHANGELOG.md").read_text(encoding="utf-8"), re.MULTILINE)[0]
+    assert {project["version"], chart["version"], chart["appVersion"], newest} == {__version__}
+
+
+def test_images_charts_and_tags_in_the_docs_have_todays_version() -> None:
+    mention = r'(?:\b(?:operator|broker|sluice)[:-]|--version |\b(?:tag|origin) v|\btag: ")(\d+\.\d+\.\d+)'
+    files = [*PAGES, release.CHART / "values.yaml", ROOT / ".github" / "workflows" / "release.yaml"]
+    found = [(file.name, one) for file in files for one in re.findall(mention, file.read_text(encoding="utf-8"))]
+    assert {"install.md", "publish-images.md", "values.yaml", "release.yaml"} <= {name for name, _ in found}
+    assert [(name, version) for name, version in found if version != __version__] == []
 
 
 def test_the_charts_values_name_every_image_by_its_digest(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
