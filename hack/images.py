@@ -186,11 +186,17 @@ def main(arguments: list[str]) -> int:
     return 0
 
 
+def _is_current(line: dict[str, str]) -> bool:
+    """Whether an image is still there, and has today's version: scenarios take the first operator that is listed."""
+    tag = line["name"].rpartition(":")[2]
+    return tag.partition("-kafka-")[0] == __version__ and (ROOT / line["archive"]).exists()
+
+
 def _write_list(built: dict[str, dict[str, str]]) -> None:
     target = OUTPUT / "images.json"
     with locked("images"):
         known = {line["name"]: line for line in json.loads(target.read_text())} if target.exists() else {}
-        lines = [line for line in (known | built).values() if (ROOT / line["archive"]).exists()]
+        lines = [line for line in (known | built).values() if _is_current(line)]
         half = target.with_suffix(".half")
         half.write_text(json.dumps(lines, indent=2) + "\n")
         half.rename(target)
