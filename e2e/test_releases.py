@@ -1,10 +1,15 @@
-"""From each earlier release to today's, back, and forward again: nothing notices but the operator."""
+"""From each earlier release to today's, back, and forward again: Kafka and the workers keep running."""
 
 from __future__ import annotations
 
+import base64
+import hashlib
 import json
+import secrets
 from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from functools import partial
+from pathlib import Path
 from typing import Any, Final
 
 import pytest
@@ -19,14 +24,16 @@ from confluent_kafka.admin import (
     ResourceType,
 )
 
-from e2e.support import kafka, objects
+from e2e.support import archives, kafka, objects
 from e2e.support.checker import by_partition, check
 from e2e.support.cluster import KafkaCluster, numbered
 from e2e.support.environment import Environment, load_command, run
-from e2e.support.kubectl import Kubectl
-from e2e.support.releases import FIRST, SECOND, Release, is_known, release
+from e2e.support.kubectl import SCRIPTS, Body, Kubectl, condition
+from e2e.support.object_store import DeployedS3
+from e2e.support.releases import FIRST, RELEASES, SECOND, THIRD, Release, is_known, release
 from e2e.support.replays import completed, copied, workers
 from e2e.support.waiting import PATIENCE, wait_until
+from sluice import __version__
 from tests.integration.support.holds import tried
 
 pytestmark = pytest.mark.alone
@@ -53,9 +60,9 @@ def releases(environment: Environment) -> dict[str, Release]:
     """Earlier releases by commit, whose images the nodes have. They are built while other scenarios still run."""
     if not is_known(FIRST):
         pytest.skip(f"this checkout doesn't have commit {FIRST}: git fetch --unshallow")
-    found = {commit: release(commit) for commit in (FIRST, SECOND)}
+    found = {commit: release(commit) for commit in RELEASES}
     for each in found.values():
-        run(load_command(each.archive))
+        run(load_command(*each.archives))
     return found
 
 
@@ -94,15 +101,22 @@ def create_shop(environment: Environment, space: Kubectl, earlier: Release, **sp
 
 
 def list_pods(space: Kubectl) -> dict[str, tuple[str, int]]:
-    """UID and restarts of each pod: of the broker, and of the replay's worker."""
+    """UID and restarts of the pods of Kafka, and of the replay's worker."""
     assert workers(space, "again")
     return {
-        pod["metadata"]["name"]: (
-            pod["metadata"]["uid"],
-            sum(one["restartCount"] for one in pod["status"]["containerStatuses"]),
-        )
-        for pod in space.list("pods")
+        pod["metadata"]["name"]: (pod["metadata"]["uid"], count_restarts(pod))
+        for selector in ({"app.kubernetes.io/name": "kafka"}, {"sluice.dev/replayjob": "again"})
+        for pod in space.list("pods", labels=selector)
     }
+
+
+def count_restarts(pod: Body) -> int:
+    return sum(one["restartCount"] for one in pod["status"]["containerStatuses"])
+
+
+def list_tags(pod: Body) -> set[str]:
+    """The versions of Sluice in the tags of a pod's images."""
+    return {one["image"].rpartition(":")[2].partition("-kafka-")[0] for one in pod["spec"]["containers"]}
 
 
 def describe_kafka(client: kafka.Config) -> dict[str, Any]:
@@ -152,6 +166,11 @@ def upgrade_roll_back_and_upgrade(operator: Environment, shop: KafkaCluster, cli
         wait_for_operator(operator, space, clients)
         assert list_pods(space) == pods
         assert describe_kafka(clients[0]) == in_kafka
+
+    # The operator has a new image for the broker, and waits for somebody to choose a time.
+    space.wait("messagingcluster", "shop", lambda body: "upgrade roll" in condition(body, "Ready").get("message", ""))
+    assert list_pods(space) == pods
+    assert [list_tags(pod) for pod in shop.pods()] == [{"0.1.0"}]
 
     space.run("patch", "replayjob", "again", "--type=merge", "--patch", json.dumps({"spec": {"pace": None}}))
     assert copied(completed(space, "again")) == RECORDS
@@ -214,3 +233,93 @@ def test_the_second_releases_snapshot_logins_hold_window_and_erasure_work_after_
     wait_until(
         lambda: space.attempt("delete", "namespace", space.namespace, "--dry-run=server").returncode == 0, "free"
     )
+
+
+def create_archive(space: Kubectl, s3: DeployedS3, key_file: Path) -> str:
+    """Archive the shop's orders into a new bucket, with a new root key in ``key_file``; return the archive's URL."""
+    root_key, url = secrets.token_bytes(32), f"s3://{s3.create_bucket()}/main"
+    key_file.write_bytes(base64.b64encode(root_key))
+    space.run("create", "secret", "generic", "archive-root", f"--from-file=root.key={key_file}")
+    keys = (f"AWS_ACCESS_KEY_ID={s3.access_key}", f"AWS_SECRET_ACCESS_KEY={s3.secret_key}")
+    space.run("create", "secret", "generic", "bucket", *(f"--from-literal={key}" for key in keys))
+    spec = {
+        "clusterRef": OWN,
+        "topics": {"names": ["orders"]},
+        "storage": {"url": url, "endpoint": s3.pod_endpoint, "region": s3.region, "secretName": "bucket"},
+        "encryption": {"secretName": "archive-root", "confirmedCopy": hashlib.sha256(root_key).hexdigest()[:16]},
+        "keep": "400d",
+    }
+    space.apply({"apiVersion": objects.API, "kind": "Archive", "metadata": {"name": "main"}, "spec": spec})
+    space.wait_ready(archives.KIND, "main")
+    return url
+
+
+@contextmanager
+def refuse_second_restore_worker(space: Kubectl) -> Iterator[None]:
+    """A restore has no pace. With two workers, it stays half done for as long as the second one's pod is refused."""
+    labels = {"app.kubernetes.io/name": "sluice-restore", "batch.kubernetes.io/job-completion-index": "1"}
+    pods = {
+        "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": space.namespace}},
+        "objectSelector": {"matchLabels": labels},
+        "resourceRules": [{"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["pods"]}],
+    }
+    specs = {
+        "ValidatingAdmissionPolicy": {"matchConstraints": pods, "validations": [{"expression": "false"}]},
+        "ValidatingAdmissionPolicyBinding": {"policyName": space.namespace, "validationActions": ["Deny"]},
+    }
+    common = {"apiVersion": "admissionregistration.k8s.io/v1", "metadata": {"name": space.namespace}}
+    space.apply([{**common, "kind": kind, "spec": spec} for kind, spec in specs.items()])
+    try:
+        yield
+    finally:
+        space.delete(",".join(specs), space.namespace)
+
+
+def get_restore(cluster: Body | None) -> Body:
+    return (cluster or {}).get("status", {}).get("restore", {})
+
+
+@pytest.mark.timeout(1500)
+def test_the_third_releases_archive_goes_on_and_its_running_restore_completes_after_the_same_journey(
+    releases: dict[str, Release],
+    s3: DeployedS3,
+    space: Kubectl,
+    operator: Environment,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    shop, spare = create_shop(operator, space, releases[THIRD]), KafkaCluster(space, "spare", "inspector")
+    with refuse_second_restore_worker(space):
+        url = create_archive(space, s3, tmp_path / "root.key")
+        archives.wait_for_restore_point(operator, space, "main")
+        source = {"archive": {"name": "main"}, "parallelism": 2}
+        space.apply(objects.cluster("spare", host=operator.node_address, restoreFrom=source))
+        space.apply(objects.user("inspector", {"name": "spare"}))
+        space.wait("messagingcluster", "spare", lambda body: get_restore(body).get("records", 0) > 0)
+        pods, before = list_pods(space), space.wait_ready(archives.KIND, "main")["status"]
+
+        upgrade_roll_back_and_upgrade(operator, shop, [shop.client()])
+        assert get_restore(spare.body())["phase"] == "Running"
+        assert 0 < get_restore(spare.body())["records"] < RECORDS
+
+    orders = shop.read("orders")
+    shop.produce("orders", numbered(100, start=RECORDS, timestamp=START))
+    archives.wait_for_restore_point(operator, space, "main")
+    after = space.wait_ready(archives.KIND, "main")["status"]
+    assert (after["archiveId"], after["timeline"]) == (before["archiveId"], before["timeline"])
+    writers = space.list("pods", labels={"app.kubernetes.io/name": "sluice-archive"})
+    assert [list_tags(pod) for pod in writers if "deletionTimestamp" not in pod["metadata"]] == [{__version__}]
+    assert "main is sound" in space.run("sluice", "archive", "verify", "main", timeout=PATIENCE)
+    monkeypatch.setenv("AWS_ACCESS_KEY_ID", s3.access_key)
+    monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", s3.secret_key)
+    bucket = (url, f"--endpoint={s3.endpoint}", f"--region={s3.region}", f"--root-key={tmp_path / 'root.key'}")
+    lines = run([str(SCRIPTS / "sluice"), "archive", "read", *bucket, "--topic=orders", "--json"]).splitlines()
+    assert sorted(int(json.loads(line)["value"]) for line in lines) == list(range(RECORDS + 100))
+
+    restore = get_restore(spare.wait_ready())
+    assert (restore["phase"], restore["records"]) == ("Completed", RECORDS)
+    space.wait_ready("user.sluice.dev", "inspector")
+    check(by_partition(spare.read("orders")), by_partition(orders), "the operator was upgraded during the restore")
+    assert kafka.committed_offsets(spare.client(), "readers") == kafka.committed_offsets(shop.client(), "readers")
+    for pod in (*shop.pods(), *spare.pods()):
+        assert (pod["metadata"]["uid"], count_restarts(pod)) == pods[pod["metadata"]["name"]]

@@ -140,7 +140,7 @@ SUITES: Final = (
     ),
     Suite(
         "upgrade",
-        minutes=22,
+        minutes=28,
         tests=(
             *_integration("cluster/test_upgrade.py", "cluster/test_log_recovery.py"),
             *_scenarios("test_releases.py", "test_upgrade.py"),

@@ -1,12 +1,13 @@
-"""An earlier release, made from the repository's history: its chart with the CRDs, and its operator's image."""
+"""An earlier release, made from the repository's history: its chart with the CRDs, and its images."""
 
 from __future__ import annotations
 
+import json
 import platform
 import shutil
 import subprocess
 import sys
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
@@ -15,16 +16,25 @@ from e2e.support.environment import ROOT, run
 from hack.cache import locked
 
 FIRST: Final = "e05a022"
-"""Commit of the first release."""
+"""Commit of release 0.1.0."""
 SECOND: Final = "68f1530"
-"""Commit of the second release, which added snapshots, logins, holds, deletion windows and erasures."""
+"""Commit of release 0.2.0, which added snapshots, logins, holds, deletion windows and erasures."""
+THIRD: Final = "a59a791f"
+"""Commit of release 0.3.0, which added Archives and restores, with format 1 of an archive and of a restore's record."""
+RELEASES: Final = (FIRST, SECOND, THIRD)
+_REPORTED: Final = "0.1.0"
+"""The version that all three report."""
 _VERSION: Final = "operator/sluice/__init__.py"
-_CODECS: Final = {FIRST: "replay/record_codec.c", SECOND: "worker/records/codec.c"}
+_CODECS: Final = {
+    FIRST: ("replay/record_codec.c",),
+    SECOND: ("worker/records/codec.c",),
+    THIRD: ("kafka/records/codec.c", "kafka/records/avro.c"),
+}
 
 
 @dataclass(frozen=True)
 class Release:
-    """The sources of a release, whose operator's image is built."""
+    """The sources of a release, whose images are built."""
 
     folder: Path
     version: str
@@ -40,9 +50,10 @@ class Release:
         return {"image": {"tag": self.version}}
 
     @property
-    def archive(self) -> Path:
-        """The image."""
-        return self.folder / "build" / "images" / f"operator-{self.version}.tar"
+    def archives(self) -> list[Path]:
+        """The files of the images."""
+        built = json.loads((self.folder / "build" / "images" / "images.json").read_text())
+        return [self.folder / line["archive"] for line in built]
 
 
 def is_known(commit: str) -> bool:
@@ -52,18 +63,23 @@ def is_known(commit: str) -> bool:
 
 
 def release(commit: str) -> Release:
-    """The release of a commit. Its image is built by its own tools, which takes minutes the first time."""
-    folder, version = ROOT / "build" / "releases" / commit, f"0.1.0-{commit}"
+    """The release of a commit. Its images are built by its own tools, which takes minutes the first time.
+
+    The charts of all three releases name the same tag for the brokers, so the third one's image serves all of them.
+    """
+    folder = ROOT / "build" / "releases" / commit
+    version = _REPORTED if commit == THIRD else f"{_REPORTED}-{commit}"
+    images = ("operator", "broker:default") if commit == THIRD else ("operator",)
     with locked(f"release-{commit}"):
         if not (folder / ".whole").exists():
             shutil.rmtree(folder, ignore_errors=True)
             _export(commit, folder)
             # Operators tell releases apart by their versions, and images have them in their names.
             sources = folder / _VERSION
-            sources.write_text(sources.read_text().replace('"0.1.0"', f'"{version}"'))
-            _compile(folder / "operator" / "sluice" / _CODECS[commit])
+            sources.write_text(sources.read_text().replace(f'"{_REPORTED}"', f'"{version}"'))
+            _compile([folder / "operator" / "sluice" / source for source in _CODECS[commit]])
             (folder / ".whole").touch()
-        run([sys.executable, "-m", "hack.images", "operator"], folder=folder, timeout=1800)
+        run([sys.executable, "-m", "hack.images", *images], folder=folder, timeout=1800)
     return Release(folder, version)
 
 
@@ -73,8 +89,8 @@ def _export(commit: str, folder: Path) -> None:
     subprocess.run(["tar", "--extract", "--no-same-owner"], cwd=folder, input=done.stdout, check=True)
 
 
-def _compile(source: Path) -> None:
-    """What `make venv` compiles for the replay worker."""
+def _compile(sources: Sequence[Path]) -> None:
+    """Compile the workers' library, as `make venv` does. It is named after the first source."""
     target = f"--target={platform.machine().replace('arm64', 'aarch64')}-linux-gnu"
     command = [sys.executable, "-m", "ziglang", "cc", "-O3", "-shared", "-fPIC", "-s", target]
-    run([*command, "-o", str(source.with_name(f"lib{source.stem}.so")), str(source)])
+    run([*command, "-o", str(sources[0].with_name(f"lib{sources[0].stem}.so")), *map(str, sources)])

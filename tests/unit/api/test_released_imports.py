@@ -10,7 +10,7 @@ from pathlib import PurePosixPath
 
 import pytest
 
-from e2e.support.releases import FIRST, SECOND, is_known
+from e2e.support.releases import RELEASES, is_known
 from hack.cache import ROOT
 from sluice.api.base import ClusterReference
 
@@ -28,7 +28,7 @@ def defined_in(source: str) -> Iterator[str]:
             yield from (target.id for target in targets if isinstance(target, ast.Name))
 
 
-@pytest.mark.parametrize("commit", [FIRST, SECOND])
+@pytest.mark.parametrize("commit", RELEASES)
 def test_every_public_name_of_a_release_is_still_in_its_module(commit: str) -> None:
     if not is_known(commit):
         pytest.skip(f"this checkout doesn't have commit {commit}")
