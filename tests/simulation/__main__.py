@@ -15,11 +15,13 @@ from tests.simulation.themes import THEMES, TURNS
 
 def parse_arguments():
     parser = argparse.ArgumentParser(prog="python -m tests.simulation", description=__doc__)
-    parser.add_argument("--theme", choices=THEMES, nargs="+", help="several are taken in turn; default: all")
+    parser.add_argument(
+        "--theme", choices=THEMES, nargs="+", help="several are taken in turn; default: all but production"
+    )
     parser.add_argument("--seed", type=int, nargs="+", default=[1], help="of the first history; or several")
     parser.add_argument("--histories", type=int, default=1, help="how many to draw from each seed on")
     parser.add_argument("--seconds", type=float, default=float("inf"), help="begin no history after this time")
-    parser.add_argument("--acts", type=int, default=ACTS, help="in each history")
+    parser.add_argument("--acts", type=int, help=f"in each history; default: {ACTS} in most themes")
     parser.add_argument("--check", default="", help="print only stories whose broken promise has this text")
     parser.add_argument("--stories", type=int, default=1, help="how many to print for each promise")
     parser.add_argument("--log", action="store_true", help="print what users could read, too")

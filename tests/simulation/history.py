@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from tests.simulation.simulation import Simulation, ViolationError
 from tests.simulation.subject import USUAL_PAUSE
-from tests.simulation.themes import THEMES
+from tests.simulation.themes import LENGTHS, THEMES
 
 ACTS = 50
 _PAUSES = (0, 0.01, 0.03, *[USUAL_PAUSE] * 12, 35)
@@ -51,9 +51,9 @@ def story(theme, seed):
         simulation.finish()
 
 
-def draw(theme, seed, length=ACTS):
+def draw(theme, seed, length=None):
     """Run the history of a seed, up to its first violation."""
-    return _run(theme, seed, lambda simulation: _draw_acts(simulation, length))
+    return _run(theme, seed, lambda simulation: _draw_acts(simulation, length or LENGTHS.get(theme, ACTS)))
 
 
 def repeat(theme, seed, acts):

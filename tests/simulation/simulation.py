@@ -88,9 +88,10 @@ class Simulation:
         self.operator_settings = {}
         self.manifests = {}
         self.notices = []
-        self.subjects = [subject(self) for subject in subjects]
-        for subject in self.subjects:
-            setattr(self, subject.name, subject)
+        self.subjects = []
+        for subject in subjects:
+            self.subjects.append(subject(self))
+            setattr(self, subject.name, self.subjects[-1])
         self._conditions = {}
         self._errors = _ErrorLog()
         self._ticked = dict.fromkeys(self.subjects, self.now)

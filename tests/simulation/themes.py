@@ -12,6 +12,7 @@ from tests.simulation.subjects.lag import Lag
 from tests.simulation.subjects.looking import LOOKING
 from tests.simulation.subjects.own_cluster import Authorities, OwnCluster
 from tests.simulation.subjects.positions import Positions
+from tests.simulation.subjects.production import PRODUCTION
 from tests.simulation.subjects.replays.copies import Copies
 from tests.simulation.subjects.replays.pods import WorkerPods
 from tests.simulation.subjects.replays.redrives import Redrives
@@ -55,6 +56,12 @@ THEMES = {
     "disasters": (*ARCHIVING, archives.Disasters, archives.ArchivedRevocations),
     "contracts": (ExternalCluster, ServiceFaults, GitOps, ReplayWorkers, *CONTRACTS, Traces),
     "looking": (ExternalCluster, ServiceFaults, Topics, ReplayWorkers, *LOOKING),
+    "production": PRODUCTION,
 }
-TURNS = (*THEMES, "contracts", "replays", "archives", "looking")
-"""A seed's remainder picks one of these, and subjects' variants too: keep their number free of the factors 2, 3, 5."""
+LENGTHS = {"production": 10}
+"""The number of acts in a history, where it isn't the usual one. One act may restart fifteen nodes."""
+TURNS = (*(theme for theme in THEMES if theme != "production"), "contracts", "replays", "archives", "looking")
+"""A seed's remainder picks one of these, and subjects' variants too: keep their number free of the factors 2, 3, 5.
+
+The theme ``production`` has a benchmark and seeds of its own.
+"""

@@ -1,5 +1,6 @@
 """Replicas: which of them are in sync and lead, how they move, and what they leave on a disk."""
 
+import uuid
 from typing import NamedTuple
 
 from tests.simulation.kafka.errors import RefusalError
@@ -12,6 +13,7 @@ class Stray(NamedTuple):
     topic_id: str
     index: int
     size: int
+    name: str
 
 
 class ReplicationActs:
@@ -95,10 +97,9 @@ class ReplicationActs:
         """Note the replicas that brokers lose while they are down. A broker that runs deletes its replica."""
         for node in nodes:
             if node in self.brokers and self.brokers[node].fenced:
-                stray = Stray(
-                    partition.topic.name, partition.topic.id, partition.index, partition.measure_replica(node)
-                )
-                self.brokers[node].unassigned.append(stray)
+                topic, folders = partition.topic, self.brokers[node].unassigned
+                name = f"{topic.name}-{partition.index}.{uuid.uuid5(topic.uuid, str(len(self.journal))).hex}-stray"
+                folders.append(Stray(topic.name, topic.id, partition.index, partition.measure_replica(node), name))
 
     def find_strays(self, node):
         """At its start, a broker sets aside the folders that are no longer its replicas."""

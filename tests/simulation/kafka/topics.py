@@ -206,9 +206,10 @@ class TopicActs:
         racks = {}
         for broker in self.brokers.values():
             racks.setdefault(broker.rack, []).append(broker)
-        rows = []
-        for brokers in _rotate(list(racks.values()), turn):
-            rows.append(sorted(_rotate(brokers, turn // len(racks)), key=lambda broker: broker.fenced))
+        rows = [
+            sorted(_rotate(brokers, turn // len(racks)), key=lambda broker: broker.fenced)
+            for brokers in _rotate(list(racks.values()), turn)
+        ]
         return [broker.id for column in zip_longest(*rows) for broker in column if broker]
 
     def _validate_placements(self, placements):

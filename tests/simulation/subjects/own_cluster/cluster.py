@@ -61,6 +61,19 @@ async def _refuse_connection(address, *_, **__):
     raise KafkaUnreachableError(f"{address}: controllers aren't played")
 
 
+def prepare_for_own_nodes(simulation):
+    """Empty the Kafka, which the operator's nodes will fill, and cache the operator's checks of certificates."""
+    kafka = simulation.kafka
+    kafka.brokers.clear()
+    kafka.voters.clear()
+    simulation.network.add(f".{CLUSTER.namespace}.svc", kafka)
+    for namespace in (*NAMESPACES, CLUSTER.namespace):
+        simulation.kubernetes.put({"kind": "Namespace", "metadata": {"name": namespace}})
+    simulation.keep(patch.object(ControllerClient, "open", _refuse_connection))
+    simulation.keep(patch.multiple(pki, **{name: _cache_results(getattr(pki, name)) for name in _READERS}))
+    simulation.keep(patch.object(authority, "why_unusable", _cache_by_expiry(authority.why_unusable)))
+
+
 class OwnCluster(Subject):
     """It has the name and the ``spec`` of `ExternalCluster`, so other subjects run on either."""
 
@@ -85,17 +98,10 @@ class OwnCluster(Subject):
         self._is_due = False
 
     def prepare(self):
-        simulation, kafka = self.simulation, self.simulation.kafka
-        kafka.brokers.clear()
-        kafka.voters.clear()
-        simulation.network.add(f".{CLUSTER.namespace}.svc", kafka)
-        for namespace in (*NAMESPACES, CLUSTER.namespace):
-            simulation.kubernetes.put({"kind": "Namespace", "metadata": {"name": namespace}})
+        simulation = self.simulation
         reconciler = partial(ClusterReconciler, read=calm_node, shake=self.nodes.shake_hands, read_recovery=no_recovery)
         simulation.keep(patch.object(startup, "ClusterReconciler", reconciler))
-        simulation.keep(patch.object(ControllerClient, "open", _refuse_connection))
-        simulation.keep(patch.multiple(pki, **{name: _cache_results(getattr(pki, name)) for name in _READERS}))
-        simulation.keep(patch.object(authority, "why_unusable", _cache_by_expiry(authority.why_unusable)))
+        prepare_for_own_nodes(simulation)
         simulation.kubernetes.watch(self._call_kubelet, {"StatefulSet", "Pod", "PersistentVolumeClaim"})
 
     def begin(self):

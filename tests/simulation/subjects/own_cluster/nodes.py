@@ -162,7 +162,7 @@ class PlayedNodes:
         if not kafka.voters:
             kafka.cluster_id = identity["cluster-id"]
             directories = json.loads(identity["directories"]).items()
-            kafka.voters = {int(one): _parse_id(text) for one, text in directories if one.isdigit()}
+            kafka.voters = {int(one): parse_id(text) for one, text in directories if one.isdigit()}
         if "sluice.dev/broker" in meta["labels"]:
             self.loaded[node] = files
             host = f"{meta['name']}.{self._name}-nodes.{self._namespace}.svc"
@@ -218,5 +218,5 @@ def _find_keystore(files):
     return files.get("keystore-replication.pem") or files["keystore.pem"]
 
 
-def _parse_id(text):
+def parse_id(text):
     return uuid.UUID(bytes=base64.urlsafe_b64decode(f"{text}=="))

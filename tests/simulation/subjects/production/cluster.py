@@ -1,0 +1,197 @@
+"""The cluster, the passing of time, and what the operator has had a chance to see."""
+
+import inspect
+import random
+from unittest.mock import patch
+
+from sluice.engine.cluster.reconciler import ClusterReconciler
+from sluice.handlers import startup
+from sluice.kafka.tls_handshake import Handshake
+from tests.integration.support.played_kafka import calm_node
+from tests.simulation.simulation import OPERATOR_PRINCIPAL
+from tests.simulation.subject import Subject, action, to_seconds
+from tests.simulation.subjects.cluster import CLUSTER
+from tests.simulation.subjects.own_cluster.cluster import prepare_for_own_nodes
+from tests.simulation.subjects.production.image import PlayedImage
+from tests.simulation.subjects.production.layout import Layout
+from tests.simulation.subjects.production.nodes import ProductionNodes
+from tests.simulation.subjects.production.pod_status import State
+from tests.simulation.subjects.production.shortcuts import cache_comparisons
+
+_JUMPS = (6, 70, 400, 1800, 7200)
+"""Seconds of the clock's jumps while nothing happens. The operator reconciles after each, so time costs little."""
+_MOMENT = 0.15
+_LONGEST_HEALING = 24 * 3600
+
+
+async def _shake_no_hands(*_):
+    return Handshake(None, "no answer")
+
+
+class ProductionCluster(Subject):
+    """The other subjects of the theme use its ``nodes``, ``layout`` and ``config``, and its count of reconciliations.
+
+    Attributes:
+        begun: the number of the cluster's reconciliations that have begun.
+        finished: the number of the latest one that has run to its end, with a quorum to ask.
+        before_request: functions that are called before each request of the operator, to Kubernetes or Kafka.
+        after_reconciliation: functions that are called when ``finished`` has risen.
+    """
+
+    name = "cluster"
+
+    def __init__(self, simulation):
+        super().__init__(simulation)
+        chance = random.Random(f"cluster {simulation.seed}")  # noqa: S311 - it has to be repeatable
+        self.layout = Layout(chance)
+        self.config = {"log.retention.hours": "720", "num.replica.fetchers": chance.choice(("1", "2", "2"))}
+        soak = {"soakSeconds": chance.choice((0, 0, 0, 60))}
+        self.fields = {"version": "4.4.0", "upgrade": {"canary": soak, **soak}, "probe": {"enabled": False}}
+        self.nodes = ProductionNodes(simulation, self.later)
+        self.image = PlayedImage(simulation, self.nodes)
+        self.begun = self.finished = 0
+        self.before_request, self.after_reconciliation = [], []
+        self._is_reconciling = False
+        self._timers, self._quiet_jumps = {}, 0
+        self._broken = {}
+
+    def prepare(self):
+        simulation, kafka, server = self.simulation, self.simulation.kafka, self.simulation.kubernetes
+        prepare_for_own_nodes(simulation)
+        simulation.keep(cache_comparisons())
+        kafka.copies_slowly = kafka.catches_up_slowly = kafka.authorizer = True
+        kafka.super_users = {OPERATOR_PRINCIPAL}
+        answer = kafka.answer
+        kafka.answer = lambda request, version, _, node: answer(request, version, OPERATOR_PRINCIPAL, node)
+        kafka.before_request = server.before_read = server.before_write = self._add_hooks(kafka.before_request)
+        simulation.keep(patch.object(startup, "ClusterReconciler", self._build_reconciler))
+
+    def begin(self):
+        assert self.apply(), self.simulation.notices
+        assert self.pass_time(3600, until=self.is_settled), self.simulation.notices
+
+    def apply(self):
+        """Apply what Git has; returns whether Kubernetes accepts it."""
+        listeners = [{"name": "tls", "port": 9093}]
+        spec = {**self.fields, "nodePools": self.layout.write_pools(), "config": self.config, "listeners": listeners}
+        self._quiet_jumps = 0
+        return self.simulation.apply(*CLUSTER, spec) is not None
+
+    def list_brokers(self):
+        return sorted(process.id for process in self.nodes.processes.values() if process.is_broker)
+
+    def list_nodes(self):
+        return sorted(self.nodes.processes)
+
+    def is_serving(self, node):
+        process = self.nodes.processes.get(node)
+        return process is not None and process.state is State.SERVING and not process.is_stopping
+
+    def is_settled(self):
+        """Whether the cluster is ready, and its status tells of nothing that is under way."""
+        simulation = self.simulation
+        is_moving = any(node.get("transfer") for node in simulation.get_status(CLUSTER).get("nodes", ()))
+        is_reconciling = simulation.get_condition(CLUSTER, "Reconciling").get("status") == "True"
+        return simulation.is_ready(CLUSTER) and not is_moving and not is_reconciling
+
+    # Time
+
+    def later(self, seconds, function):
+        """Set a timer that no jump of the clock passes over; returns its handle."""
+
+        def call():
+            del self._timers[handle]
+            self._quiet_jumps = 0
+            function()
+
+        handle = self.simulation.loop.call_later(seconds, call)
+        self._timers[handle] = None
+        return handle
+
+    def pass_time(self, seconds, *, until=lambda: False):
+        """Let time pass in jumps from one event to the next; returns whether ``until()`` has ended it."""
+        simulation, loop = self.simulation, self.simulation.loop
+        end = loop.time() + seconds
+        while loop.time() < end:
+            begun = self.begun
+            simulation.wait(_MOMENT)
+            if self._is_reconciling or self.begun != begun:
+                continue
+            if until():
+                return True
+            longest = _JUMPS[min(self._quiet_jumps, len(_JUMPS) - 1)]
+            events = (timer.when() for timer in self._timers if not timer.cancelled())
+            self._quiet_jumps += 1
+            loop.jump(max(0, min(end, loop.time() + longest, *events) - loop.time()))
+        simulation.wait(_MOMENT)
+        return until()
+
+    def settle(self):
+        """Wait until the operator has nothing left to do, or for a day."""
+        begun = self.begun
+        self.pass_time(_LONGEST_HEALING, until=lambda: self.finished > begun and self.is_settled())
+
+    @action(4, always=True, time=("30s", "3m", "15m", "2h"))
+    def wait(self, time):
+        self.pass_time(to_seconds(time))
+
+    @action(1, writes=range(1, 12))
+    def kill_operator_after(self, writes):
+        self.simulation.operator.writes_left = writes
+
+    # Checks
+
+    def report(self, check, details):
+        """Note a broken promise from inside a request or a timer, where an exception would go to the operator."""
+        self._broken[check, details] = None
+
+    def check(self):
+        broken, self._broken = self._broken, {}
+        for check, details in broken:
+            self.simulation.violate(check, details)
+
+    def heal(self):
+        self.simulation.operator.writes_left = None
+
+    def require_settled(self):
+        if not self.is_settled():
+            conditions = self.simulation.get_status(CLUSTER)["conditions"]
+            told = {f"{one['reason']}: {one['message']}" for one in conditions if one.get("message")}
+            self.simulation.violate("once the faults have ended, the cluster is ready", "; ".join(sorted(told)))
+
+    def check_calm(self):
+        self.require_settled()
+
+    # The operator
+
+    def _add_hooks(self, first):
+        def call(request):
+            first(request)
+            for hook in self.before_request if self._is_reconciling else ():
+                hook()
+
+        return call
+
+    def _build_reconciler(self, context, probing):
+        played = {"read": calm_node, "shake": _shake_no_hands}
+        if "read_recovery" in inspect.signature(ClusterReconciler).parameters:
+            played["read_recovery"] = self.image.read_recovery
+        context.supervisors = self.image
+        reconciler = ClusterReconciler(context, probing, **played)
+        reconcile, kafka = reconciler.reconcile, self.simulation.kafka
+
+        async def count_reconciliation(keys):
+            self.begun += 1
+            number, had_quorum, self._is_reconciling = self.begun, kafka.has_quorum(), True
+            try:
+                outcomes = await reconcile(keys)
+            finally:
+                self._is_reconciling = self._is_reconciling and number != self.begun
+            if had_quorum and kafka.has_quorum():
+                self.finished = number
+                for hook in self.after_reconciliation:
+                    hook()
+            return outcomes
+
+        reconciler.reconcile = count_reconciliation
+        return reconciler

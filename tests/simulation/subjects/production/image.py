@@ -1,0 +1,48 @@
+"""What the operator can ask a node besides Kafka's protocol: its recovery's progress, and its stray folders."""
+
+from contextlib import suppress
+
+from sluice.observability.http_pages import FetchError
+from tests.simulation.subjects.production.pod_status import State
+
+with suppress(ImportError):  # release 0.3.0 has none of these, and asks for nothing
+    from sluice.kafka.supervisors import StrayFolder, SupervisorError
+    from sluice.observability.node_metrics import LogRecovery
+
+_LOGS = 10_000
+
+
+class PlayedImage:
+    def __init__(self, simulation, nodes):
+        self._simulation, self._nodes = simulation, nodes
+
+    async def read_recovery(self, address):
+        process = self._find(address.partition(":")[0])
+        if process is None or process.state in (State.OFF, State.CRASHING, State.DISK_FULL):
+            raise FetchError(f"{address} doesn't answer")
+        if process.state is not State.RECOVERING:
+            return None
+        done = (self._simulation.now - process.started) / self._nodes.recoveries[process.id]
+        return LogRecovery(logs=max(1, round(_LOGS * (1 - done))), segments=1)
+
+    async def list_stray_folders(self, host, _settings):
+        strays = self._find_broker(host).strays
+        return [StrayFolder(one.name, one.topic, one.index, one.topic_id, one.size) for one in strays]
+
+    async def delete_stray_folders(self, host, _settings, names):
+        broker = self._find_broker(host)
+        deleted = [one for one in broker.strays if one.name in names]
+        broker.strays = [one for one in broker.strays if one not in deleted]
+        for stray in deleted:
+            self._simulation.kafka.note("stray folder", broker.id, stray, None)
+        self._nodes.play_soon()
+        return list(names)
+
+    def _find(self, host):
+        return next((process for process in self._nodes.processes.values() if process.host == host), None)
+
+    def _find_broker(self, host):
+        process = self._find(host)
+        if process is None or process.state not in (State.SERVING, State.DISK_FULL):
+            raise SupervisorError(f"{host} doesn't answer")
+        return self._simulation.kafka.brokers[process.id]

@@ -1,0 +1,48 @@
+"""The status that a kubelet reports for the pod of a Kafka node."""
+
+from datetime import UTC, datetime
+from enum import Enum
+
+MACHINE_DOWN = {"exitCode": 255, "reason": "Unknown"}
+KILLED_BY_PROBE = {"exitCode": 137, "reason": "Error"}
+CRASHED = {"exitCode": 1, "reason": "Error", "message": "Kafka ended\nfatal: Unrecognized VM option 'NoSuchOption'"}
+DISK_FULL = {"exitCode": 1, "reason": "Error", "message": "Kafka ended\ndisk full: 0 bytes are free"}
+DISK_TRIED_AGAIN = {"exitCode": 0, "reason": "Completed", "message": "the disk is tried again"}
+"""These five are the ways in which a container ends."""
+
+
+class State(Enum):
+    """What a node's container does."""
+
+    STARTING = "starts, or waits for the quorum"
+    RECOVERING = "recovers its logs"
+    SERVING = "serves"
+    CRASHING = "ends at each start"
+    DISK_FULL = "waits for room on its disk"
+    OFF = "has ended with its machine"
+
+
+def _write_time(seconds):
+    return datetime.fromtimestamp(seconds, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+
+
+def describe_end(how, started, now):
+    return {"terminated": how | {"startedAt": _write_time(started), "finishedAt": _write_time(now)}}
+
+
+def build_conditions(is_ready, since):
+    ready = {"type": "Ready", "status": str(is_ready), "lastTransitionTime": _write_time(since)}
+    return [{"type": "PodScheduled", "status": "True"}, ready]
+
+
+def build_status(process):
+    is_ready = process.state is State.SERVING
+    state = {"running": {"startedAt": _write_time(process.started)}}
+    if process.state is State.CRASHING:
+        state = {"waiting": {"reason": "CrashLoopBackOff", "message": "back-off 40s restarting failed container"}}
+    container = {"name": "kafka", "ready": is_ready, "started": is_ready, "restartCount": process.restarts}
+    return {
+        "phase": "Running",
+        "conditions": build_conditions(is_ready, process.readiness_changed),
+        "containerStatuses": [container | {"state": state, "lastState": process.last_end}],
+    }

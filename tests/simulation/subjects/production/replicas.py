@@ -1,0 +1,159 @@
+"""Topics and their moves; and the checks of racks, throttles, stray folders and the metric of lag."""
+
+import math
+
+from tests.simulation.subject import Subject, action
+from tests.simulation.subjects.cluster import CLUSTER
+from tests.simulation.subjects.faults import REPORT_SECONDS
+from tests.simulation.subjects.production.layout import DISK_GIB
+from tests.simulation.subjects.production.machines import ZONES, find_zone
+
+_TOPICS = {"orders": (12, 3, {}), "clicks": (3, 2, {"min.insync.replicas": 1}), "drafts": (1, 3, {})}
+"""Partitions, replicas and settings."""
+_PARTITION_BYTES = DISK_GIB * 2**30 * 45 // 100 // 16
+"""A broker with a replica of every partition fills 45 % of its disk: the same again doesn't fit below the limit."""
+_LISTS = ("leader.replication.throttled.replicas", "follower.replication.throttled.replicas")
+_MARKER = "0:2147483647"
+_RATE = "follower.replication.throttled.rate"
+
+
+class Replicas(Subject):
+    name = "replicas"
+
+    def __init__(self, simulation):
+        super().__init__(simulation)
+        self._cluster, self._kafka = simulation.cluster, simulation.kafka
+        self._copying = None
+        self._moved_in = {}
+        """By partition: the number of the latest reconciliation that had begun when its replicas last changed."""
+        self._rebalances = 0
+        self._unshown = {}
+        """By broker and topic: since when it lags, while the metric doesn't show that."""
+
+    def prepare(self):
+        self._kafka.after_change = self._note_change
+        self._cluster.nodes.on_change.append(lambda _: self._copy_soon())
+        self._cluster.after_reconciliation += [self._check_throttles, self._check_lag_metric]
+
+    def begin(self):
+        for name in _TOPICS:
+            self._create(name)
+
+    @action(0.6, when=lambda replicas: all(broker.rack for broker in replicas._kafka.brokers.values()))
+    def rebalance(self):
+        self._rebalances += 1
+        self.simulation.annotate(CLUSTER, {"sluice.dev/rebalance": str(self._rebalances)})
+
+    @action(0.6, when=lambda replicas: "drafts" in replicas._kafka.topics and replicas._kafka.has_quorum())
+    def delete_topic(self):
+        self._kafka.delete_topic("drafts")
+
+    def heal(self):
+        """It comes last: all faults have ended."""
+        self._cluster.settle()
+        self._cluster.require_settled()
+        if self.simulation.changes.racks_came_later:
+            self.rebalance()
+            self._cluster.settle()
+
+    def _create(self, name):
+        partitions, replicas, config = _TOPICS[name]
+        for partition in self._kafka.create_topic(name, partitions, config, replicas=replicas).partitions:
+            partition.extra_bytes = _PARTITION_BYTES
+            self._kafka.produce(name, partition.index, "a record that a follower can lack")
+
+    # Copying
+
+    def _note_change(self, change):
+        if change.kind == "replicas":
+            self._moved_in[change.subject] = self._cluster.begun
+            self._copy_soon()
+        elif change.kind == "stray folder":
+            self._check_deletion(change.subject, change.before)
+
+    def _list_copying(self):
+        kafka = self._kafka
+        moving = (one for one in kafka.list_partitions() if one.moving and one.leader is not None)
+        return [one for one in moving if all(map(kafka.is_serving, one.moving[0])) and kafka.has_quorum()]
+
+    def _copy_soon(self):
+        if self._copying is None and self._list_copying():
+            rate = int(self._kafka.default_config.get(_RATE, 2**30))
+            self._copying = self._cluster.later(_PARTITION_BYTES / rate, self._finish_some_moves)
+
+    def _finish_some_moves(self):
+        """Moves end in batches, since each end costs a reconciliation."""
+        copying = self._list_copying()
+        for partition in copying[: math.ceil(len(copying) * 2 / 3)]:
+            self._kafka.finish_reassignment(partition)
+            self._moved_in[partition.place] = self._cluster.begun
+        self._copying = None
+        self._copy_soon()
+
+    # Checks
+
+    def _check_throttles(self):
+        """Sluice gets two reconciliations: it may have lost its connection in one, with a broker that stopped."""
+        finished = self._cluster.finished
+        for topic in self._kafka.topics.values() if self._kafka.list_serving() else ():
+            entries = {entry for key in _LISTS for entry in topic.config.get(key, "").split(",")} - {"", _MARKER}
+            for partition in (topic.partitions[index] for index in sorted({int(one.split(":")[0]) for one in entries})):
+                if not partition.moving and self._moved_in.setdefault(partition.place, finished) < finished - 1:
+                    details = f"{partition.place} doesn't move, but its topic has {topic.config}"
+                    self._cluster.report("only moving partitions are throttled", details)
+
+    def _check_lag_metric(self):
+        kafka, now = self._kafka, self.simulation.now
+        lagging = {
+            (node, partition.topic.name)
+            for partition in kafka.list_partitions()
+            for node, missing in partition.behind.items()
+            if missing and partition.end and partition.leader is not None and kafka.is_serving(node)
+        }
+        samples = self.simulation.operator.parts.context.metrics.follower_lag.collect()[0].samples if lagging else ()
+        shown = {(int(one.labels["broker"]), one.labels["topic"]) for one in samples if one.value > 0}
+        self._unshown = {key: self._unshown.get(key, (now, self._cluster.finished)) for key in sorted(lagging - shown)}
+        for (node, topic), (since, number) in self._unshown.items():
+            if now - since > REPORT_SECONDS and self._cluster.finished > number + 1:
+                check = "the metric of replication lag shows the followers that lag"
+                self._cluster.report(check, f"it has nothing above 0 for {topic} on broker {node}")
+
+    def _check_deletion(self, node, stray):
+        topic = self._kafka.topics.get(stray.topic)
+        if topic is not None and topic.id == stray.topic_id:
+            partition = topic.partitions[stray.index]
+            adding = partition.moving[0] if partition.moving else ()
+            if len(partition.isr) + len(adding) < len(partition.replicas):
+                check = "a stray folder is deleted only if its partition is fully in sync, or its topic is deleted"
+                self._cluster.report(check, f"{stray} of broker {node}: {partition.isr} of {partition.replicas}")
+
+    def check_calm(self):
+        kafka, violate = self._kafka, self.simulation.violate
+        if _RATE in kafka.default_config or any(key in one.config for one in kafka.topics.values() for key in _LISTS):
+            violate("only moving partitions are throttled", "a throttle is left in the end")
+        for broker in kafka.brokers.values():
+            if broker.strays:
+                violate(
+                    "stray folders whose records are safe are deleted", f"broker {broker.id} has {broker.strays[0]}"
+                )
+        racks = {broker.id: broker.rack for broker in kafka.brokers.values()}
+        if self._cluster.layout.has_racks:
+            for partition in kafka.list_partitions():
+                used = {racks[node] for node in partition.replicas}
+                if None in used or len(used) < min(len(partition.replicas), len(set(racks.values()))):
+                    details = f"{partition.place} is on {partition.replicas}, and the racks are {racks}"
+                    details += ", after a rebalance" * self.simulation.changes.racks_came_later
+                    violate("in the end every partition is on as many racks as it can be", details)
+        for zone in ZONES:
+            self._check_loss(zone, with_partitions=set(racks.values()) == set(ZONES))
+
+    def _check_loss(self, zone, *, with_partitions):
+        kafka, check = self._kafka, "losing one zone stops no writes"
+        lost = {one.id for one in self._cluster.nodes.processes.values() if find_zone(one.machine) == zone}
+        if len(kafka.voters.keys() - lost) <= len(kafka.voters) // 2:
+            self.simulation.violate(check, f"zone {zone} has the voters {sorted(lost & kafka.voters.keys())}")
+        for partition in kafka.list_partitions() if with_partitions else ():
+            if len(set(partition.isr) - lost) < partition.min_isr:
+                self.simulation.violate(
+                    check, f"zone {zone} has {sorted(lost)}; {partition.place} is on {partition.isr}"
+                )
