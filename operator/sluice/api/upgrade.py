@@ -71,7 +71,7 @@ class Upgrade(Model):
         default=600,
         ge=10,
         le=604_800,
-        description="Seconds within which an upgraded node must be ready, with all of its replicas in sync. The same limit applies if the node becomes unavailable later in the upgrade. If a node takes longer, the upgrade is rolled back. Log recovery after a crash counts too, so large disks need more.",
+        description="Seconds within which an upgraded node must be ready, with all of its replicas in sync. The same limit applies if the node becomes unavailable later in the upgrade. If a node takes longer, the upgrade is rolled back. The time begins again whenever the node makes progress in recovering its logs or in catching up. It doesn't run while the node waits for something that the upgrade hasn't caused, such as a machine.",
     )
     analysis: Analysis = Field(
         default=Analysis(), description="Criteria by which Sluice decides that an upgrade has failed."
@@ -107,7 +107,7 @@ class UpgradedNode(Model):
     ready: bool = Field(default=False, description="Whether the node was ready at the latest check.")
     interruptions: int = Field(
         default=0,
-        description="How often the node has ceased to be ready since it was upgraded, or since the last soak.",
+        description="How often the node has ceased to be ready since it was upgraded, or since the last soak. Evictions and lost machines don't count.",
     )
     hopeless_since: str | None = Field(
         default=None,
@@ -115,10 +115,41 @@ class UpgradedNode(Model):
     )
     behind_since: str | None = Field(
         default=None,
-        description="Since when the node has been ready without having caught up with the other nodes. Missing once it has caught up.",
+        description="Since when the node has been ready without catching up with the other nodes, or making progress in that. Missing once it has caught up.",
     )
     caught_up: bool | None = Field(
         default=None, description="Whether the node has caught up with the other nodes since it was upgraded."
+    )
+    replicas_behind: int | None = Field(
+        default=None,
+        description="Number of the node's replicas that weren't in sync at `behindSince`. If it falls, the node is making progress.",
+    )
+    was_ready: bool | None = Field(
+        default=None, description="True if the node has been ready since it was upgraded, and then became unready."
+    )
+    waits_for: str | None = Field(
+        default=None,
+        description="What the node is waiting for, if the upgrade isn't the cause. The upgrade isn't rolled back for that.",
+    )
+    waited_until: str | None = Field(
+        default=None, description="When the latest such wait ended. The progress deadline counts from then."
+    )
+    excused_crash: str | None = Field(
+        default=None, description="When the node's container last ended for a cause other than the upgrade."
+    )
+
+
+class UpgradeBaseline(Model):
+    """Measurements of nodes without the upgrade. Upgraded nodes that do no worse pass, even beyond an absolute limit."""
+
+    latency_millis: dict[str, int] = Field(
+        default_factory=dict, description="Median latency of the probe before the upgrade, by operation."
+    )
+    busy_percent: dict[str, int] = Field(
+        default_factory=dict, description="Median percentage of time that request handlers were busy, by nodes' roles."
+    )
+    gc_percent: dict[str, int] = Field(
+        default_factory=dict, description="Median percentage of time in garbage collections, by nodes' roles."
     )
 
 
@@ -150,7 +181,7 @@ class UpgradeStatus(Model):
     at_once: bool = Field(default=False, description="Whether somebody asked not to wait for a maintenance window.")
     from_version: str | None = Field(default=None, description="Kafka version of the nodes when the upgrade began.")
     to_version: str | None = Field(default=None, description="Kafka version after the upgrade.")
-    started_at: str = Field(description="When the upgrade began.")
+    started_at: str = Field(description="When the upgrade began, or went on with a changed spec.")
     ended_at: str | None = Field(default=None, description="When the upgrade was completed or rolled back.")
     nodes: list[UpgradedNode] = Field(
         default_factory=list,
@@ -158,6 +189,9 @@ class UpgradeStatus(Model):
     )
     soaked: int = Field(
         default=0, description="Number of nodes that were upgraded when the latest soak ended successfully."
+    )
+    baseline: UpgradeBaseline | None = Field(
+        default=None, description="Latency and load of the nodes without the upgrade, as far as they were measured."
     )
     evidence: list[str] = Field(default_factory=list, description="Why the upgrade was rolled back.")
     retry: str | None = Field(

@@ -25,13 +25,13 @@ class LoadLimits(Model):
         default=10,
         ge=0,
         le=100,
-        description="Lowest percentage of time that the request handlers of an upgraded node must be idle, as in Kafka's `RequestHandlerAvgIdlePercent`.",
+        description="Lowest percentage of time that the request handlers of an upgraded node must be idle, as in Kafka's `RequestHandlerAvgIdlePercent`. A node passes if it does about as well as the nodes without the upgrade.",
     )
     max_gc_percent: int = Field(
         default=20,
         ge=0,
         le=100,
-        description="Highest percentage of time that an upgraded node may spend in garbage collections.",
+        description="Highest percentage of time that an upgraded node may spend in garbage collections. A node passes if it does about as well as the nodes without the upgrade.",
     )
     max_percent_of_others: int = Field(
         default=300,

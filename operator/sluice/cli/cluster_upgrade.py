@@ -13,7 +13,7 @@ from sluice.api.upgrade import FINALIZE_ANNOTATION, RETRY_ANNOTATION, UpgradePha
 from sluice.cli.kubectl_flags import print_failure
 from sluice.cli.kubernetes import annotate_resource, get_resource, new_request_token, with_kubernetes
 from sluice.kube.client import Kube
-from sluice.plan.cluster.upgrade.steps import is_upgrading
+from sluice.plan.cluster.upgrade.assignments import is_upgrading
 
 KIND = "MessagingCluster"
 

@@ -57,12 +57,17 @@ def previous_revision(stateful_set: Mapping[str, Any]) -> PreviousRevision | Non
 
 
 def upgraded_revision(target: Body, present: Mapping[str, Any], since: datetime, *, worked: bool = True) -> Body:
-    """The ``target`` StatefulSet, annotated with the ``present`` pod template and its health, for a rollback."""
+    """The ``target`` StatefulSet, annotated with the ``present`` pod template and its health, for a rollback.
+
+    If the present template is itself of an unfinished upgrade, its previous one stays: only that one is proven.
+    """
+    origin = _annotation(present, labels.ORIGIN_ANNOTATION)
+    proven = previous_revision(present) or PreviousRevision(since, design_of(present), origin, _template(present))
     kept = {
         "since": since.isoformat(),
-        "design": design_of(present),
-        "origin": _annotation(present, labels.ORIGIN_ANNOTATION),
-        "template": _template(present),
+        "design": proven.design,
+        "origin": proven.origin,
+        "template": proven.template,
         "worked": worked,
     }
     return _add_annotations(

@@ -281,6 +281,60 @@ async def test_a_spec_that_is_put_back_meanwhile_takes_the_canary_back(world: Wo
     assert changed == {"demo-nodes-1-0"}
 
 
+async def upgrade_two_nodes(world: World, **spec: Any) -> None:
+    """Upgrade a cluster from 4.3.1 until two of its three nodes have the new version."""
+    await apply_cluster(world, version="4.3.1", **spec)
+    await settle_cluster(world)
+    world.probing.found = dict.fromkeys(range(3), WELL)
+    await apply_cluster(world, **spec)
+    for _ in range(60):
+        await reconcile_cluster(world)
+        world.now += timedelta(seconds=5)
+        if list((await images(world)).values()).count("4.4.0") == 2:
+            return
+    raise AssertionError(await upgrade(world))
+
+
+async def count_restarts(world: World, phase: str) -> int:
+    """Reconcile until the upgrade is in this phase, and count the pods that are replaced."""
+    pods, restarts = world.nodes.revisions(), 0
+    for _ in range(60):
+        await reconcile_cluster(world)
+        world.now += timedelta(seconds=5)
+        before, pods = pods, world.nodes.revisions()
+        restarts += sum(before[name] != uid for name, uid in pods.items())
+        if (await upgrade(world))["phase"] == phase:
+            return restarts
+    raise AssertionError(await upgrade(world))
+
+
+async def test_a_second_change_in_mid_roll_restarts_each_node_once_more(world: World) -> None:
+    await upgrade_two_nodes(world, upgrade=WATCHED)
+    await apply_cluster(world, upgrade=WATCHED, template={"labels": {"team": "shop"}})
+    assert await count_restarts(world, "Complete") == 3
+    assert {pod["metadata"]["labels"]["team"] for pod in await world.list("Pod")} == {"shop"}
+    assert (await settle_cluster(world))["status"]["version"] == "4.4.0"
+
+
+async def test_a_second_change_that_fails_goes_back_to_before_the_first_whenever_the_operator_dies(
+    world: World,
+) -> None:
+    await upgrade_two_nodes(world, upgrade=WATCHED)
+    world.nodes.no_images = {"broken"}
+    await apply_cluster(world, upgrade=WATCHED, image=BROKEN)
+    await reach_phase(world, "RolledBack", lives=4, looks=90)
+    assert set((await images(world)).values()) == {"4.3.1"}
+
+
+async def test_a_release_that_is_installed_in_mid_roll_restarts_no_upgraded_node_again(world: World) -> None:
+    await upgrade_two_nodes(world, upgrade=WATCHED)
+    world.restart_operator(broker_image="registry.invalid/next-{version}-next")
+    assert await count_restarts(world, "Complete") == 1
+    assert (await settle_cluster(world))["status"]["version"] == "4.4.0"
+    assert await images(world) == {"0": "next", "1": "4.4.0", "2": "4.4.0"}
+    assert "2 nodes run the pod template of another Sluice release" in (await ready_condition(world))["message"]
+
+
 async def test_another_release_restarts_nothing_by_itself_and_what_is_asked_for_goes_at_once(world: World) -> None:
     at_once = {"canary": {"soakSeconds": 0}, "soakSeconds": 0}
     await apply_cluster(world, upgrade=at_once)

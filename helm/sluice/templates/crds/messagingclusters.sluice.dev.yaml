@@ -2440,7 +2440,9 @@ spec:
                     default: 600
                     description: Seconds within which an upgraded node must be ready, with all of its replicas in sync. The
                       same limit applies if the node becomes unavailable later in the upgrade. If a node takes longer, the
-                      upgrade is rolled back. Log recovery after a crash counts too, so large disks need more.
+                      upgrade is rolled back. The time begins again whenever the node makes progress in recovering its logs
+                      or in catching up. It doesn't run while the node waits for something that the upgrade hasn't caused,
+                      such as a machine.
                     maximum: 604800
                     minimum: 10
                     type: integer
@@ -2491,7 +2493,8 @@ spec:
                           minIdlePercent:
                             default: 10
                             description: Lowest percentage of time that the request handlers of an upgraded node must be idle,
-                              as in Kafka's `RequestHandlerAvgIdlePercent`.
+                              as in Kafka's `RequestHandlerAvgIdlePercent`. A node passes if it does about as well as the
+                              nodes without the upgrade.
                             maximum: 100
                             minimum: 0
                             type: integer
@@ -2499,6 +2502,7 @@ spec:
                           maxGcPercent:
                             default: 20
                             description: Highest percentage of time that an upgraded node may spend in garbage collections.
+                              A node passes if it does about as well as the nodes without the upgrade.
                             maximum: 100
                             minimum: 0
                             type: integer
@@ -4146,7 +4150,7 @@ spec:
                     type: string
                     description: Kafka version after the upgrade.
                   startedAt:
-                    description: When the upgrade began.
+                    description: When the upgrade began, or went on with a changed spec.
                     type: string
                   endedAt:
                     type: string
@@ -4170,7 +4174,7 @@ spec:
                         interruptions:
                           default: 0
                           description: How often the node has ceased to be ready since it was upgraded, or since the last
-                            soak.
+                            soak. Evictions and lost machines don't count.
                           type: integer
                           format: int64
                         hopelessSince:
@@ -4178,11 +4182,29 @@ spec:
                           description: Since when the node has been crashing, or unable to pull its image. Missing otherwise.
                         behindSince:
                           type: string
-                          description: Since when the node has been ready without having caught up with the other nodes. Missing
-                            once it has caught up.
+                          description: Since when the node has been ready without catching up with the other nodes, or making
+                            progress in that. Missing once it has caught up.
                         caughtUp:
                           type: boolean
                           description: Whether the node has caught up with the other nodes since it was upgraded.
+                        replicasBehind:
+                          type: integer
+                          description: Number of the node's replicas that weren't in sync at `behindSince`. If it falls, the
+                            node is making progress.
+                          format: int64
+                        wasReady:
+                          type: boolean
+                          description: True if the node has been ready since it was upgraded, and then became unready.
+                        waitsFor:
+                          type: string
+                          description: What the node is waiting for, if the upgrade isn't the cause. The upgrade isn't rolled
+                            back for that.
+                        waitedUntil:
+                          type: string
+                          description: When the latest such wait ended. The progress deadline counts from then.
+                        excusedCrash:
+                          type: string
+                          description: When the node's container last ended for a cause other than the upgrade.
                       required:
                       - id
                       - since
@@ -4193,6 +4215,28 @@ spec:
                     description: Number of nodes that were upgraded when the latest soak ended successfully.
                     type: integer
                     format: int64
+                  baseline:
+                    description: Latency and load of the nodes without the upgrade, as far as they were measured.
+                    properties:
+                      latencyMillis:
+                        additionalProperties:
+                          type: integer
+                          format: int64
+                        description: Median latency of the probe before the upgrade, by operation.
+                        type: object
+                      busyPercent:
+                        additionalProperties:
+                          type: integer
+                          format: int64
+                        description: Median percentage of time that request handlers were busy, by nodes' roles.
+                        type: object
+                      gcPercent:
+                        additionalProperties:
+                          type: integer
+                          format: int64
+                        description: Median percentage of time in garbage collections, by nodes' roles.
+                        type: object
+                    type: object
                   evidence:
                     description: Why the upgrade was rolled back.
                     items:

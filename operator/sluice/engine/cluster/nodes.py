@@ -45,7 +45,7 @@ from sluice.plan.cluster.kafka_pod import has_sidecars
 from sluice.plan.cluster.listeners import served_listeners
 from sluice.plan.cluster.nodes import LeftoverNode, NodesToRun, first_controllers_problem, orphaned_volumes_problem
 from sluice.plan.cluster.token_listeners import broker_settings, listener_for_nodes
-from sluice.plan.cluster.upgrade import steps
+from sluice.plan.cluster.upgrade import assignments
 from sluice.plan.problem import Problem
 
 _NAMED: Final = 5
@@ -350,7 +350,7 @@ def hash_upgrade_target(spec: MessagingClusterSpec, version: str, settings: Sett
     spec_hash = names.content_hash(
         {"version": version, "image": spec.image, **_hashed_cluster_fields(spec), "pools": pools}
     )
-    return steps.format_target(spec_hash, hash_release(settings))
+    return assignments.format_target(spec_hash, hash_release(settings))
 
 
 def hash_pool_spec(spec: MessagingClusterSpec, pool: NodePool) -> str:

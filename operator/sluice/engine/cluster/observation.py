@@ -42,7 +42,7 @@ from sluice.plan.cluster.nodes import (
 )
 from sluice.plan.cluster.pod_health import pod_health
 from sluice.plan.cluster.restart_gate import NodeHealth
-from sluice.plan.cluster.upgrade import steps
+from sluice.plan.cluster.upgrade import assignments
 from sluice.plan.maintenance_windows import list_window_errors
 from sluice.plan.pod_start_problems import explain_wait, find_refusal, is_late
 from sluice.plan.problem import Problem
@@ -69,7 +69,7 @@ async def observe_cluster(context: Context, objects: ClusterObjects, shake: Shak
     keys = node_keys(context, objects, cluster_identity, shake)
     await keys.ensure_authorities()
     target, postponed = hash_upgrade_target(cluster.spec, version, context.settings), None
-    if cluster_identity.bootstrapped and steps.needs_rollback(cluster.status.upgrade, target):
+    if cluster_identity.bootstrapped and assignments.needs_rollback(cluster.status.upgrade, target):
         planned, postponed = without_new_nodes(planned, present, ROLLED_BACK_UPGRADE)
     elif not keys.settled:
         planned, postponed = without_new_nodes(planned, present, NEW_CA_NOT_TRUSTED)
@@ -112,7 +112,7 @@ async def ensure_nodes(objects: ClusterObjects, observed: ObservedCluster) -> Ob
                 await objects.ensure(body)
             except UserError as error:
                 refusal = error
-    if observed.version != known.version and observed.view.members and not observed.view.stale:
+    if observed.version != known.version and observed.view.runs_version(observed.version):
         known = await record_identity(objects, dataclasses.replace(known, version=observed.version))
     known = await note_logins(objects, known, observed.view)
     return dataclasses.replace(observed, identity=known, refused=refusal)
@@ -130,7 +130,7 @@ def _observe_nodes(
     latest = cluster.status.upgrade
     works = any(pod_health(objects.get("Pod", node.pod), now)[0] is NodeHealth.READY for node in desired.nodes)
     # While nothing works, or never has, a canary protects nobody: only what the spec says now can help.
-    at_once = not steps.is_upgrade_in_charge(latest, target) and not (found.bootstrapped and works)
+    at_once = not assignments.is_upgrade_in_charge(latest, target) and not (found.bootstrapped and works)
     return view_revisions(
         objects,
         desired.nodes,

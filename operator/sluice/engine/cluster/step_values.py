@@ -23,7 +23,7 @@ from sluice.plan.cluster.identity import ClusterIdentity
 from sluice.plan.cluster.keys.rotations import Rotation
 from sluice.plan.cluster.nodes import LeftoverNode
 from sluice.plan.cluster.restart_gate import KafkaState, NodeHealth, RestartNode
-from sluice.plan.cluster.upgrade import steps
+from sluice.plan.cluster.upgrade import assignments
 from sluice.plan.cluster.upgrade.soak import UpgradeNode
 from sluice.plan.cluster.upgrade.steps import AdvanceNode, Decision, DeferRestarts, SoakNodes
 from sluice.plan.kafka_types import Broker, ClusterDescription, QuorumDescription
@@ -95,12 +95,12 @@ class NodesView:
     @property
     def stale(self) -> bool:
         """Whether a node has to be restarted, or upgraded nodes are still watched."""
-        return steps.is_upgrading(self.upgrade) or not all(member.current for member in self.members)
+        return assignments.is_upgrading(self.upgrade) or not all(member.current for member in self.members)
 
     @property
     def at_rest(self) -> bool:
         """Whether no upgrade is under way and no node has to be restarted now, though an upgrade may be due."""
-        return not steps.is_upgrading(self.upgrade) and all(m.node.why_stale is None for m in self.members)
+        return not assignments.is_upgrading(self.upgrade) and all(m.node.why_stale is None for m in self.members)
 
     @property
     def ready(self) -> bool:
@@ -113,14 +113,24 @@ class NodesView:
         return (
             self.upgrade is not None
             and self.upgrade.phase is UpgradePhase.ROLLED_BACK
-            and steps.needs_rollback(self.upgrade, self.target)
+            and assignments.needs_rollback(self.upgrade, self.target)
             and any(member.why_target is not None for member in self.members)
         )
+
+    def runs_version(self, version: str) -> bool:
+        """Whether all nodes run ``version``, which the spec asks for, and no upgrade could take it back.
+
+        They may still wait for a Sluice release that was installed in the middle of the upgrade.
+        """
+        record = self.upgrade
+        if record is not None and record.phase is UpgradePhase.COMPLETE and record.to_version == version:
+            return bool(self.members) and all(member.current or member.release_only for member in self.members)
+        return bool(self.members) and not self.stale
 
     def used_roll_token(self, token: str | None, used: str | None) -> str | None:
         """The roll annotation's value to record as used: ``token``, or still ``used`` while nodes wait to restart."""
         waits = any(member.release_only for member in self.members)
-        acted = self.upgrade is not None and steps.is_upgrading(self.upgrade) and self.upgrade.at_once
+        acted = self.upgrade is not None and assignments.is_upgrading(self.upgrade) and self.upgrade.at_once
         return used if waits and not acted else token
 
 

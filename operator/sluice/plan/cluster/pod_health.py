@@ -113,6 +113,14 @@ def exceeded_startup_timeout(pod: Mapping[str, Any] | None) -> bool:
     return end - begun >= allowed - _INEXACT and changed <= begun + _INEXACT
 
 
+def has_never_been_ready(pod: Mapping[str, Any] | None) -> bool:
+    """Whether a pod has been unready since it was created, or doesn't exist yet."""
+    if pod is None or is_serving(pod):
+        return pod is None
+    created, changed = pod["metadata"].get("creationTimestamp"), pod_condition(pod, "Ready").get("lastTransitionTime")
+    return not created or not changed or datetime.fromisoformat(changed) - datetime.fromisoformat(created) <= _INEXACT
+
+
 def _crashed_soon(ended: Mapping[str, Any], now: datetime) -> bool:
     """Whether a container's last run ended soon after it had begun, and not long ago; not if it was meant to end."""
     if not ended.get("startedAt") or not ended.get("finishedAt") or ended.get("exitCode") == 0:

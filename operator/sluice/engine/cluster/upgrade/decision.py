@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
-from datetime import datetime
+from datetime import datetime, timedelta
 from functools import partial
 from typing import Any
 
@@ -24,16 +24,25 @@ from sluice.manifests.metadata import Body
 from sluice.manifests.node import Node
 from sluice.manifests.statefulset import revision_of
 from sluice.plan.certificates import why_renew
-from sluice.plan.cluster.failover.termination_message import describe_termination, infrastructure_failure_time
-from sluice.plan.cluster.kafka_pod import kafka_status, pod_condition, serving_since
-from sluice.plan.cluster.pod_health import unready_since
-from sluice.plan.cluster.restart_gate import NodeHealth
-from sluice.plan.cluster.upgrade import steps
+from sluice.plan.cluster.failover.termination_message import (
+    describe_termination,
+    infrastructure_failure_time,
+    last_termination,
+)
+from sluice.plan.cluster.kafka_pod import kafka_status, serving_since
+from sluice.plan.cluster.pod_health import exceeded_startup_timeout, has_never_been_ready, unready_since
+from sluice.plan.cluster.restart_gate import NodeHealth, NodeState
+from sluice.plan.cluster.upgrade import assignments, steps
+from sluice.plan.cluster.upgrade.assignments import Assignment, NodeRevisions
+from sluice.plan.cluster.upgrade.obstacles import Obstacle, find_obstacle, list_possible_obstacles
 from sluice.plan.cluster.upgrade.soak import UpgradeNode
 from sluice.plan.cluster.upgrade.steps import ObservedUpgrade, RecordUpgrade
 from sluice.plan.maintenance_windows import RestartPermission, maintenance_permission
+from sluice.plan.times import format_time
 
 _KEYSTORE = "keystore.pem"
+_BASELINE = timedelta(minutes=5)
+"""The time before an upgrade in which the probe's latencies count as the usual ones."""
 
 
 async def decide_upgrade_step(
@@ -50,6 +59,7 @@ async def decide_upgrade_step(
         measured = partial(probing.results_since, cluster.key)
         if back := find_cold_brokers(view.members, probing.warmed_at(cluster.key), now):
             probing.warm_up(cluster.key, back)
+    may_begin = view.stale and not assignments.is_upgrading(view.upgrade)
     upgrade = ObservedUpgrade(
         target=view.target,
         members=view.members,
@@ -60,6 +70,7 @@ async def decide_upgrade_step(
         retry=cluster.annotations.get(RETRY_ANNOTATION) or None,
         permission=restart_permission(cluster, now),
         vetoes=_vetoes(observed, kafka, back),
+        measured_before=measured(now - _BASELINE) if measured and may_begin else {},
     )
     step = steps.plan_upgrade_step(view.upgrade, upgrade, cluster.spec.upgrade or Upgrade(), context.clock())
     return NodeDecision(step, replace(view, upgrade=step.status) if isinstance(step, RecordUpgrade) else view, back)
@@ -110,64 +121,117 @@ def view_revisions(
     """
     # Stored rollback revisions end with their upgrade: the next upgrade must roll back to this one's result.
     complete = record is not None and record.phase is UpgradePhase.COMPLETE
-    pending = steps.is_upgrading(record) or any(
-        (present := objects.get("StatefulSet", node.name)) is not None
-        and node.id in targets
-        and not revision.has_same_design(present, targets[node.id])
+    present = {
+        node.id: body
         for node in nodes
-    )
-    bodies: dict[int, Body] = {}
-    rolling_back: set[int] = set()
-    ways_back: dict[int, revision.PreviousRevision] = {}
+        if (wanted := targets.get(node.id)) is not None
+        if (body := objects.get("StatefulSet", node.name)) is not None and body is not wanted
+        if not (at_once and (releases_too or not revision.only_release_differs(body, wanted)))
+    }
+    previous = {
+        id_: found for id_, body in present.items() if not complete and (found := revision.previous_revision(body))
+    }
+    compared = {id_: _compare_revisions(body, previous.get(id_), targets[id_]) for id_, body in present.items()}
+    assigned = assignments.assign_revisions(compared, record, target)
+    bodies = {node.id: targets[node.id] for node in nodes if node.id in targets}
     for node in nodes:
-        if (wanted := targets.get(node.id)) is None:
+        if node.id not in assigned:
             continue
-        present = objects.get("StatefulSet", node.name)
-        bodies[node.id] = wanted
-        if present is None or present is wanted:
-            continue
-        if at_once and (releases_too or not revision.only_release_differs(present, wanted)):
-            continue
-        previous = None if complete else revision.previous_revision(present)
-        if revision.has_same_design(present, wanted) and not (previous and steps.needs_rollback(record, target)):
-            if previous is not None and pending:
-                bodies[node.id] = revision.carry_previous(wanted, present)
-                ways_back[node.id] = previous
-        elif previous is not None and steps.is_upgrade_in_charge(record, target):
-            bodies[node.id] = revision.rollback_revision(
-                wanted, previous, find_reusable_secrets(objects, wanted, present, now)
+        if assigned[node.id] is Assignment.SUPERSEDED and _still_runs(objects, node, previous[node.id]):
+            # The operator died before it restarted the node for the earlier change. That restart is needless now.
+            assigned[node.id] = Assignment.WAITING
+            bodies[node.id] = _build(
+                objects, Assignment.ROLL_BACK, targets[node.id], present[node.id], previous[node.id], now
             )
-            rolling_back.add(node.id)
-            ways_back[node.id] = previous
         else:
-            bodies[node.id] = revision.kept_revision(
-                wanted, present, find_reusable_secrets(objects, wanted, present, now)
+            bodies[node.id] = _build(
+                objects, assigned[node.id], targets[node.id], present[node.id], previous.get(node.id), now
             )
-            if steps.needs_rollback(record, target) and _is_half_restarted(objects, node, present):
-                rolling_back.add(node.id)
-    states = node_states(objects, nodes, bodies, ends, now)
-    return NodesView(
-        bodies,
-        [
-            UpgradeNode(
-                node=replace(state, leaving=node.id in leaving),
-                why_target=_why_target(bodies.get(node.id), targets.get(node.id)),
-                target_lacks=explain_missing_needs(targets.get(node.id), objects.absent),
-                since=ways_back[node.id].since if node.id in ways_back else None,
-                worked=node.id not in ways_back or ways_back[node.id].worked,
-                rolling_back=node.id in rolling_back,
-                ready_since=serving_since(objects.get("Pod", node.pod)),
-                unready_since=unready_since(objects.get("Pod", node.pod)),
-                restarts=_count_restarts(objects.get("Pod", node.pod)),
-                ended=describe_termination(kafka_status(objects.get("Pod", node.pod))),
-                progress_at=objects.recoveries[node.name].at if node.name in objects.recoveries else None,
-                release_only=_is_unrequested(objects, node, targets.get(node.id)),
-                hopeless=state.health is NodeHealth.STUCK and _is_to_blame(objects.get("Pod", node.pod)),
+    is_going_back = assignments.needs_rollback(record, target) or (
+        record is not None and record.phase is UpgradePhase.ROLLING_BACK
+    )
+    members = []
+    for node, state in zip(nodes, node_states(objects, nodes, bodies, ends, now), strict=True):
+        assignment, wanted = assigned.get(node.id, Assignment.TARGET), targets.get(node.id)
+        way_back = None if assignment in (Assignment.TARGET, Assignment.WAITING) else previous.get(node.id)
+        superseded, exempt = assignment is Assignment.SUPERSEDED, assignment is Assignment.EXEMPT
+        is_half_back = (
+            is_going_back
+            and way_back is None
+            and node.id in present
+            and _is_half_restarted(objects, node, present[node.id])
+        )
+        member = replace(
+            _observe_pod(objects, node, replace(state, leaving=node.id in leaving)),
+            why_target=None if exempt else _why_target(bodies.get(node.id), wanted),
+            target_lacks=explain_missing_needs(wanted, objects.absent),
+            rolling_back=assignment is Assignment.ROLL_BACK or is_half_back,
+            release_only=_is_unrequested(objects, node, wanted),
+            superseded=superseded,
+        )
+        if way_back is not None:
+            member = replace(
+                member,
+                since=None if superseded else way_back.since,
+                worked=way_back.worked,
+                inherited=exempt or (record is not None and format_time(way_back.since) < record.started_at),
+                possible_obstacles=list_possible_obstacles(way_back.template, present[node.id]["spec"]["template"]),
             )
-            for node, state in zip(nodes, states, strict=True)
-        ],
-        record,
-        target,
+        members.append(member)
+    return NodesView(bodies, members, record, target)
+
+
+def _compare_revisions(present: Body, previous: revision.PreviousRevision | None, wanted: Body) -> NodeRevisions:
+    def compare(body: Body) -> tuple[bool, bool]:
+        same = revision.has_same_design(body, wanted)
+        return same, same or revision.only_release_differs(body, wanted)
+
+    if previous is None:
+        return NodeRevisions(*compare(present))
+    ran_target, ran_spec = compare(revision.rollback_revision(wanted, previous))
+    return NodeRevisions(*compare(present), has_previous=True, ran_target=ran_target, ran_spec=ran_spec)
+
+
+def _build(
+    objects: ClusterObjects,
+    assignment: Assignment,
+    wanted: Body,
+    present: Body,
+    previous: revision.PreviousRevision | None,
+    now: datetime,
+) -> Body:
+    """The StatefulSet of a node with this assignment."""
+    if assignment is Assignment.TARGET:
+        return wanted
+    if assignment is Assignment.UPGRADED:
+        return revision.carry_previous(wanted, present)
+    lasting = find_reusable_secrets(objects, wanted, present, now)
+    if assignment is Assignment.ROLL_BACK and previous is not None:
+        return revision.rollback_revision(wanted, previous, lasting)
+    kept = revision.kept_revision(wanted, present, lasting)
+    return kept if assignment is Assignment.WAITING or previous is None else revision.carry_previous(kept, present)
+
+
+def _observe_pod(objects: ClusterObjects, node: Node, state: NodeState) -> UpgradeNode:
+    """A node with all that its pod shows, whatever its revisions are."""
+    pod, recovery = objects.get("Pod", node.pod), objects.recoveries.get(node.name)
+    obstacle = find_obstacle(pod, objects.delays.get(node.name))
+    ended = last_termination(kafka_status(pod)).get("finishedAt")
+    # The container's disk or machine, and not Kafka, may be why it ended last.
+    crashed = not infrastructure_failure_time(pod)
+    return UpgradeNode(
+        node=state,
+        pool=node.pool.name,
+        ready_since=serving_since(pod),
+        unready_since=unready_since(pod),
+        progress_at=None if recovery is None else recovery.at,
+        new_pod=has_never_been_ready(pod),
+        obstacle=obstacle,
+        hopeless=state.health is NodeHealth.STUCK and crashed and obstacle in (None, Obstacle.IMAGE, Obstacle.SETUP),
+        restarts=int(kafka_status(pod).get("restartCount", 0)) if crashed else 0,
+        ended=describe_termination(kafka_status(pod)),
+        ended_at=datetime.fromisoformat(ended) if ended and crashed else None,
+        start_timed_out=exceeded_startup_timeout(pod),
     )
 
 
@@ -190,14 +254,13 @@ def _is_half_restarted(objects: ClusterObjects, node: Node, present: Mapping[str
     return pod is not None and "deletionTimestamp" not in pod["metadata"] and revision_of(pod) != revision_of(present)
 
 
-def _is_to_blame(pod: Mapping[str, Any] | None) -> bool:
-    """Whether a pod fails because of its revision, and not for lack of a machine or a disk."""
-    return pod_condition(pod, "PodScheduled").get("status") != "False" and not infrastructure_failure_time(pod)
-
-
-def _count_restarts(pod: Mapping[str, Any] | None) -> int:
-    """Restarts of Kafka's container; none if its disk or its machine was why it ended last."""
-    return 0 if infrastructure_failure_time(pod) else int(kafka_status(pod).get("restartCount", 0))
+def _still_runs(objects: ClusterObjects, node: Node, previous: revision.PreviousRevision) -> bool:
+    pod = objects.get("Pod", node.pod)
+    return (
+        pod is not None
+        and "deletionTimestamp" not in pod["metadata"]
+        and revision_of(pod) == revision_of(previous.template)
+    )
 
 
 def find_reusable_secrets(objects: ClusterObjects, wanted: Body, present: Body, now: datetime) -> frozenset[str]:

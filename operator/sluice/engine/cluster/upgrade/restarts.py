@@ -149,7 +149,9 @@ async def write_template(
     node = next(node for node in observed.desired.nodes if node.id == step.node.id)
     stateful_set = observed.view.bodies[node.id]
     if isinstance(step, AdvanceNode) and (present := objects.get("StatefulSet", node.name)) is not None:
-        worked = step.node.health is NodeHealth.READY
+        member = next(member for member in observed.view.members if member.node.id == node.id)
+        # A node that an unfinished change has broken did work with the revision that a rollback would bring.
+        worked = step.node.health is NodeHealth.READY or (member.superseded and member.worked and not member.obstacle)
         stateful_set = revision.upgraded_revision(observed.desired.stateful_sets[node.id], present, now, worked=worked)
     await objects.ensure(stateful_set)
 

@@ -1,18 +1,20 @@
 """Whether upgraded nodes start, stay ready and catch up, or have crashes and missing images that fail the upgrade.
 
 An upgrade may take days, and a node may stop briefly long after its upgrade, as when its machine is drained. So
-deadlines count from when a node became unready, not from its upgrade.
+deadlines count from when a node became unready, or last made progress. `blame` decides which trouble counts at all.
 """
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Sequence
 from datetime import datetime, timedelta
 from typing import Final
 
 from sluice.api.upgrade import Upgrade, UpgradedNode
 from sluice.plan.cluster.restart_gate import KafkaState
-from sluice.plan.cluster.upgrade.soak import UpgradeNode
+from sluice.plan.cluster.upgrade.blame import Surroundings, find_outside_cause, is_crash_excused
+from sluice.plan.cluster.upgrade.soak import UpgradeNode, sort_upgraded
 from sluice.plan.text import format_occurrences
 from sluice.plan.times import format_time
 
@@ -20,36 +22,74 @@ GRACE: Final = timedelta(seconds=60)
 """The time for which a node may crash, or lack its image, before that counts: a registry may fail briefly, and
 Kubernetes retries after ten seconds, and after twenty more."""
 MOST_INTERRUPTIONS: Final = 5
-"""The number of times a node may become unready in one soak. Draining its machine counts, as does a new certificate."""
+"""The number of times that a node may become unready in one soak, in the same pod and without an outside cause."""
 
 
 def track_upgraded_nodes(
-    upgraded: Sequence[UpgradeNode], known: Iterable[UpgradedNode], kafka: KafkaState | None, now: datetime
+    members: Sequence[UpgradeNode],
+    known: Iterable[UpgradedNode],
+    kafka: KafkaState | None,
+    policy: Upgrade,
+    now: datetime,
 ) -> list[UpgradedNode]:
-    """Update the status records of upgraded nodes: readiness, interruptions, crashes and replication lag."""
+    """Update the status records of the upgraded ones among ``members``, in the order of their upgrades."""
     before = {(node.id, node.since): node for node in known}
-    behind = _lagging_nodes(upgraded, kafka)
-    followed_nodes = []
-    for member in upgraded:
-        if member.since is None:
-            continue
-        since = format_time(member.since)
-        node = before.get((member.node.id, since)) or UpgradedNode(id=member.node.id, since=since)
-        if member.node.why_stale is None:  # else its pod isn't of the new revision yet
-            caught_up = node.caught_up or (member.ready and kafka is not None and node.id not in behind) or None
-            # Catching up once is proof enough: later lag comes from a new disk, or a long absence.
-            lags = member.ready and not caught_up and (node.id in behind or node.behind_since is not None)
-            node = node.model_copy(
-                update={
-                    "ready": member.ready,
-                    "interruptions": node.interruptions + (node.ready and not member.ready),
-                    "hopeless_since": (node.hopeless_since or format_time(now)) if member.hopeless else None,
-                    "behind_since": (node.behind_since or format_time(now)) if lags else None,
-                    "caught_up": caught_up,
-                }
-            )
-        followed_nodes.append(node)
-    return followed_nodes
+    tracked = [
+        (member, before.get((member.node.id, since)) or UpgradedNode(id=member.node.id, since=since))
+        for member in sort_upgraded(members)
+        if member.since is not None
+        for since in (format_time(member.since),)
+    ]
+    started = {
+        node.id
+        for member, node in tracked
+        if member.ready or node.ready or node.was_ready or node.caught_up or node.interruptions
+    }
+    behind = _count_lag(members, kafka)
+    around = Surroundings(members, kafka, started, behind)
+    return [
+        # A stale pod isn't of the new revision yet.
+        node if member.node.why_stale is not None else _track_node(member, node, around, behind[node.id], policy, now)
+        for member, node in tracked
+    ]
+
+
+def _track_node(
+    member: UpgradeNode, node: UpgradedNode, around: Surroundings, behind: int, policy: Upgrade, now: datetime
+) -> UpgradedNode:
+    # Catching up once is proof enough: later lag comes from a new disk, or a long absence.
+    caught_up = node.caught_up or (member.ready and around.kafka is not None and not behind) or None
+    cause = None if member.ready and caught_up else find_outside_cause(member, around)
+    ended = format_time(member.ended_at) if member.ended_at is not None else None
+    excused = ended if is_crash_excused(member, around) else node.excused_crash
+    hopeless = member.hopeless and cause is None and (member.obstacle is not None or ended is None or ended != excused)
+    stopped = node.ready and not member.ready
+    lags = member.ready and not caught_up and cause is None and (behind or node.behind_since is not None)
+    behind_since, replicas_behind = _track_lag(node, behind, policy, now) if lags else (None, None)
+    return node.model_copy(
+        update={
+            "ready": member.ready,
+            "was_ready": node.was_ready or stopped or None,
+            "interruptions": node.interruptions + (stopped and cause is None and not member.new_pod),
+            "hopeless_since": (node.hopeless_since or format_time(now)) if hopeless else None,
+            "behind_since": behind_since,
+            "replicas_behind": replicas_behind,
+            "caught_up": caught_up,
+            "waits_for": cause,
+            "waited_until": format_time(now) if node.waits_for and cause is None else node.waited_until,
+            "excused_crash": excused,
+        }
+    )
+
+
+def _track_lag(node: UpgradedNode, behind: int, policy: Upgrade, now: datetime) -> tuple[str, int]:
+    """The time of a lagging node's latest progress, and its lagging replicas then. Not each replica costs a write."""
+    if node.behind_since is None or node.replicas_behind is None:
+        return node.behind_since or format_time(now), behind
+    is_due = now - datetime.fromisoformat(node.behind_since) >= timedelta(seconds=policy.progress_deadline_seconds / 10)
+    if is_due and 0 < behind < node.replicas_behind:
+        return format_time(now), behind
+    return node.behind_since, node.replicas_behind
 
 
 def reset_interruptions(nodes: Iterable[UpgradedNode]) -> list[UpgradedNode]:
@@ -71,7 +111,7 @@ def list_health_objections(
 def describe_lagging_nodes(
     upgraded: Sequence[UpgradeNode], nodes: Sequence[UpgradedNode], policy: Upgrade, now: datetime
 ) -> list[str]:
-    """Messages on upgraded nodes that are ready, but haven't caught up within the progress deadline."""
+    """Messages on upgraded nodes that are ready, but make no progress in catching up."""
     deadline = timedelta(seconds=policy.progress_deadline_seconds)
     return [
         (
@@ -79,39 +119,48 @@ def describe_lagging_nodes(
             f"{policy.progress_deadline_seconds} s"
         )
         for member, node in zip(upgraded, nodes, strict=True)
-        if member.ready and node.behind_since and now - datetime.fromisoformat(node.behind_since) > deadline
+        if member.ready and node.behind_since
+        # A node that was away for hours has hours of records to copy, perhaps of a single partition.
+        if now - datetime.fromisoformat(node.behind_since) > deadline + _time_away(member)
     ]
 
 
-def _lagging_nodes(upgraded: Iterable[UpgradeNode], kafka: KafkaState | None) -> set[int]:
-    """Ids of upgraded nodes that haven't caught up with others, though there are some to copy from.
+def _time_away(member: UpgradeNode) -> timedelta:
+    if member.since is None or member.ready_since is None:
+        return timedelta(0)
+    return max(timedelta(0), member.ready_since - member.since)
 
-    Replicas that are being moved there take long, and aren't counted.
+
+def _count_lag(members: Iterable[UpgradeNode], kafka: KafkaState | None) -> Counter[int]:
+    """For each node that hasn't caught up, the number of its replicas that lag though there is one to copy from.
+
+    The metadata log counts as a replica. Replicas that are being moved to a node take long, and aren't counted.
     """
     if kafka is None:
-        return set()
+        return Counter()
     following = set(kafka.quorum.caught_up) if kafka.quorum.leader else {voter.id for voter in kafka.quorum.voters}
-    lacking = {
+    lacking = Counter(
         broker
         for partition in kafka.partitions
-        if partition.isr & kafka.brokers
+        if partition.isr != partition.replicas and partition.isr & kafka.brokers
         for broker in partition.staying - partition.adding - partition.isr
-    }
-    return {
+    )
+    lacking.update(
         node.id
-        for node in (member.node for member in upgraded)
-        if (node.controller and node.id not in following)
-        or (node.broker and (node.id in lacking or node.id not in kafka.brokers))
-    }
+        for node in (member.node for member in members)
+        if (node.controller and node.id not in following) or (node.broker and node.id not in kafka.brokers)
+    )
+    return lacking
 
 
 def _describe_objection(member: UpgradeNode, node: UpgradedNode, policy: Upgrade, now: datetime) -> str:
     name, trouble = member.node.name, member.node.trouble or member.node.health.value
-    if member.node.disk_fails:
-        return ""  # the revision isn't the cause, so a rollback wouldn't help
+    if node.waits_for is not None and not member.ready:
+        return ""
     if node.hopeless_since is not None and now - datetime.fromisoformat(node.hopeless_since) >= GRACE:
         return f"{name}: {trouble}"
-    if member.restarts > policy.analysis.max_restarts:
+    is_excused = member.ended_at is not None and format_time(member.ended_at) == node.excused_crash
+    if member.restarts > policy.analysis.max_restarts and not is_excused:
         often = format_occurrences(member.restarts)
         return f"the container of {name} was restarted {often}" + (f": {member.ended}" if member.ended else "")
     if node.interruptions > MOST_INTERRUPTIONS:
@@ -124,7 +173,5 @@ def _describe_objection(member: UpgradeNode, node: UpgradedNode, policy: Upgrade
 def _time_unready(member: UpgradeNode, node: UpgradedNode, now: datetime) -> timedelta:
     if member.ready:
         return timedelta(0)
-    began = member.unready_since
-    if began is None and (node.ready or node.interruptions):
-        return timedelta(0)  # it ran, and its next pod is about to be made
-    return now - max(filter(None, (member.since, began, member.progress_at)), default=now)
+    waited = datetime.fromisoformat(node.waited_until) if node.waited_until else None
+    return now - max(filter(None, (member.since, member.unready_since, member.progress_at, waited)), default=now)

@@ -20,6 +20,8 @@ NEVER_BUSY: Final = 0.5
 """Share of busy time up to which request handlers aren't compared with other nodes."""
 NEVER_COLLECTING: Final = 0.05
 """Share of time in garbage collection up to which a node isn't compared with other nodes."""
+ABOUT_AS_BUSY: Final = 0.05
+"""Share of time by which a node beyond an absolute limit may exceed the nodes without the upgrade, and still pass."""
 
 
 @dataclass(frozen=True)
@@ -68,7 +70,12 @@ def measure_load(first: LoadCounters, latest: LoadCounters) -> NodeLoad | None:
 
 
 def assess_loads(
-    peers: Mapping[int, Collection[int]], loads: NodeLoads | None, limits: LoadLimits, *, warm: bool = True
+    peers: Mapping[int, Collection[int]],
+    loads: NodeLoads | None,
+    limits: LoadLimits,
+    *,
+    warm: bool = True,
+    before: Mapping[int, NodeLoad] | None = None,
 ) -> AnalysisVerdict:
     """Assess upgraded nodes by request handler load, garbage collection and offline log directories.
 
@@ -76,6 +83,7 @@ def assess_loads(
         peers: for each upgraded node, the nodes with the same roles that aren't upgraded.
         loads: recent loads, since all upgraded nodes are ready; None if this analysis is turned off.
         warm: whether the upgraded nodes have warmed up; until then overload is no failure.
+        before: for each upgraded node, the load that its peers had before they were upgraded too.
     """
     if loads is None:
         return AnalysisVerdict(AnalysisResult.PASSED)
@@ -87,11 +95,16 @@ def assess_loads(
         why
         for node in known
         for why in _describe_overload(
-            node, loads.known[node], [loads.known[o] for o in peers[node] if o in loads.known], limits
+            node,
+            loads.known[node],
+            [loads.known[o] for o in peers[node] if o in loads.known],
+            (before or {}).get(node),
+            limits,
         )
     ]
     return gravest_verdict(
-        AnalysisVerdict(AnalysisResult.FAILED if offline else AnalysisResult.PASSED, offline),
+        # A disk that fails isn't the revision's fault.
+        AnalysisVerdict(AnalysisResult.UNKNOWN if offline else AnalysisResult.PASSED, offline),
         AnalysisVerdict(
             (AnalysisResult.FAILED if warm else AnalysisResult.UNSETTLED) if busy else AnalysisResult.PASSED, busy
         ),
@@ -118,16 +131,18 @@ def _assess_missing_metrics(peers: Mapping[int, Collection[int]], loads: NodeLoa
     return AnalysisVerdict(AnalysisResult.UNKNOWN, [message])
 
 
-def _describe_overload(node: int, load: NodeLoad, beside: Sequence[NodeLoad], limits: LoadLimits) -> list[str]:
+def _describe_overload(
+    node: int, load: NodeLoad, beside: Sequence[NodeLoad], before: NodeLoad | None, limits: LoadLimits
+) -> list[str]:
     handling = _describe_excess(
         f"request handlers of node {node} were busy",
-        (1 - load.idle, [1 - other.idle for other in beside]),
+        (1 - load.idle, [1 - other.idle for other in beside], None if before is None else 1 - before.idle),
         (100 - limits.min_idle_percent, limits.max_percent_of_others),
         NEVER_BUSY,
     )
     collecting = _describe_excess(
         f"garbage collections of node {node} took",
-        (load.collecting, [other.collecting for other in beside]),
+        (load.collecting, [other.collecting for other in beside], None if before is None else before.collecting),
         (limits.max_gc_percent, limits.max_percent_of_others),
         NEVER_COLLECTING,
     )
@@ -135,14 +150,18 @@ def _describe_overload(node: int, load: NodeLoad, beside: Sequence[NodeLoad], li
 
 
 def _describe_excess(
-    what: str, shares: tuple[float, Sequence[float]], allowed: tuple[int, int], floor: float
+    what: str, shares: tuple[float, Sequence[float], float | None], allowed: tuple[int, int], floor: float
 ) -> list[str]:
-    """Compare a node's share of time with an absolute limit, and above ``floor`` with its peers' median."""
-    (part, beside), (most, most_of_others) = shares, allowed
-    if part * 100 > most:
-        return [f"{what} {_percent(part)} of the time; the limit is {most} %"]
-    usual = median(beside) if beside else part
-    if part > floor and part * 100 > usual * most_of_others:
+    """Compare a node's share of time with an absolute limit, and above ``floor`` with its peers' median.
+
+    ``shares``: of the node, of its peers, and of former peers. The absolute limit spares a node that is like them.
+    """
+    (part, beside, before), (most, most_of_others) = shares, allowed
+    usual = median(beside) if beside else before
+    if part * 100 > most and (usual is None or part > usual + ABOUT_AS_BUSY):
+        others = "" if usual is None else f", and nodes without the upgrade had {_percent(usual)}"
+        return [f"{what} {_percent(part)} of the time; the limit is {most} %{others}"]
+    if beside and usual is not None and part > floor and part * 100 > usual * most_of_others:
         return [
             (
                 f"{what} {_percent(part)} of the time; the limit is {most_of_others} % of what it is on other "

@@ -22,6 +22,8 @@ ENOUGH: Final = 3
 """The fewest measurements of one operation through one broker that give a usable median."""
 NEVER_SLOW: Final = 0.05
 """Median latency in seconds up to which a broker isn't compared with others: differences are mostly noise."""
+ABOUT_AS_SLOW: Final = 1.25
+"""Factor by which a latency beyond the absolute limit may exceed that before the upgrade, and still pass."""
 WARM_AFTER: Final = timedelta(minutes=1)
 """Time for which a broker may be slow after its start (cold JIT and caches), however short its soak."""
 
@@ -75,6 +77,7 @@ def assess_probes(
     down: Collection[int] = (),
     *,
     warm: bool = True,
+    millis_before: Mapping[str, int] | None = None,
 ) -> AnalysisVerdict:
     """Assess upgraded brokers at the end of their soak, by the probe's failures and latencies, and by the ISR.
 
@@ -82,6 +85,7 @@ def assess_probes(
         others: ids of brokers that aren't upgraded.
         down: ids among ``others`` that can't run until they are upgraded too, so no measurements are expected.
         warm: whether the upgraded brokers have run for `WARM_AFTER`; until then being slow is no failure.
+        millis_before: the probe's latencies before the upgrade, by operation.
     """
     failed = assess_probe_failures(upgraded, others, window.measured, policy)
     if failed.result is not AnalysisResult.PASSED or not upgraded:
@@ -89,14 +93,15 @@ def assess_probes(
     unknown: list[str] = []
     slow: list[str] = []
     if window.measured is not None:
-        slow = _describe_slow(upgraded, others, window.measured, policy)
+        slow = _describe_slow(upgraded, others, window.measured, policy, millis_before or {})
         unknown += _describe_unmeasured(upgraded, set(others) - set(down), window.measured)
     if slow:
         return AnalysisVerdict(AnalysisResult.FAILED if warm else AnalysisResult.UNSETTLED, slow)
     if window.kafka is None:
         unknown.append("Kafka doesn't answer, so the state of its partitions isn't known")
-    elif behind := [*_describe_out_of_sync(upgraded, window.kafka), *_describe_below_minimum(upgraded, window.kafka)]:
-        return AnalysisVerdict(AnalysisResult.UNSETTLED, behind)
+    else:
+        # These only pause the upgrade: whether an upgraded node can catch up at all is judged in `health_analysis`.
+        unknown += [*_describe_out_of_sync(upgraded, window.kafka), *_describe_below_minimum(upgraded, window.kafka)]
     return AnalysisVerdict(AnalysisResult.UNKNOWN, unknown) if unknown else AnalysisVerdict(AnalysisResult.PASSED)
 
 
@@ -150,7 +155,11 @@ def _describe_unmeasured(
 
 
 def _describe_slow(
-    upgraded: Collection[int], others: Collection[int], measured: Mapping[int, ProbeResults], policy: Analysis
+    upgraded: Collection[int],
+    others: Collection[int],
+    measured: Mapping[int, ProbeResults],
+    policy: Analysis,
+    millis_before: Mapping[str, int],
 ) -> list[str]:
     reasons: list[str] = []
     reference: dict[str, list[float]] = {}
@@ -162,7 +171,7 @@ def _describe_slow(
             if len(seconds) < ENOUGH:
                 continue
             took = median(_warm_samples(seconds))
-            if took * 1000 > policy.max_latency_millis:
+            if took * 1000 > max(policy.max_latency_millis, millis_before.get(operation, 0) * ABOUT_AS_SLOW):
                 reasons.append(
                     f"{operation} through broker {broker} took {_millis(took)} (median); the limit is "
                     f"{policy.max_latency_millis} ms"

@@ -8,6 +8,7 @@ from datetime import datetime
 
 from sluice.api.upgrade import Upgrade, UpgradePhase, UpgradeStatus
 from sluice.plan.cluster.restart_gate import NodeHealth, NodeState
+from sluice.plan.cluster.upgrade.obstacles import Obstacle
 
 
 @dataclass(frozen=True)
@@ -24,9 +25,16 @@ class UpgradeNode:
         restarts: restarts of its container in this pod; 0 if its disk or its machine caused the last one.
         ended: how its container ended last, in words: with Kafka's own error, if that is known.
         release_only: ``why_target`` comes of another release of Sluice, and not of a change of the spec.
-        hopeless: it crashes or has no image, so waiting doesn't help. A missing machine or failing disk doesn't count.
+        hopeless: it crashes, has no image or can't be set up. A missing machine or failing disk doesn't count.
         worked: the node worked at the time of its upgrade.
         progress_at: the latest progress of a broker that is starting; see `RecoveryProgress.at`.
+        superseded: it runs an earlier change that hasn't completed, and waits for its turn to get the present one.
+        inherited: it counts as upgraded, but is no canary: the spec or the Sluice release has changed since its turn.
+        obstacle: the reason that Kafka doesn't get to run in its pod.
+        possible_obstacles: the obstacles that the change from its previous revision can cause.
+        ended_at: when its container ended last.
+        start_timed_out: the startup probe ended its container.
+        new_pod: its pod isn't ready, and never has been.
     """
 
     node: NodeState
@@ -42,6 +50,19 @@ class UpgradeNode:
     release_only: bool = False
     worked: bool = True
     progress_at: datetime | None = None
+    pool: str = ""
+    superseded: bool = False
+    inherited: bool = False
+    obstacle: Obstacle | None = None
+    possible_obstacles: frozenset[Obstacle] = frozenset()
+    ended_at: datetime | None = None
+    start_timed_out: bool = False
+    new_pod: bool = False
+
+    @property
+    def proven(self) -> bool:
+        """Whether the node runs nothing of an unfinished upgrade, so that upgraded nodes can be compared with it."""
+        return self.since is None and not self.superseded
 
     @property
     def current(self) -> bool:
@@ -66,6 +87,7 @@ def soak_seconds(upgraded: Sequence[UpgradeNode], members: Sequence[UpgradeNode]
         return 0
     if not any(member.why_target for member in members):
         return policy.soak_seconds
+    upgraded = [member for member in upgraded if not member.inherited] or upgraded
     if len(upgraded) == 1:
         return policy.canary.soak_seconds
     if not upgraded[-1].node.broker:
@@ -83,24 +105,27 @@ def soak_seconds(upgraded: Sequence[UpgradeNode], members: Sequence[UpgradeNode]
 
 
 def soaking_since(record: UpgradeStatus | None, members: Sequence[UpgradeNode], policy: Upgrade) -> datetime | None:
-    """The start of the running soak, in which upgraded nodes are measured; None if no soak is running."""
+    """The time from which measurements count in the running soak; None if no soak is running.
+
+    Measurements from a time in which any node was down say little about the upgraded ones.
+    """
     upgraded = sort_upgraded(members)
     due = record is not None and record.phase is UpgradePhase.PROGRESSING and record.soaked != len(upgraded)
     if not due or not soak_seconds(upgraded, members, policy) or not all(member.ready for member in upgraded):
         return None
-    return watched_since(upgraded)
+    return watched_since(members)
 
 
 def find_peers(upgraded: Sequence[UpgradeNode], members: Sequence[UpgradeNode]) -> dict[int, set[int]]:
     """For each upgraded node's id, the ids of working nodes with the same roles that aren't upgraded."""
-    others = [member.node for member in members if member not in upgraded and not member.hopeless]
+    others = [member.node for member in members if member.proven and not member.hopeless]
     return {
         node.id: {other.id for other in others if (other.broker, other.controller) == (node.broker, node.controller)}
         for node in (member.node for member in upgraded)
     }
 
 
-def watched_since(upgraded: Sequence[UpgradeNode]) -> datetime | None:
-    """The time since which all upgraded nodes are ready; None if no node is upgraded."""
-    times = [time for member in upgraded for time in (member.since, member.ready_since) if time is not None]
+def watched_since(members: Sequence[UpgradeNode]) -> datetime | None:
+    """The time at which the last of these nodes was upgraded or became ready; None if none was."""
+    times = [time for member in members for time in (member.since, member.ready_since) if time is not None]
     return max(times, default=None)

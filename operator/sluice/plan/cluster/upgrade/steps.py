@@ -2,7 +2,8 @@
 
 Pure: it uses observations and one record in the status, which is written before anything relies on it, so the operator
 may be killed between any two steps. A node's former revision is stored on its StatefulSet in the same write that
-upgrades it, so a rollback is always possible.
+upgrades it, so a rollback is always possible. If the spec changes meanwhile, the upgrade goes on from where the nodes
+are, with a new canary (see `assignments`).
 
 Which node may go down at all is decided by the gate of every restart (`sluice.plan.cluster.restart_gate`), in its
 order: nodes that don't work, followers among the controllers, the active controller, brokers. So the first node is a
@@ -16,7 +17,6 @@ import dataclasses
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
-from typing import Final
 
 from sluice.api.upgrade import Upgrade, UpgradeCause, UpgradePhase, UpgradeStatus
 from sluice.plan.cluster.restart_gate import (
@@ -28,6 +28,15 @@ from sluice.plan.cluster.restart_gate import (
     RestartWait,
     plan_restart,
 )
+from sluice.plan.cluster.upgrade.assignments import (
+    WITHDRAWN,
+    asks_for_same_spec,
+    is_progressing_to,
+    is_upgrading,
+    needs_rollback,
+)
+from sluice.plan.cluster.upgrade.baseline import add_loads, measure_latencies, recall_loads
+from sluice.plan.cluster.upgrade.blame import list_disturbances
 from sluice.plan.cluster.upgrade.health_analysis import (
     describe_lagging_nodes,
     list_health_objections,
@@ -35,7 +44,13 @@ from sluice.plan.cluster.upgrade.health_analysis import (
     track_upgraded_nodes,
 )
 from sluice.plan.cluster.upgrade.load_analysis import assess_loads
-from sluice.plan.cluster.upgrade.probe_analysis import WARM_AFTER, SoakWindow, assess_probe_failures, assess_probes
+from sluice.plan.cluster.upgrade.probe_analysis import (
+    WARM_AFTER,
+    ProbeResults,
+    SoakWindow,
+    assess_probe_failures,
+    assess_probes,
+)
 from sluice.plan.cluster.upgrade.prometheus_analysis import (
     assess_answers,
     assess_query_failures,
@@ -47,15 +62,14 @@ from sluice.plan.maintenance_windows import ALWAYS, RestartPermission
 from sluice.plan.text import format_count, is_or_are
 from sluice.plan.times import format_time
 
-_NO_LONGER: Final = "the spec no longer asks for it"
-
 
 @dataclass(frozen=True)
 class ObservedUpgrade:
     """The inputs for deciding the next step of an upgrade.
 
     ``target``: see `format_target`. ``retry``: value of the retry annotation. ``permission``: whether nodes may restart
-    for a new Sluice release alone. ``vetoes``: reasons to delay restarts briefly, by node id.
+    for a new Sluice release alone. ``vetoes``: reasons to delay restarts briefly, by node id. ``measured_before``: the
+    probe's recent results, if an upgrade is about to begin.
     """
 
     target: str
@@ -67,6 +81,7 @@ class ObservedUpgrade:
     retry: str | None = None
     permission: RestartPermission = ALWAYS
     vetoes: Mapping[int, str] = field(default_factory=dict)
+    measured_before: Mapping[int, ProbeResults] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
@@ -105,48 +120,22 @@ class DeferRestarts:
 Decision = RecordUpgrade | AdvanceNode | RestartNode | SoakNodes | RestartWait | DeferRestarts | NodesUpToDate
 
 
-def format_target(asked: str, release: str) -> str:
-    """An upgrade's target, made of two hashes: of the spec's request, and of the release of Sluice that runs it."""
-    return f"{asked} {release}"
-
-
-def needs_rollback(record: UpgradeStatus | None, target: str) -> bool:
-    """Whether the recorded upgrade to ``target`` has failed, so that nodes must run their former revision.
-
-    A failed change of the spec isn't retried under another Sluice release. If only a release was the cause, the next
-    release is a new target.
-    """
-    if record is None or record.phase not in (UpgradePhase.ROLLING_BACK, UpgradePhase.ROLLED_BACK):
-        return False
-    if record.cause is UpgradeCause.SPEC:
-        return _spec_part(record.target) == _spec_part(target)
-    return record.target == target
-
-
-def is_upgrade_in_charge(record: UpgradeStatus | None, target: str) -> bool:
-    """Whether a running or failed upgrade decides which nodes run ``target``, rather than the spec alone."""
-    return is_upgrading(record) or needs_rollback(record, target)
-
-
-def is_upgrading(record: UpgradeStatus | None) -> bool:
-    """Whether an upgrade has begun and neither completed nor been rolled back."""
-    return record is not None and record.phase in (UpgradePhase.PROGRESSING, UpgradePhase.ROLLING_BACK)
-
-
 def plan_upgrade_step(record: UpgradeStatus | None, state: ObservedUpgrade, policy: Upgrade, now: datetime) -> Decision:
     """The next step of an upgrade or a plain restart, as for a new certificate. ``record``: ``status.upgrade``."""
     wanted = [member for member in state.members if member.why_target is not None]
     back = needs_rollback(record, state.target)
     if record is not None:
         match record.phase:
-            case UpgradePhase.PROGRESSING if record.target == state.target:
+            case UpgradePhase.PROGRESSING if is_progressing_to(record, state.target) and not _has_lost_nodes(
+                record, state
+            ):
                 return _progress(record, state, policy, now)
             case UpgradePhase.ROLLING_BACK if back:
                 return _roll_back_nodes(record, state, now)
             case UpgradePhase.ROLLED_BACK if back and wanted and state.retry in (None, record.retry):
                 return _decide_restarts(state)
     if record is not None and is_upgrading(record):
-        return _change_target(record, state, now)
+        return _change_target(record, state, policy, now)
     if record is not None and record.phase is UpgradePhase.ROLLED_BACK and not (back and wanted):
         reverted = record.model_copy(update={"phase": UpgradePhase.REVERTED})
         return RecordUpgrade(reverted, f"the spec no longer asks for the upgrade: {record.what}")
@@ -158,37 +147,50 @@ def plan_upgrade_step(record: UpgradeStatus | None, state: ObservedUpgrade, poli
     # While no node works, a canary would wait for a quorum in vain. Only the roll annotation restarts all at once.
     if release_only and not (state.permission.forced or (state.permission.open and works)):
         return _defer_restarts(wanted, state.permission)
-    what = wanted[0].why_target or ""
-    begun = UpgradeStatus(
+    begun = _begin_upgrade(None, state, policy, now)
+    return RecordUpgrade(begun, f"an upgrade of {format_count(len(wanted), 'node')} begins: {begun.what}")
+
+
+def _begin_upgrade(
+    unfinished: UpgradeStatus | None, state: ObservedUpgrade, policy: Upgrade, now: datetime
+) -> UpgradeStatus:
+    """The record of an upgrade to the present target, which takes over the nodes of an ``unfinished`` one."""
+    wanted = [member for member in state.members if member.why_target is not None]
+    release_only = bool(wanted) and all(member.release_only for member in wanted)
+    return UpgradeStatus(
         phase=UpgradePhase.PROGRESSING,
         target=state.target,
-        what=what,
+        what=(wanted[0].why_target if wanted else unfinished and unfinished.what) or "",
         cause=UpgradeCause.RELEASE if release_only else UpgradeCause.SPEC,
         at_once=release_only and state.permission.forced,
         from_version=state.from_version,
         to_version=state.to_version,
         started_at=format_time(now),
-        nodes=track_upgraded_nodes(sort_upgraded(state.members), (), state.kafka, now),
+        nodes=track_upgraded_nodes(state.members, unfinished.nodes if unfinished else (), state.kafka, policy, now),
+        baseline=unfinished.baseline if unfinished else measure_latencies(state.measured_before),
         retry=state.retry,
     )
-    return RecordUpgrade(begun, f"an upgrade of {format_count(len(wanted), 'node')} begins: {what}")
+
+
+def _has_lost_nodes(record: UpgradeStatus, state: ObservedUpgrade) -> bool:
+    """Whether upgraded nodes need yet another revision though the spec is the same, as for a new address."""
+    recorded = {node.id for node in record.nodes}
+    return any(member.superseded and member.node.id in recorded for member in state.members)
 
 
 def _progress(record: UpgradeStatus, state: ObservedUpgrade, policy: Upgrade, now: datetime) -> Decision:
     """The next step of a running upgrade, beginning with the health of the nodes that are upgraded already."""
     upgraded = sort_upgraded(state.members)
-    nodes = track_upgraded_nodes(upgraded, record.nodes, state.kafka, now)
+    nodes = track_upgraded_nodes(state.members, record.nodes, state.kafka, policy, now)
     updated = record.model_copy(update={"nodes": nodes})
     if failed := list_health_objections(upgraded, nodes, policy, now):
         return _begin_rollback(updated, failed)
     if nodes != record.nodes:
         return RecordUpgrade(updated, "")
     decision = _continue_upgrade(record, upgraded, state, policy, now)
-    if (
-        isinstance(decision, RestartWait)
-        and not decision.brief
-        and (failed := describe_lagging_nodes(upgraded, nodes, policy, now))
-    ):
+    is_blocked = isinstance(decision, RestartWait) and not decision.brief
+    is_paused = isinstance(decision, SoakNodes) and decision.paused
+    if (is_blocked or is_paused) and (failed := describe_lagging_nodes(upgraded, nodes, policy, now)):
         return _begin_rollback(record, failed)
     return decision
 
@@ -198,7 +200,9 @@ def _continue_upgrade(
 ) -> Decision:
     """The next step of an upgrade without objections: restarts for other reasons, a soak, or another node."""
     waiting = _decide_restarts(state)
-    if not isinstance(waiting, NodesUpToDate):
+    # A node that an earlier change has broken would block other restarts for ever: only the present change can help.
+    is_in_the_way = any(_is_left_broken(member, policy, now) for member in state.members)
+    if isinstance(waiting, RestartNode) or (isinstance(waiting, RestartWait) and not is_in_the_way):
         return waiting
     unready = [member.node for member in upgraded if not member.ready]
     if unready:
@@ -208,19 +212,33 @@ def _continue_upgrade(
         soaked = _soak(record, upgraded, state, policy, now)
         if soaked is not None:
             return soaked
-    return _choose_next_node(record, state, now)
+    return _choose_next_node(record, state, policy, now)
 
 
-def _choose_next_node(record: UpgradeStatus, state: ObservedUpgrade, now: datetime) -> Decision:
+def _is_left_broken(member: UpgradeNode, policy: Upgrade, now: datetime) -> bool:
+    """Whether a node runs an earlier, unfinished change, and is broken or has missed the progress deadline."""
+    if not member.superseded or member.node.health is NodeHealth.READY:
+        return False
+    since = max(filter(None, (member.unready_since, member.progress_at)), default=now)
+    return member.node.is_broken or now - since > timedelta(seconds=policy.progress_deadline_seconds)
+
+
+def _choose_next_node(record: UpgradeStatus, state: ObservedUpgrade, policy: Upgrade, now: datetime) -> Decision:
     """Upgrade the node that the restart gate chooses, or complete the upgrade if none is left."""
+    broken = {member.node.id for member in state.members if _is_left_broken(member, policy, now)}
     candidates = [
-        dataclasses.replace(member.node, why_stale=member.why_target, lacks=member.target_lacks)
+        dataclasses.replace(
+            member.node,
+            why_stale=member.why_target,
+            lacks=member.target_lacks,
+            health=NodeHealth.STUCK if member.node.id in broken else member.node.health,
+        )
         for member in state.members
     ]
     permitted = record.cause is not UpgradeCause.RELEASE or record.at_once or state.permission.open
     chosen = plan_restart(candidates, state.kafka, vetoes=state.vetoes if permitted else {})
     if isinstance(chosen, RestartNode):
-        if not permitted:
+        if not permitted and chosen.node.id not in broken:
             if state.permission.forced:
                 return RecordUpgrade(
                     record.model_copy(update={"at_once": True}), f"the upgrade continues: {record.what}"
@@ -253,33 +271,62 @@ def _soak(
     since = watched_since(upgraded) or now
     probed = {member.node.id for member in state.members if member.node.broker and not member.node.leaving}
     brokers = probed & {member.node.id for member in upgraded}
-    others = probed - brokers
+    others = probed & {member.node.id for member in state.members if member.proven}
     window, analysis = state.window, policy.analysis
     early = gravest_verdict(
         assess_probe_failures(brokers, others, window.measured, analysis),
         assess_query_failures(window.answers, analysis.failure_limit),
     )
-    if early.result is AnalysisResult.FAILED:
+    disturbed = list_disturbances(state.members)
+    if early.result is AnalysisResult.FAILED and not disturbed:
         return _begin_rollback(record, early.why)
     end = since + timedelta(seconds=seconds)
     if now < end:
         watched = f"{_share(state, upgraded)}, and observed until {format_time(end)}"
         unanswered = describe_silent_queries(window.answers)
         return SoakNodes(f"{watched}; {unanswered}" if unanswered else watched, paused=bool(unanswered))
+    # A node that catches up is busy and slow, so it is measured afterwards.
+    if behind := [f"node {node.id} is catching up" for node in record.nodes if node.behind_since or node.waits_for]:
+        return SoakNodes(f"{_share(state, upgraded)}: {'; '.join(behind)}", paused=True)
+    baseline = record.baseline
     down, warm = {member.node.id for member in state.members if member.hopeless}, now - since >= WARM_AFTER
     verdict = gravest_verdict(
-        assess_probes(brokers, others, window, analysis, down, warm=warm),
-        assess_loads(find_peers(upgraded, state.members), window.loads, analysis.load, warm=warm),
+        assess_probes(
+            brokers,
+            others,
+            window,
+            analysis,
+            down,
+            warm=warm,
+            millis_before=baseline.latency_millis if baseline else None,
+        ),
+        assess_loads(
+            find_peers(upgraded, state.members),
+            window.loads,
+            analysis.load,
+            warm=warm,
+            before=recall_loads(baseline, upgraded),
+        ),
         assess_answers(window.answers, analysis.failure_limit),
     )
+    overdue = now - max(end, watched_since(state.members) or end) > timedelta(seconds=policy.progress_deadline_seconds)
     match verdict.result:
+        case AnalysisResult.FAILED | AnalysisResult.UNSETTLED if disturbed:
+            why = f"{'; '.join(verdict.why)}. That may be because {', '.join(disturbed)}"
+            return SoakNodes(f"{_share(state, upgraded)}: {why}", paused=True)
         case AnalysisResult.FAILED:
             return _begin_rollback(record, verdict.why)
-        case AnalysisResult.UNSETTLED if now - end > timedelta(seconds=policy.progress_deadline_seconds):
+        case AnalysisResult.UNSETTLED if overdue:
             return _begin_rollback(record, verdict.why)
         case AnalysisResult.UNSETTLED | AnalysisResult.UNKNOWN:
             return SoakNodes(f"{_share(state, upgraded)}: {'; '.join(verdict.why)}", paused=True)
-    passed = record.model_copy(update={"soaked": len(upgraded), "nodes": reset_interruptions(record.nodes)})
+    passed = record.model_copy(
+        update={
+            "soaked": len(upgraded),
+            "nodes": reset_interruptions(record.nodes),
+            "baseline": add_loads(baseline, state.members, window.loads),
+        }
+    )
     return RecordUpgrade(
         passed, f"{len(upgraded)} of {_count_nodes(state)} upgraded nodes passed {seconds} s of observation"
     )
@@ -295,24 +342,24 @@ def _roll_back_nodes(record: UpgradeStatus, state: ObservedUpgrade, now: datetim
     waiting = _decide_restarts(state)
     if not isinstance(waiting, NodesUpToDate):
         return waiting
-    # An upgrade that a change of the spec has undone didn't fail, so the spec may ask for it again.
-    phase = UpgradePhase.REVERTED if record.evidence == [_NO_LONGER] else UpgradePhase.ROLLED_BACK
-    ended = record.model_copy(update={"phase": phase, "ended_at": format_time(now), "nodes": []})
+    ended = record.model_copy(update={"phase": UpgradePhase.ROLLED_BACK, "ended_at": format_time(now), "nodes": []})
     return RecordUpgrade(ended, f"the upgrade has been rolled back: {record.what}", warning=True)
 
 
-def _change_target(record: UpgradeStatus, state: ObservedUpgrade, now: datetime) -> Decision:
-    """Roll a running upgrade back first, because the target has changed.
+def _change_target(record: UpgradeStatus, state: ObservedUpgrade, policy: Upgrade, now: datetime) -> Decision:
+    """The next step of an upgrade whose target has changed: it goes on to the new one, with a new canary.
 
-    If only the Sluice release differs, healthy nodes stay as they are until a restart is permitted.
+    Nodes go back first only if the change has failed, or the spec is as it was before.
     """
-    release_only = record.cause is UpgradeCause.RELEASE and _spec_part(record.target) == _spec_part(state.target)
-    stuck = any(member.node.health is NodeHealth.STUCK or member.node.certificate_expired for member in state.members)
-    if release_only and not stuck and record.phase is UpgradePhase.PROGRESSING and not state.permission.granted:
-        return _defer_restarts([member for member in state.members if not member.current], state.permission)
-    if record.phase is UpgradePhase.PROGRESSING and any(member.rolling_back for member in state.members):
-        back = record.model_copy(update={"phase": UpgradePhase.ROLLING_BACK, "evidence": [_NO_LONGER]})
-        return RecordUpgrade(back, f"the upgrade is rolled back ({record.what}): {_NO_LONGER}")
+    if any(member.rolling_back for member in state.members):
+        if record.phase is UpgradePhase.PROGRESSING:
+            return _withdraw(record, state)
+        waiting = _decide_restarts(state)
+        if not isinstance(waiting, NodesUpToDate):
+            return waiting
+    if any(not member.proven and not member.rolling_back for member in state.members):
+        begun = _begin_upgrade(record, state, policy, now)
+        return RecordUpgrade(begun, f"the upgrade has a new target, and goes on from where the nodes are: {begun.what}")
     waiting = _decide_restarts(state)
     if not isinstance(waiting, NodesUpToDate):
         return waiting
@@ -320,10 +367,21 @@ def _change_target(record: UpgradeStatus, state: ObservedUpgrade, now: datetime)
     return RecordUpgrade(ended, f"the upgrade has been undone, since the spec no longer asks for it: {record.what}")
 
 
+def _withdraw(record: UpgradeStatus, state: ObservedUpgrade) -> Decision:
+    """Begin to undo an upgrade. If only the Sluice release was put back, healthy nodes wait for permission."""
+    release_only = record.cause is UpgradeCause.RELEASE and asks_for_same_spec(record.target, state.target)
+    stuck = any(member.node.health is NodeHealth.STUCK or member.node.certificate_expired for member in state.members)
+    if release_only and not stuck and not state.permission.granted:
+        return _defer_restarts([member for member in state.members if not member.current], state.permission)
+    back = record.model_copy(update={"phase": UpgradePhase.ROLLING_BACK, "evidence": [WITHDRAWN]})
+    return RecordUpgrade(back, f"the upgrade is rolled back ({record.what}): {WITHDRAWN}")
+
+
 def _decide_restarts(state: ObservedUpgrade) -> RestartNode | RestartWait | NodesUpToDate:
     """The restart gate's decision on nodes whose pods are out of date.
 
-    A broken node that is being rolled back is restarted without waiting: it won't recover by itself.
+    A broken node that is being rolled back is restarted without waiting: it won't recover by itself. A broker
+    that is recovering its logs finishes that first.
     """
     nodes, back = [], set()
     for member in state.members:
@@ -347,8 +405,3 @@ def _share(state: ObservedUpgrade, upgraded: Sequence[UpgradeNode]) -> str:
 def _count_nodes(state: ObservedUpgrade) -> int:
     """Nodes that this upgrade is about."""
     return sum(member.since is not None or member.why_target is not None for member in state.members)
-
-
-def _spec_part(target: str) -> str:
-    """The part of a target that the spec decides."""
-    return target.partition(" ")[0]

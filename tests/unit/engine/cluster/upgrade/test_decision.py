@@ -116,7 +116,7 @@ class Canary:
         }
         objects = objects_of(revision.upgraded_revision(target, made(NODES[0]), NOW), pod)
         members = view_revisions(objects, NODES[:1], {0: target}, self.known, "t", {}, self.now).members
-        nodes = track_upgraded_nodes(members, self.known.nodes, None, self.now)
+        nodes = track_upgraded_nodes(members, self.known.nodes, None, Upgrade(), self.now)
         self.known = self.known.model_copy(update={"nodes": nodes})
         return list_health_objections(members, nodes, Upgrade(), self.now)
 

@@ -31,9 +31,21 @@ def test_a_node_that_is_as_busy_as_the_others_passes() -> None:
     assert of(NodeLoad(0.3, 0.1, 0), NodeLoad(0.4, 0.08, 0)).result is AnalysisResult.PASSED, "all are busy just now"
 
 
+def test_a_node_beyond_an_absolute_limit_passes_if_its_peers_are_or_were_as_busy() -> None:
+    canary, others = NodeLoad(0.08, 0.25, 0), NodeLoad(0.05, 0.22, 0)
+    assert of(canary, others).result is AnalysisResult.PASSED
+    alone = NodeLoads({1: canary})
+    assert assess_loads({1: ()}, alone, LoadLimits(), before={1: others}).result is AnalysisResult.PASSED
+    assert assess_loads({1: ()}, alone, LoadLimits(), before={1: WELL}).result is AnalysisResult.FAILED
+    assert assess_loads({1: ()}, alone, LoadLimits()).result is AnalysisResult.FAILED
+
+
 def test_request_handlers_are_too_busy_beyond_the_limit_or_far_beyond_the_others() -> None:
-    assert of(NodeLoad(0.05, 0.01, 0), NodeLoad(0.05, 0.01, 0)).why == [
-        "request handlers of node 1 were busy 95 % of the time; the limit is 90 %"
+    assert of(NodeLoad(0.05, 0.01, 0), NodeLoad(0.2, 0.01, 0)).why == [
+        (
+            "request handlers of node 1 were busy 95 % of the time; the limit is 90 %, and nodes without the upgrade "
+            "had 80 %"
+        )
     ]
     assert of(NodeLoad(0.3, 0.01, 0), NodeLoad(0.8, 0.01, 0)).why == [
         (
@@ -47,8 +59,8 @@ def test_request_handlers_are_too_busy_beyond_the_limit_or_far_beyond_the_others
 
 
 def test_garbage_collections_are_too_long_beyond_the_limit_or_far_beyond_the_others() -> None:
-    assert of(NodeLoad(0.9, 0.25, 0), NodeLoad(0.9, 0.25, 0)).why == [
-        "garbage collections of node 1 took 25 % of the time; the limit is 20 %"
+    assert of(NodeLoad(0.9, 0.25, 0), NodeLoad(0.9, 0.15, 0)).why == [
+        "garbage collections of node 1 took 25 % of the time; the limit is 20 %, and nodes without the upgrade had 15 %"
     ]
     assert of(NodeLoad(0.9, 0.1, 0)).why == [
         ("garbage collections of node 1 took 10 % of the time; the limit is 300 % of what it is on other nodes (1 %)")
@@ -69,8 +81,8 @@ def test_who_has_just_started_may_be_busy_for_a_while_but_not_without_its_disk()
             )
         ],
     )
-    assert cold(NodeLoad(0.9, 0.1, 1)) == AnalysisVerdict(
-        AnalysisResult.FAILED, ["node 1 has offline log directories: 1"]
+    assert cold(NodeLoad(0.9, 0.01, 1)) == AnalysisVerdict(
+        AnalysisResult.UNKNOWN, ["node 1 has offline log directories: 1"]
     )
     assert cold(WELL).result is AnalysisResult.PASSED
 
@@ -88,9 +100,9 @@ def test_nodes_like_it_whose_metrics_are_missing_are_no_success_unless_one_of_th
     assert assess_loads({1: {0, 2}}, other, LoadLimits()).result is AnalysisResult.PASSED
 
 
-def test_a_log_directory_that_is_offline_fails() -> None:
+def test_a_log_directory_that_is_offline_pauses_the_upgrade() -> None:
     failed = of(NodeLoad(0.95, 0.01, 1))
-    assert (failed.result, failed.why) == (AnalysisResult.FAILED, ["node 1 has offline log directories: 1"])
+    assert (failed.result, failed.why) == (AnalysisResult.UNKNOWN, ["node 1 has offline log directories: 1"])
 
 
 def test_metrics_that_are_missing_are_no_success() -> None:

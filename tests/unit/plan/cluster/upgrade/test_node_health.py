@@ -4,8 +4,12 @@ from __future__ import annotations
 
 from datetime import timedelta
 
+import pytest
+
 from sluice.api.upgrade import UpgradePhase, UpgradeStatus
 from sluice.plan.cluster.restart_gate import RestartWait
+from sluice.plan.cluster.upgrade.load_analysis import NodeLoad, NodeLoads
+from sluice.plan.cluster.upgrade.obstacles import Obstacle
 from sluice.plan.cluster.upgrade.steps import SoakNodes
 from tests.unit.plan.cluster.upgrade.upgrade_fleet import WELL, Fleet
 
@@ -123,7 +127,7 @@ def test_a_node_that_had_no_machine_before_does_not_hold_the_upgrade_to_its_dead
 
 
 def test_a_node_that_finds_no_machine_since_it_was_upgraded_goes_back() -> None:
-    fleet = Fleet(["cb"] * 3)
+    fleet = Fleet(["cb"] * 3, possible=frozenset({Obstacle.PLACEMENT}))
     while not fleet.order:
         fleet.look()
     fleet.nodes[1].trouble = "no machine has room"  # for what it asks now
@@ -156,3 +160,149 @@ def test_a_broker_that_is_to_go_is_no_canary_and_is_not_measured() -> None:
     fleet.measured.pop(3)
     fleet.play(UpgradePhase.COMPLETE)
     assert fleet.order == [1, 2, 0, 4, 5, 6, 3]
+
+
+def with_canary(roles: list[str], *, started: bool, **fields) -> Fleet:
+    """A cluster whose first node has just been restarted, or is ready again; the upgrade goes no further by itself."""
+    fleet = Fleet(roles, window={"loads": NodeLoads()}, **fields)
+    while not fleet.order:
+        fleet.look()
+    for _ in range(5 if started else 0):
+        fleet.look()
+    return fleet
+
+
+def phase_after_an_hour(fleet: Fleet) -> UpgradePhase:
+    for _ in range(180):
+        fleet.look()
+        fleet.now += timedelta(seconds=16)
+    return phase_of(fleet)
+
+
+def test_a_broker_that_recovers_its_logs_for_an_hour_is_restarted_once() -> None:
+    fleet = with_canary(["cb"] * 3, started=False)
+    fleet.stop(1, 3600)
+    fleet.nodes[1].recovering = True
+    assert phase_after_an_hour(fleet) is UpgradePhase.PROGRESSING
+    fleet.nodes[1].recovering, fleet.window = False, {}
+    fleet.play(UpgradePhase.COMPLETE)
+    assert [node.restarted for node in fleet.nodes] == [1, 1, 1]
+
+
+def test_a_rollback_lets_a_broker_finish_its_recovery() -> None:
+    fleet = with_canary(["cb"] * 3, started=False)
+    fleet.stop(1, 4000)
+    fleet.nodes[1].recovering, fleet.target = True, "old"
+    assert phase_after_an_hour(fleet) is UpgradePhase.ROLLING_BACK
+    assert fleet.nodes[1].pod == "new"
+    fleet.play(UpgradePhase.REVERTED)
+
+
+def test_a_broker_that_was_away_for_long_gets_as_long_to_catch_up() -> None:
+    fleet = with_canary(["cb"] * 3, started=False)
+    fleet.stop(1, 3600)
+    fleet.nodes[1].recovering, fleet.lagging = True, {1: 1}
+    phase_after_an_hour(fleet)
+    fleet.nodes[1].recovering = False
+    assert phase_after_an_hour(fleet) is UpgradePhase.PROGRESSING
+    assert phase_after_an_hour(fleet) is not UpgradePhase.PROGRESSING
+
+
+def test_a_broker_may_catch_up_slowly_while_more_and_more_replicas_are_in_sync() -> None:
+    fleet = with_canary(["cb"] * 3, started=False)
+    for behind in range(10, 0, -1):
+        fleet.lagging = {1: behind}
+        for _ in range(100):
+            fleet.look()
+    assert phase_of(fleet) is UpgradePhase.PROGRESSING
+    assert phase_after_an_hour(fleet) is not UpgradePhase.PROGRESSING
+
+
+def test_lag_that_other_brokers_have_too_is_waited_for() -> None:
+    fleet = with_canary(["cb"] * 3, started=False)
+    fleet.lagging = {1: 5, 2: 5}
+    assert phase_after_an_hour(fleet) is UpgradePhase.PROGRESSING
+
+
+@pytest.mark.parametrize("trouble", ["no machine has room", "its machine is lost", "ErrImagePull", "its disk is full"])
+def test_a_node_that_has_run_with_the_revision_is_waited_for_and_then_gets_its_full_time(trouble: str) -> None:
+    fleet = with_canary(["cb"] * 3, started=True, possible=frozenset(Obstacle) - {Obstacle.DISK, Obstacle.POD})
+    fleet.stop(1, 3600 + 500)
+    fleet.nodes[1].trouble = trouble
+    assert phase_after_an_hour(fleet) is UpgradePhase.PROGRESSING
+    assert fleet.record is not None
+    assert fleet.record.nodes[0].waits_for
+    fleet.nodes[1].trouble, fleet.window = "", {}
+    fleet.play(UpgradePhase.COMPLETE)
+    assert [node.restarted for node in fleet.nodes] == [1, 1, 1]
+
+
+def test_a_new_version_is_not_why_its_first_pod_finds_no_machine() -> None:
+    fleet = with_canary(["cb"] * 3, started=False)
+    fleet.nodes[1].trouble = "no machine has room"
+    assert phase_after_an_hour(fleet) is UpgradePhase.PROGRESSING
+
+
+def test_larger_pods_are_not_why_a_zone_is_lost() -> None:
+    fleet = with_canary(["cb"] * 5, started=False, possible=frozenset({Obstacle.PLACEMENT}))
+    fleet.nodes[1].trouble, fleet.nodes[4].trouble = "no machine has room", "its machine is lost"
+    assert phase_after_an_hour(fleet) is UpgradePhase.PROGRESSING
+
+
+def test_an_image_that_another_node_runs_is_not_at_fault_when_the_registry_fails() -> None:
+    fleet = Fleet(["cb"] * 3)
+    while len(fleet.order) < 2:
+        fleet.look()
+    fleet.nodes[fleet.order[1]].trouble = "ErrImagePull"
+    assert phase_after_an_hour(fleet) is UpgradePhase.PROGRESSING
+
+
+def test_evictions_are_no_interruptions() -> None:
+    fleet = with_canary(["cb"] * 3, started=True)
+    fleet.nodes[1].seen = {"new_pod": True}
+    for _ in range(10):
+        fleet.stop(1, 8)
+        for _ in range(5):
+            fleet.look()
+    assert phase_of(fleet) is UpgradePhase.PROGRESSING
+
+
+def test_a_broker_that_crashes_for_lack_of_a_quorum_is_not_blamed_then_or_later() -> None:
+    fleet = Fleet(["c", "c", "c", "b", "b", "b"])
+    while 3 not in fleet.order:
+        fleet.look()
+    fleet.nodes[0].trouble = fleet.nodes[1].trouble = "its machine is lost"
+    fleet.nodes[3].trouble, fleet.nodes[3].seen = "CrashLoopBackOff", {"restarts": 4, "ended_at": fleet.now}
+    assert phase_after_an_hour(fleet) is UpgradePhase.PROGRESSING
+    fleet.nodes[0].trouble = fleet.nodes[1].trouble = ""
+    for _ in range(75):  # the kubelet's longest back-off
+        fleet.look()
+    assert phase_of(fleet) is UpgradePhase.PROGRESSING
+    fleet.nodes[3].seen = {"restarts": 5, "ended_at": fleet.now}
+    fleet.look()
+    assert phase_of(fleet) is UpgradePhase.ROLLING_BACK, "this crash is its own"
+
+
+def test_a_crash_counts_unless_a_node_without_the_revision_crashes_too() -> None:
+    for others, phase in (([2], UpgradePhase.PROGRESSING), ([], UpgradePhase.ROLLING_BACK)):
+        fleet = with_canary(["cb"] * 3, started=True)
+        for number in (1, *others):
+            fleet.nodes[number].seen = {"restarts": 1, "ended_at": fleet.now}
+        fleet.look()
+        assert phase_of(fleet) is phase
+
+
+def test_a_canary_is_not_judged_while_it_does_the_work_of_a_lost_node() -> None:
+    fleet = with_canary(["cb"] * 3, started=True)
+    fleet.nodes[2].trouble = "its machine is lost"
+    fleet.window = {"loads": NodeLoads({0: NodeLoad(0.9, 0, 0), 1: NodeLoad(0.01, 0, 0)})}
+    assert phase_after_an_hour(fleet) is UpgradePhase.PROGRESSING
+    fleet.nodes[2].trouble = ""
+    fleet.play(UpgradePhase.ROLLED_BACK)
+
+
+def test_a_cluster_that_is_beyond_the_limits_before_its_upgrade_passes_the_last_soak_too() -> None:
+    fleet = Fleet(["cb"] * 3, window={"loads": NodeLoads(dict.fromkeys(range(3), NodeLoad(0.05, 0.25, 0)))})
+    fleet.play(UpgradePhase.COMPLETE)
+    assert fleet.record is not None
+    assert fleet.record.manifest()["baseline"]["busyPercent"] == {"broker,controller": 95}

@@ -8,6 +8,7 @@ import pytest
 
 from sluice.api.upgrade_analysis import Analysis
 from sluice.plan.cluster.restart_gate import KafkaState, PartitionState
+from sluice.plan.cluster.upgrade.baseline import measure_latencies
 from sluice.plan.cluster.upgrade.probe_analysis import ProbeResults, SoakWindow, assess_probes, with_latest_failures
 from sluice.plan.cluster.upgrade.verdicts import AnalysisResult, AnalysisVerdict
 from sluice.plan.kafka_types import QuorumDescription, TopicPartition
@@ -108,14 +109,14 @@ def test_failures_that_are_long_over_are_not_held_against_a_broker() -> None:
 
 def test_partitions_below_their_minimum_are_waited_for() -> None:
     verdict = of(measured(0.01), measured(0.01), kafka(1))
-    assert verdict.result is AnalysisResult.UNSETTLED
+    assert verdict.result is AnalysisResult.UNKNOWN
     assert "orders-0 (1 of 2 in sync)" in verdict.why[0]
 
 
 def test_a_broker_that_does_not_get_back_in_sync_is_waited_for_though_there_are_enough_others() -> None:
     verdict = of(measured(0.01), measured(0.01), kafka(0, 2))
     assert verdict == AnalysisVerdict(
-        AnalysisResult.UNSETTLED, ["replicas on upgraded brokers aren't in sync: orders-0 on broker 1"]
+        AnalysisResult.UNKNOWN, ["replicas on upgraded brokers aren't in sync: orders-0 on broker 1"]
     )
     assert of(measured(0.01), measured(0.01), kafka(0, 1)).result is AnalysisResult.PASSED, "that of another one"
 
@@ -129,4 +130,14 @@ def test_a_replica_that_is_being_moved_says_nothing_of_the_upgrade(moving: dict[
 
 def test_without_a_probe_partitions_are_judged_alone() -> None:
     assert assess_probes({1}, {0}, SoakWindow(None, kafka(0, 1, 2)), Analysis()).result is AnalysisResult.PASSED
-    assert assess_probes({1}, {0}, SoakWindow(None, kafka(0)), Analysis()).result is AnalysisResult.UNSETTLED
+    assert assess_probes({1}, {0}, SoakWindow(None, kafka(0)), Analysis()).result is AnalysisResult.UNKNOWN
+
+
+def test_a_latency_beyond_the_limit_passes_only_if_it_was_about_as_high_before_the_upgrade() -> None:
+    """The other brokers prove nothing: their writes wait for a slow canary."""
+    slow = ProbeResults({"end_to_end": [1.5] * 5})
+    window = SoakWindow({0: slow, 1: slow}, kafka(0, 1))
+    for seconds, result in ((1.4, AnalysisResult.PASSED), (0.01, AnalysisResult.FAILED)):
+        before = measure_latencies({0: ProbeResults({"end_to_end": [seconds] * 5})})
+        assert before is not None
+        assert assess_probes({1}, {0}, window, Analysis(), millis_before=before.latency_millis).result is result

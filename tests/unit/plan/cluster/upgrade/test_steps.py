@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from sluice.api.upgrade import UpgradeCause, UpgradePhase
 from sluice.api.upgrade_analysis import Analysis, Query
 from sluice.plan.cluster.restart_gate import NodeHealth, NodeState, NodesUpToDate, RestartWait
-from sluice.plan.cluster.upgrade import steps
+from sluice.plan.cluster.upgrade import assignments
 from sluice.plan.cluster.upgrade.load_analysis import NodeLoad, NodeLoads
 from sluice.plan.cluster.upgrade.probe_analysis import ProbeResults, assess_probe_failures
 from sluice.plan.cluster.upgrade.prometheus_analysis import FilledQuery, QueryResults
@@ -236,23 +236,6 @@ def test_a_node_that_stays_unready_goes_back_at_the_deadline() -> None:
     assert [node.pod for node in fleet.nodes] == ["old"] * 3
 
 
-def test_another_target_meanwhile_takes_the_first_one_back_before_it_begins() -> None:
-    fleet = Fleet(["cb"] * 3)
-    while len(fleet.order) < 2:
-        fleet.act(fleet.decide())
-        fleet.now += timedelta(seconds=4)
-    fleet.target = "newer"
-    seen = set()
-    for _ in range(300):
-        fleet.tidy()
-        fleet.act(fleet.decide())
-        seen.add(frozenset(node.pod for node in fleet.nodes))
-        fleet.now += timedelta(seconds=4)
-    assert {"old", "new", "newer"} not in seen
-    assert not any({"new", "newer"} <= revisions for revisions in seen)
-    assert {node.pod for node in fleet.nodes} == {"newer"}
-
-
 LAYOUTS = st.sampled_from([["cb"] * 3, ["cb"] * 5, ["c", "c", "c", "b", "b", "b"], ["cb", "cb", "cb", "b", "b"]])
 
 
@@ -279,7 +262,7 @@ def test_whatever_breaks_and_whenever_the_operator_dies_it_ends_and_costs_no_hea
             fleet.act(decision, dies=dies)
         down = [node for node in fleet.nodes if fleet.health(node) is not NodeHealth.READY]
         assert len(down) <= 1, "never two nodes down"
-        assert len({node.runs for node in fleet.nodes}) <= 2, "never a third revision"
+        assert len({node.was or node.runs for node in fleet.nodes}) == 1, "one way back for all"
         if fleet.record is not None and fleet.record.phase is UpgradePhase.ROLLING_BACK:
             after = {node.id: node.restarted for node in fleet.nodes if node.id in untouched}
             assert after == untouched, "who wasn't upgraded is left alone"
@@ -287,7 +270,7 @@ def test_whatever_breaks_and_whenever_the_operator_dies_it_ends_and_costs_no_hea
         if isinstance(decision, NodesUpToDate) and look > max([len(deaths), *wishes]):
             break
     assert isinstance(decision, NodesUpToDate), (decision, fleet.record)
-    assert fleet.record is None or not steps.is_upgrading(fleet.record)
+    assert fleet.record is None or not assignments.is_upgrading(fleet.record)
     assert len({(node.pod, node.runs) for node in fleet.nodes}) == 1, "all alike"
     held = fleet.record is not None and fleet.record.phase is UpgradePhase.ROLLED_BACK
     assert held or {node.pod for node in fleet.nodes} == {fleet.target}
@@ -316,8 +299,8 @@ def test_a_wait_of_the_gate_is_told() -> None:
 
 def test_a_veto_holds_an_upgrade_up_and_does_not_take_it_back_though_a_node_is_late() -> None:
     """With five controllers, the others need not wait for one that never catches up."""
-    fleet = Fleet(["c"] * 5, deaf={"new": {1}})
-    while not fleet.order:
+    fleet = Fleet(["c"] * 5, deaf={"new": {2}})
+    while 2 not in fleet.order:
         fleet.look()
     fleet.vetoes = dict.fromkeys(range(5), "a broker is warmed up first")
     decisions = [fleet.look() for _ in range(POLICY.progress_deadline_seconds // 2)]

@@ -16,13 +16,18 @@ from sluice.plan.cluster.restart_gate import (
     PartitionState,
     RestartNode,
 )
-from sluice.plan.cluster.upgrade import steps
+from sluice.plan.cluster.upgrade import assignments, steps
+from sluice.plan.cluster.upgrade.assignments import Assignment, NodeRevisions, asks_for_same_spec
+from sluice.plan.cluster.upgrade.obstacles import Obstacle
 from sluice.plan.cluster.upgrade.probe_analysis import ProbeResults, SoakWindow
 from sluice.plan.cluster.upgrade.soak import UpgradeNode
 from sluice.plan.cluster.upgrade.steps import AdvanceNode, Decision, ObservedUpgrade, RecordUpgrade
 from sluice.plan.kafka_types import QuorumDescription, QuorumReplica, TopicPartition
 from sluice.plan.maintenance_windows import ALWAYS, RestartPermission
+from sluice.plan.times import format_time
 
+OBSTACLES = {"disk": Obstacle.DISK, "room": Obstacle.PLACEMENT, "lost": Obstacle.POD, "Image": Obstacle.IMAGE}
+"""By a word of a node's trouble."""
 BEGIN = datetime(2026, 11, 25, tzinfo=UTC)
 POLICY = Upgrade(canary=Canary(soak_seconds=30, steps=[Step(count=1, soak_seconds=20)]), soak_seconds=30)
 WELL = ProbeResults({"produce": [0.005] * 5, "end_to_end": [0.01] * 5})
@@ -45,6 +50,9 @@ class Played:
     restarted: int = 0
     trouble: str = ""
     """Why it doesn't run, if its revision isn't why: its disk fails, or no machine has room for it."""
+    seen: dict[str, Any] = field(default_factory=dict)
+    """Further fields of its `UpgradeNode`."""
+    recovering: bool = False
 
 
 @dataclass
@@ -70,16 +78,29 @@ class Fleet:
     window: Mapping[str, Any] = field(default_factory=dict)
     """What is measured otherwise than by the probe."""
     vetoes: dict[int, str] = field(default_factory=dict)
+    possible: frozenset[Obstacle] = frozenset({Obstacle.IMAGE, Obstacle.SETUP})
+    """The obstacles that the change can cause."""
+    lagging: dict[int, int] = field(default_factory=dict)
+    """The number of partitions, of ten, in which a broker isn't in sync."""
 
     def __post_init__(self) -> None:
         self.nodes = [Played(number, roles) for number, roles in enumerate(self.roles)]
         self.measured = self.measured or {node.id: WELL for node in self.nodes}
 
+    def assigned(self, node: Played) -> Assignment:
+        def compare(each: Played) -> NodeRevisions:
+            now, before = (
+                (runs == self.target, asks_for_same_spec(runs, self.target)) for runs in (each.runs, each.was or "")
+            )
+            return NodeRevisions(*now, each.was is not None, *before)
+
+        return assignments.assign_revisions({n.id: compare(n) for n in self.nodes}, self.record, self.target)[node.id]
+
     def wanted(self, node: Played) -> str:
         """What the node is to run now: as `sluice.engine.cluster.upgrade.decision.view_revisions` has it."""
-        if node.runs == self.target and not (node.was and steps.needs_rollback(self.record, self.target)):
-            return node.runs
-        return node.was if node.was and steps.is_upgrade_in_charge(self.record, self.target) else node.runs
+        assigned = self.assigned(node)
+        needless = assigned is Assignment.SUPERSEDED and node.pod == node.was
+        return node.was if node.was and (assigned is Assignment.ROLL_BACK or needless) else node.runs
 
     def health(self, node: Played) -> NodeHealth:
         if node.trouble or node.id in self.bad.get(node.pod, ()):
@@ -88,8 +109,15 @@ class Fleet:
 
     def member(self, node: Played) -> UpgradeNode:
         wanted, health = self.wanted(node), self.health(node)
-        back = node.was is not None and wanted != node.runs
-        half = steps.needs_rollback(self.record, self.target) and node.was is None and node.pod != node.runs
+        assigned = self.assigned(node)
+        going_back = self.record is not None and self.record.phase in (
+            UpgradePhase.ROLLING_BACK,
+            UpgradePhase.ROLLED_BACK,
+        )
+        half = going_back and node.was is None and node.pod != node.runs
+        since = None if assigned in (Assignment.TARGET, Assignment.WAITING, Assignment.SUPERSEDED) else node.since
+        earlier = since is not None and self.record is not None and format_time(since) < self.record.started_at
+        obstacle = next((found for word, found in OBSTACLES.items() if word in node.trouble), None)
         state = NodeState(
             node.id,
             f"node-{node.id}",
@@ -100,17 +128,24 @@ class Fleet:
             "" if health is NodeHealth.READY else node.trouble or "CrashLoopBackOff",
             disk_fails="disk" in node.trouble,
             leaving=node.id in self.leaving,
+            recovering=node.recovering,
         )
         return UpgradeNode(
             node=state,
-            why_target=None if wanted == self.target else f"image {self.target}",
-            since=node.since if node.was is not None else None,
-            rolling_back=back or half,
+            why_target=None if wanted == self.target or assigned is Assignment.EXEMPT else f"image {self.target}",
+            since=since,
+            rolling_back=assigned is Assignment.ROLL_BACK or half,
+            superseded=assigned is Assignment.SUPERSEDED,
+            inherited=earlier or assigned is Assignment.EXEMPT,
+            obstacle=obstacle,
+            possible_obstacles=self.possible,
+            progress_at=self.now if node.recovering else None,
             ready_since=node.ready_since if health is NodeHealth.READY else None,
             unready_since=None if health is NodeHealth.READY else node.made_at,
-            hopeless=health is NodeHealth.STUCK and not any(word in node.trouble for word in ("room", "disk")),
+            hopeless=health is NodeHealth.STUCK and obstacle in (None, Obstacle.IMAGE),
             worked=node.worked,
-            release_only=self.release_only,
+            release_only=self.release_only or (node.runs != self.target and asks_for_same_spec(node.runs, self.target)),
+            **node.seen,
         )
 
     def decide(self) -> Decision:
@@ -127,7 +162,13 @@ class Fleet:
         leader = self.leader if self.leader in ready else min((v.id for v in voters if v.id in ready), default=-1)
         brokers = {node.id for node in self.nodes if "b" in node.roles}
         all_of_them, up = frozenset(brokers), frozenset(brokers & ready)
-        parts = [PartitionState(TopicPartition("t", 0), all_of_them, up, 2, all_of_them)]
+        parts = [
+            PartitionState(TopicPartition("t", index), all_of_them, up - behind, 2, all_of_them)
+            for index in range(10 if self.lagging else 1)
+            for behind in [{node for node, count in self.lagging.items() if index < count}]
+        ]
+        if 2 * sum(voter.id in ready for voter in voters) <= len(voters):
+            leader = -1
         kafka = KafkaState(up, QuorumDescription(leader, 1, 0, voters, ()), parts)
         seen = ObservedUpgrade(
             self.target,
@@ -150,8 +191,8 @@ class Fleet:
         node = self.nodes[decision.node.id]
         if isinstance(decision, AdvanceNode):
             self.order.append(node.id)
-            node.was, node.since, node.runs = node.runs, self.now, self.target
-            node.worked = decision.node.health is NodeHealth.READY
+            node.worked = decision.node.health is NodeHealth.READY or (node.was is not None and node.worked)
+            node.was, node.since, node.runs = node.was or node.runs, self.now, self.target
         elif (wanted := self.wanted(node)) != node.runs:
             node.runs, node.was, node.since = wanted, None, None
         if dies or node.pod == node.runs:
@@ -167,9 +208,9 @@ class Fleet:
 
     def tidy(self) -> None:
         """StatefulSets of nodes whose pods are as they should be become so too, as with every look."""
-        pending = steps.is_upgrading(self.record) or any(node.runs != self.target for node in self.nodes)
-        if not pending:
-            for node in self.nodes:
+        complete = self.record is not None and self.record.phase is UpgradePhase.COMPLETE
+        for node in self.nodes:
+            if node.was and (complete or self.assigned(node) in (Assignment.TARGET, Assignment.WAITING)):
                 node.was = node.since = None
         for node in self.nodes:
             if node.pod == (wanted := self.wanted(node)) != node.runs:

@@ -1,0 +1,121 @@
+"""The revision that each node has to run now, until the upgrade decides to restart it with the spec's.
+
+A node's *previous* revision is the last one that was proven: the one that it ran before the first change that hasn't
+completed. Further changes of the spec leave it as it is, so that a rollback never ends halfway.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from enum import Enum
+from typing import Final
+
+from sluice.api.upgrade import UpgradeCause, UpgradePhase, UpgradeStatus
+
+WITHDRAWN: Final = "the spec no longer asks for it"
+"""The evidence of a rollback that the user has asked for. Earlier releases have stored the same words."""
+
+
+class Assignment(Enum):
+    """What becomes of a node's StatefulSet."""
+
+    TARGET = "target"
+    """It is as the spec asks, and needs no previous revision."""
+    UPGRADED = "upgraded"
+    """It is as the spec asks, and keeps its previous revision."""
+    WAITING = "waiting"
+    """It keeps its proven revision until its turn."""
+    SUPERSEDED = "superseded"
+    """It keeps the revision of an earlier, unfinished change until its turn, and also its previous revision."""
+    EXEMPT = "exempt"
+    """It has all that the running upgrade is about. It only lacks a Sluice release that was installed meanwhile."""
+    ROLL_BACK = "roll back"
+    """It returns to its previous revision."""
+
+
+@dataclass(frozen=True)
+class NodeRevisions:
+    """A node's present and previous revision, compared with the one that the spec asks for.
+
+    Attributes:
+        runs_target: the present revision is that one.
+        runs_spec: the present revision is that one, or another Sluice release made it from the same spec.
+        ran_target: as ``runs_target``, of the previous revision.
+        ran_spec: as ``runs_spec``, of the previous revision.
+    """
+
+    runs_target: bool
+    runs_spec: bool
+    has_previous: bool = False
+    ran_target: bool = False
+    ran_spec: bool = False
+
+
+def assign_revisions(
+    nodes: Mapping[int, NodeRevisions], record: UpgradeStatus | None, target: str
+) -> dict[int, Assignment]:
+    """The assignment of each node, by id. ``record``: ``status.upgrade``; ``target``: see `format_target`."""
+    reverted = is_upgrading(record) and all(node.ran_spec for node in nodes.values() if node.has_previous)
+    pending = is_upgrading(record) or not all(node.runs_target for node in nodes.values())
+    return {id_: _assign(node, record, target, reverted=reverted, pending=pending) for id_, node in nodes.items()}
+
+
+def _assign(
+    node: NodeRevisions, record: UpgradeStatus | None, target: str, *, reverted: bool, pending: bool
+) -> Assignment:
+    if node.has_previous and needs_rollback(record, target):
+        return Assignment.ROLL_BACK
+    if node.runs_target:
+        is_watched = node.has_previous and pending and not (reverted and node.ran_target)
+        return Assignment.UPGRADED if is_watched else Assignment.TARGET
+    # A revision that has failed doesn't stay while the next change is tried.
+    if node.has_previous and (_has_failed(record) or (reverted and (node.ran_target or not node.runs_spec))):
+        return Assignment.ROLL_BACK if is_upgrading(record) else Assignment.WAITING
+    if node.runs_spec and record is not None and record.target != target and is_progressing_to(record, target):
+        return Assignment.EXEMPT
+    if node.has_previous and (record is None or is_upgrading(record)):
+        return Assignment.SUPERSEDED
+    return Assignment.WAITING
+
+
+def format_target(asked: str, release: str) -> str:
+    """An upgrade's target, made of two hashes: of the spec's request, and of the release of Sluice that runs it."""
+    return f"{asked} {release}"
+
+
+def asks_for_same_spec(first: str, second: str) -> bool:
+    """Whether two targets differ in no more than the release of Sluice."""
+    return first.partition(" ")[0] == second.partition(" ")[0]
+
+
+def needs_rollback(record: UpgradeStatus | None, target: str) -> bool:
+    """Whether the recorded upgrade to ``target`` has failed, so that nodes must run their previous revision."""
+    return record is not None and _has_failed(record) and _has_target(record, target)
+
+
+def is_progressing_to(record: UpgradeStatus, target: str) -> bool:
+    """Whether the recorded upgrade is under way, and is the one to ``target``."""
+    return record.phase is UpgradePhase.PROGRESSING and _has_target(record, target)
+
+
+def is_upgrade_in_charge(record: UpgradeStatus | None, target: str) -> bool:
+    """Whether a running or failed upgrade decides which nodes run ``target``, rather than the spec alone."""
+    return is_upgrading(record) or needs_rollback(record, target)
+
+
+def is_upgrading(record: UpgradeStatus | None) -> bool:
+    """Whether an upgrade has begun and neither completed nor been rolled back."""
+    return record is not None and record.phase in (UpgradePhase.PROGRESSING, UpgradePhase.ROLLING_BACK)
+
+
+def _has_failed(record: UpgradeStatus | None) -> bool:
+    is_back = record is not None and record.phase in (UpgradePhase.ROLLING_BACK, UpgradePhase.ROLLED_BACK)
+    return is_back and record is not None and record.evidence != [WITHDRAWN]
+
+
+def _has_target(record: UpgradeStatus, target: str) -> bool:
+    """A change of the spec stays the same upgrade under another Sluice release. A change of the release doesn't."""
+    if record.cause is UpgradeCause.SPEC:
+        return asks_for_same_spec(record.target, target)
+    return record.target == target
