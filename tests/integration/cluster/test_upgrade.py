@@ -6,12 +6,14 @@ from datetime import timedelta
 from pathlib import Path
 from typing import Any
 
+import pytest
 from prometheus_client import CollectorRegistry, Gauge, start_http_server
 
 from e2e.support.waiting import wait_until
 from sluice.api.base import API_VERSION
 from sluice.kube.pki import inspect_certificate, parse_keystore
 from sluice.manifests.metadata import decode_secret
+from sluice.plan.cluster.log_recovery import LogRecovery
 from sluice.plan.cluster.upgrade.probe_analysis import ProbeResults
 from tests.integration.support.clusters import (
     apply_cluster,
@@ -279,6 +281,34 @@ async def test_a_spec_that_is_put_back_meanwhile_takes_the_canary_back(world: Wo
     assert (await upgrade(world))["phase"] == "Reverted"
     changed = {name for name, uid in world.nodes.revisions().items() if pods[name] != uid}
     assert changed == {"demo-nodes-1-0"}
+
+
+async def test_a_canary_that_recovers_its_logs_is_waited_for_until_it_makes_no_progress(
+    world: World, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    remaining = iter([*range(5, 0, -1), *[1] * 100])
+
+    async def read_recovery(_address: str) -> LogRecovery:
+        return LogRecovery(next(remaining), 3)
+
+    await apply_cluster(world)
+    await settle_cluster(world)
+    monkeypatch.setattr("tests.integration.support.world.no_recovery", read_recovery)
+    world.restart_reconcilers()
+    world.nodes.no_images = {"broken"}  # so that the played kubelet leaves the canary unready
+    await apply_cluster(world, image=BROKEN)
+    while (await images(world))["1"] != BROKEN:
+        await reconcile_cluster(world)
+    running = {"name": "kafka", "image": BROKEN, "imageID": "", "ready": False, "restartCount": 0}
+    status = {"status": {"containerStatuses": [running | {"state": {"running": {}}}]}}
+    await world.as_user.patch("v1", "Pod", world.namespace, "demo-nodes-1-0", status, subresource="status")
+    pods = world.nodes.revisions()
+    for _ in range(6):
+        await reconcile_cluster(world)
+        world.now += timedelta(minutes=9)
+    assert ((await upgrade(world))["phase"], world.nodes.revisions()) == ("Progressing", pods)
+    await reach_phase(world, "RolledBack")
+    assert "the recovery of its logs makes no progress (1 log left)" in (await upgrade(world))["evidence"][0]
 
 
 async def upgrade_two_nodes(world: World, **spec: Any) -> None:

@@ -3,12 +3,19 @@
 from __future__ import annotations
 
 from datetime import timedelta
+from unittest.mock import Mock
 
+import pytest
+
+from sluice.api.cluster import NodeStatus
+from sluice.api.placement import Transfer
 from sluice.engine.cluster.log_recovery import RecoveryWatches
+from sluice.engine.cluster.running_kafka import RunningKafka
 from sluice.engine.cluster.upgrade.restarts import node_states
 from sluice.observability.http_pages import FetchError
-from sluice.plan.cluster.log_recovery import LogRecovery
-from sluice.plan.cluster.restart_gate import NodeHealth
+from sluice.plan.cluster.log_recovery import LogRecovery, RecoveryProgress
+from sluice.plan.cluster.restart_gate import NodeHealth, NodeState
+from sluice.plan.cluster.upgrade.soak import UpgradeNode
 from sluice.plan.times import format_time
 from tests.unit.engine.cluster.upgrade.test_decision import NODES, NOW, made, objects_of
 
@@ -99,3 +106,20 @@ async def test_a_pool_sets_the_time_of_the_startup_probe():
     broker = StartingBroker(patient)
     broker.ended(timedelta(hours=2), restarts=1)
     assert (await broker.look(LogRecovery(15, 3))).health is NodeHealth.STARTING
+
+
+@pytest.mark.parametrize(
+    ("recovering", "transfer", "gone"), [(True, None, set()), (False, None, {1}), (True, Transfer.REPLACED, {1})]
+)
+def test_no_replacement_begins_for_a_broker_that_recovers(recovering, transfer, gone):
+    long_ago = NOW - timedelta(hours=5)
+    away = NodeStatus(id=1, name="demo-nodes-1", pool="nodes", ready=False, current=True)
+    away = away.model_copy(update={"away_since": format_time(long_ago), "transfer": transfer})
+    cluster = Mock(spec=["spec", "status"])
+    cluster.spec.failover, cluster.status.nodes = None, [away]
+    serving = UpgradeNode(NodeState(0, "demo-nodes-0", True, True, NodeHealth.READY), ready_since=long_ago)
+    observed = Mock(view=Mock(members=[serving]), desired=Mock(staying=[0, 1]))
+    objects = objects_of()
+    objects.recoveries = {away.name: RecoveryProgress(NOW - timedelta(minutes=5), LogRecovery(9, 9), recovering)}
+    kafka = RunningKafka(Mock(clock=lambda: NOW), Mock())
+    assert kafka._absences(cluster, objects, observed, {0})[1] == gone
