@@ -47,7 +47,7 @@ class Storage(Model):
                 cel("!isQuantity(self) || quantity(self).isGreaterThan(quantity('0'))", "size has to be above zero"),
             ],
         },
-        description="Size, as a Kubernetes quantity. Can be raised if the storage class allows it, but never lowered.",
+        description="Minimum size, as a Kubernetes quantity. Can be raised if the storage class allows it, but not lowered.",
     )
     storage_class_name: str | None = Field(
         default=None,

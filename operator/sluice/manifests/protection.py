@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any, Final
 
 from sluice.api.kubernetes import NetworkPolicyPeer
@@ -14,15 +14,16 @@ _NAMESPACE: Final = "kubernetes.io/metadata.name"
 
 
 def disruption_budget(
-    cluster: str, namespace: str, owner: Mapping[str, Any], *, evictable: bool, spare: int | None = None
+    cluster: str, namespace: str, owner: Mapping[str, Any], *, evictable: bool, unprotected: Collection[int] = ()
 ) -> Body:
     """Build the PodDisruptionBudget that allows evicting one Kafka node at a time, and none unless ``evictable``.
 
-    ``spare`` is the id of a node that the budget leaves out.
+    ``unprotected`` has the ids of nodes that the budget leaves out.
     """
     selector: dict[str, Any] = {"matchLabels": labels.nodes_selector(cluster)}
-    if spare is not None:
-        selector["matchExpressions"] = [{"key": labels.NODE_ID, "operator": "NotIn", "values": [str(spare)]}]
+    if unprotected:
+        values = [str(node_id) for node_id in sorted(unprotected)]
+        selector["matchExpressions"] = [{"key": labels.NODE_ID, "operator": "NotIn", "values": values}]
     return {
         "apiVersion": "policy/v1",
         "kind": "PodDisruptionBudget",
@@ -30,16 +31,16 @@ def disruption_budget(
         "spec": {
             "maxUnavailable": int(evictable),
             "selector": selector,
-            # A node that is down anyway may be moved.
-            "unhealthyPodEvictionPolicy": "AlwaysAllow",
+            # An unready node may be recovering its logs, or still vote. Broken nodes are left out instead.
+            "unhealthyPodEvictionPolicy": "IfHealthyBudget",
         },
     }
 
 
-def evictable_node_id(budget: Mapping[str, Any]) -> int | None:
-    """Id of the Kafka node that a PodDisruptionBudget leaves out; None if it protects all nodes."""
+def unprotected_node_ids(budget: Mapping[str, Any]) -> frozenset[int]:
+    """Ids of the Kafka nodes that a PodDisruptionBudget leaves out."""
     rules = budget["spec"]["selector"].get("matchExpressions") or ()
-    return next((int(rule["values"][0]) for rule in rules if rule["key"] == labels.NODE_ID), None)
+    return frozenset(int(value) for rule in rules if rule["key"] == labels.NODE_ID for value in rule["values"])
 
 
 def network_policy(

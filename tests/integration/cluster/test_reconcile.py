@@ -144,11 +144,11 @@ async def test_the_network_policy_follows_peers_that_lose_a_field_or_go(world: W
 async def test_a_node_that_the_budget_left_out_is_protected_again(world: World) -> None:
     await apply_cluster(world)
     owner = parse(await settle_cluster(world)).owner_reference()
-    for spare, written in ((1, True), (None, True), (None, False)):
-        budget = protection.disruption_budget("demo", world.namespace, owner, evictable=False, spare=spare)
+    for left_out, written in (({1, 2}, True), ({1}, True), (set(), True), (set(), False)):
+        budget = protection.disruption_budget("demo", world.namespace, owner, evictable=False, unprotected=left_out)
         assert await world.kube.ensure(budget) is written
         [present] = await world.list("PodDisruptionBudget", "policy/v1")
-        assert protection.evictable_node_id(present) == spare
+        assert protection.unprotected_node_ids(present) == left_out
 
 
 async def test_static_configuration_rolls_one_node_at_a_time_whenever_the_operator_dies(world: World) -> None:

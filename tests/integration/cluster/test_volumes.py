@@ -52,6 +52,16 @@ async def test_volumes_grow_under_running_nodes_if_their_class_allows_it(world: 
         assert "data-demo-nodes-0 from 1Gi to 2Gi (the storage driver hasn't started to resize it)" in ready["message"]
         await _volumes_have(world, "2Gi")
         await settle_cluster(world)
+        larger = {"spec": {"resources": {"requests": {"storage": "3Gi"}}}}
+        await world.as_user.patch("v1", "PersistentVolumeClaim", world.namespace, "data-demo-nodes-0", larger)
+        await _volumes_have(world, "3Gi")
+        await reconcile_cluster(world)
+        assert (await ready_condition(world))["status"] == "True", "the size is a minimum"
+        await _storage(world, "1Gi", class_name)
+        await reconcile_cluster(world)
+        ready = await ready_condition(world)
+        assert ready["reason"] == "InvalidSpec"
+        assert "data-demo-nodes-1 has 2Gi, but the spec asks for 1Gi" in ready["message"]
     else:
         assert ready["reason"] == "InvalidSpec"
         assert "data-demo-nodes-0 can't grow to 2Gi; put storage.size back to 1Gi" in ready["message"]

@@ -84,8 +84,8 @@ spec:
                       description: Each node's volume.
                       properties:
                         size:
-                          description: Size, as a Kubernetes quantity. Can be raised if the storage class allows it, but never
-                            lowered.
+                          description: Minimum size, as a Kubernetes quantity. Can be raised if the storage class allows it,
+                            but not lowered.
                           maxLength: 30
                           type: string
                           x-kubernetes-validations:

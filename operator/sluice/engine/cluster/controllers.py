@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from sluice.api.cluster import Role
 from sluice.engine.cluster.objects import ClusterObjects
-from sluice.engine.cluster.step_values import DesiredNodes, KafkaView, VoterState
+from sluice.engine.cluster.step_values import DesiredNodes, KafkaView, NodesView, VoterState
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.errors import KafkaError
 from sluice.manifests import labels, names
@@ -92,18 +92,19 @@ def running_controllers(objects: ClusterObjects) -> set[int]:
 
 
 def observe_departure(
-    objects: ClusterObjects, desired: DesiredNodes, kafka: KafkaView, *, settled: bool
+    objects: ClusterObjects, desired: DesiredNodes, kafka: KafkaView, view: NodesView
 ) -> LeavingControllers:
-    """Inputs for deciding when former controllers are removed. ``settled``: every node runs as the spec asks."""
+    """Inputs for deciding when former controllers are removed."""
     staying = wanted_controllers(desired.nodes, desired.leaving)
     asked = sum(pool.replicas for pool in objects.cluster.spec.node_pools or () if Role.CONTROLLER in pool.roles)
     return LeavingControllers(
         stop_requested=former_controllers(objects, staying),
         wanted={id_: controller.name for id_, controller in staying.items()},
         quorum=kafka.votes.quorum if kafka.votes is not None else None,
-        settled=settled,
+        settled=not view.stale,
         forgets=can_remove_controllers(kafka.identity.format_version),
         postponed=len(staying) < asked,
+        stopping=frozenset(node.id for node in view.nodes if node.stopping),
     )
 
 

@@ -8,9 +8,15 @@ from dataclasses import replace
 from sluice.api.objects import Cluster, Key
 from sluice.api.reasons import Reason
 from sluice.engine.cluster.deletion_policy import ClusterData
-from sluice.engine.cluster.disruption_budget import protect_existing_nodes, sync_disruption_budget
+from sluice.engine.cluster.disruption_budget import (
+    protect_existing_nodes,
+    sync_disruption_budget,
+    tighten_disruption_budget,
+)
+from sluice.engine.cluster.eviction_lock import block_evictions, read_budget
 from sluice.engine.cluster.external import SLOWED_USERS_SECONDS, KafkaSurveyor, SlowedUsers, report_external
 from sluice.engine.cluster.failover.lost_machines import recover_lost_nodes
+from sluice.engine.cluster.gated_nodes import add_leftover_nodes, mark_idle_nodes
 from sluice.engine.cluster.keys.expiry_metrics import export_stored_expiry
 from sluice.engine.cluster.keys.listener_files import ShakeHands
 from sluice.engine.cluster.keys.rotation import load_keys
@@ -43,7 +49,7 @@ from sluice.kafka.errors import KafkaError
 from sluice.kafka.tls_handshake import shake_hands
 from sluice.observability.node_metrics import read_log_recovery, read_node
 from sluice.plan.cluster.changed_pods import warn_of_small_limits
-from sluice.plan.cluster.restart_gate import NodesUpToDate, RestartNode
+from sluice.plan.cluster.restart_gate import NodesUpToDate, RestartNode, RestartWait
 from sluice.plan.cluster.upgrade.steps import AdvanceNode, DeferRestarts, RecordUpgrade
 from sluice.plan.cluster.zones import warn_of_uneven_pools
 from sluice.plan.problem import Problem
@@ -171,19 +177,23 @@ class ClusterReconciler:
             await stop_restored_nodes(objects)
             token_keys = await self._token_keys.ensure(objects)
             observed = await ensure_nodes(objects, await observe_cluster(self._context, objects, self._shake))
-        except UserError:
+            cluster = await self._record_new_nodes(cluster, observed)
+            observed = replace(observed, view=add_leftover_nodes(objects, observed.view, self._context.clock()))
+            await tighten_disruption_budget(objects, observed.view.nodes)
+            observed = replace(observed, keys=await load_keys(self._context, objects, observed.keys))
+            kafka = await self._kafka.sync(cluster, objects, observed)
+        except ChangedError:
+            raise
+        except (UserError, WaitingError, KafkaError):
             await protect_existing_nodes(self._context, objects)
             raise
-        cluster = await self._record_new_nodes(cluster, observed)
-        # Closed before Kafka is asked, which may take long or fail. Only Kafka's answers open it, below.
-        await sync_disruption_budget(objects, observed.view)
-        observed = replace(observed, keys=await load_keys(self._context, objects, observed.keys))
-        kafka = await self._kafka.sync(cluster, objects, observed)
+        view = mark_idle_nodes(objects, observed.view, kafka.state, kafka.away, self._context.clock())
+        observed = replace(observed, view=view)
 
         decided = await decide_upgrade_step(self._context, self._watches, self._probing, cluster, observed, kafka)
         decided, refused = await self._prepare(cluster, objects, observed, decided)
-        busy = bool(decided.restarts or decided.cold or kafka.fenced)
-        guarded = await sync_disruption_budget(objects, observed.view, kafka.state, busy=busy)
+        if not decided.restarts:
+            await sync_disruption_budget(objects, view.nodes, kafka.state, busy=decided.delays_evictions(kafka))
 
         await self._carry_out_step(cluster, objects, observed, decided)
         undone = [
@@ -208,7 +218,7 @@ class ClusterReconciler:
             decided,
             replicas,
             undone,
-            guarded=guarded,
+            guarded=not read_budget(objects).is_open,
             leaders_misplaced=leaders_misplaced,
             notes=[*notes, *strays.notes],
             strays=strays,
@@ -231,11 +241,15 @@ class ClusterReconciler:
     async def _prepare(
         self, cluster: Cluster, objects: ClusterObjects, observed: ObservedCluster, decided: NodeDecision
     ) -> tuple[NodeDecision, list[Problem]]:
-        """Write the template of a node that is about to be restarted.
+        """Before a restart, block evictions and write the node's template.
 
-        Returns the decision, changed to a deferral if Kubernetes refuses the template, and the refusal as a problem.
+        Returns the decision, and a refusal as a problem. The decision is changed to a wait if a pod has gone down
+        meanwhile, and to a deferral if Kubernetes refuses the template.
         """
         refused = observed.refused
+        if decided.restarts and (down := await block_evictions(objects)):
+            why = [f"pod {name} has just been evicted or has stopped" for name in down]
+            decided = replace(decided, step=RestartWait(why, blocked=False, brief=True))
         if isinstance(step := decided.step, RestartNode | AdvanceNode):
             try:
                 await write_template(objects, observed, step, self._context.clock())

@@ -22,10 +22,10 @@ from sluice.plan.cluster.addresses import Addresses
 from sluice.plan.cluster.identity import ClusterIdentity
 from sluice.plan.cluster.keys.rotations import Rotation
 from sluice.plan.cluster.nodes import LeftoverNode
-from sluice.plan.cluster.restart_gate import KafkaState, NodeHealth, RestartNode
+from sluice.plan.cluster.restart_gate import KafkaState, NodeHealth, NodeState, RestartNode
 from sluice.plan.cluster.upgrade import assignments
 from sluice.plan.cluster.upgrade.soak import UpgradeNode
-from sluice.plan.cluster.upgrade.steps import AdvanceNode, Decision, DeferRestarts, SoakNodes
+from sluice.plan.cluster.upgrade.steps import AdvanceNode, Decision, DeferRestarts, RecordUpgrade, SoakNodes
 from sluice.plan.kafka_types import Broker, ClusterDescription, QuorumDescription
 from sluice.plan.problem import Problem
 
@@ -85,12 +85,19 @@ class NodesView:
         bodies: StatefulSets, by node id.
         upgrade: record of the latest upgrade.
         target: hashes of the spec and of the Sluice release, which identify an upgrade.
+        leftover: existing nodes that Sluice no longer updates. The restart gate has to know them all the same.
     """
 
     bodies: Mapping[int, Body]
     members: Sequence[UpgradeNode]
     upgrade: UpgradeStatus | None = None
     target: str = ""
+    leftover: Sequence[NodeState] = ()
+
+    @property
+    def nodes(self) -> list[NodeState]:
+        """Every node whose pod the PodDisruptionBudget can select."""
+        return [*(member.node for member in self.members), *self.leftover]
 
     @property
     def stale(self) -> bool:
@@ -320,6 +327,15 @@ class NodeDecision:
         """Whether a node is restarted now."""
         return isinstance(self.step, RestartNode | AdvanceNode)
 
+    def delays_evictions(self, kafka: KafkaView) -> bool:
+        """Whether evictions wait: for the step that follows a record at once, or for a cold or fenced broker.
+
+        They also wait while no broker of the spec is ready, since Kafka isn't asked about the other nodes then.
+        """
+        awaited = kafka.fenced - {node.id for node in self.view.nodes if node.idle}
+        asked = kafka.description is not None or bool(kafka.unreachable)
+        return isinstance(self.step, RecordUpgrade) or bool(self.cold or awaited) or not asked
+
     @property
     def calm(self) -> bool:
         """Whether every node is ready and none is about to be restarted (a canary that is watched is no roll)."""
@@ -331,10 +347,12 @@ class NodeDecision:
         """Whether moves of replicas may begin: no node is about to be restarted, or a broker is ``gone``.
 
         Moves would delay a rolling restart, or distort the measurements of upgraded nodes. But a restart waits for gone
-        brokers, perhaps for ever, and meanwhile their partitions lack replicas.
+        brokers, perhaps for ever, and meanwhile their partitions lack replicas. The same holds for a leaving broker
+        that doesn't come back.
         """
         idle = isinstance(self.step, DeferRestarts) or (isinstance(self.step, SoakNodes) and self.step.paused)
-        return bool(gone) or idle or not self.view.stale or self.view.rolled_back
+        lost = any(node.leaving and node.broker and node.overdue and not node.idle for node in self.view.nodes)
+        return bool(gone) or lost or idle or not self.view.stale or self.view.rolled_back
 
 
 @dataclass(frozen=True)

@@ -95,6 +95,7 @@ class LeavingControllers:
             metadata version, since it never reported support for it.
         draining: a leaving broker still has replicas, and may know only the former controllers.
         postponed: the spec asks for more controllers than ``wanted``, which Sluice can't create yet.
+        stopping: ids of nodes whose pods are going down, as after an eviction. The quorum takes seconds to notice.
     """
 
     stop_requested: Mapping[int, bool]
@@ -104,6 +105,7 @@ class LeavingControllers:
     forgets: bool
     draining: bool = False
     postponed: bool = False
+    stopping: frozenset[int] = frozenset()
 
     def why_kept(self, node: int) -> str | None:
         """The reason that a leaving node can't stop yet or, once stopped, can't be deleted.
@@ -126,6 +128,8 @@ class LeavingControllers:
             return "brokers that are being removed still have replicas"
         if not self.settled:
             return "other nodes are restarted first, because they have to know which controllers remain"
+        if (self.stopping - {node}) & self.quorum.caught_up:
+            return "another controller is going down"
         return explain_needed_controller(node, self.wanted, self.quorum)
 
 

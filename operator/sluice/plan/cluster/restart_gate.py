@@ -7,6 +7,9 @@ of caught-up controllers remains.
 Order: broken nodes and unregistered brokers; controllers (the active one last); brokers (leaving ones last). If none of
 them may go down, a lagging node may: its restart can help.
 
+The gate has to know every node that runs, also those of pools that the spec no longer has. It waits for each that isn't
+ready, unless that node is idle.
+
 No restart is decided elsewhere. Other objections to a node's restart are passed in as ``vetoes``.
 """
 
@@ -14,11 +17,12 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import Enum
 from itertools import chain
 from types import MappingProxyType
 
+from sluice.manifests.names import PROBE_TOPIC
 from sluice.plan.kafka_types import QuorumDescription, TopicDescription, TopicPartition
 from sluice.plan.text import join_some
 
@@ -59,11 +63,17 @@ class NodeState:
     """Kubernetes refuses its pod, or hasn't started Kafka in it for a minute. Only another template may help."""
     recovering: bool = False
     """The broker is recovering its logs, and makes progress. A restart would make it begin again."""
+    stopping: bool = False
+    """Its pod is being deleted, or Kafka doesn't run in the next one yet. Kafka may take seconds to notice."""
+    overdue: bool = False
+    """Its pod has been unready for longer than an ordinary start takes."""
+    idle: bool = False
+    """It has been away for minutes, and Kafka does without it (`find_unused_nodes`), so nothing waits for it."""
 
     @property
     def is_broken(self) -> bool:
-        """Whether the node is stuck, has an expired certificate or a blocked pod, so a restart costs nothing."""
-        return self.health is NodeHealth.STUCK or self.certificate_expired or self.pod_blocked
+        """Whether the node is stuck or idle, has an expired certificate or a blocked pod: a restart costs nothing."""
+        return self.health is NodeHealth.STUCK or self.idle or self.certificate_expired or self.pod_blocked
 
 
 @dataclass(frozen=True)
@@ -115,6 +125,10 @@ class KafkaState:
     quorum: QuorumDescription
     partitions: Sequence[PartitionState]
 
+    def counts_on(self, node_id: int) -> bool:
+        """Whether a node serves as a broker, or is a caught-up voter."""
+        return node_id in self.brokers or node_id in self.quorum.caught_up
+
 
 @dataclass(frozen=True)
 class RestartNode:
@@ -163,7 +177,7 @@ def plan_restart(
         back: ids of nodes that are being rolled back to their former revision.
         vetoes: reasons to delay a node's restart for a minute at most, by node id. No other node restarts instead.
     """
-    step = _choose(nodes, kafka, back)
+    step = _choose(nodes, kafka and without_idle_probes(kafka, nodes), back)
     if isinstance(step, RestartNode) and step.node.id in vetoes:
         return RestartWait([vetoes[step.node.id]], blocked=False, brief=True)
     return step
@@ -178,11 +192,13 @@ def _choose(
     # A node with an expired certificate won't recover, and may be why Kafka can't be asked. (While its old connections
     # last, Kafka counts it as serving, and it is protected like any other node.)
     broken = sorted((node for node in stale if node.is_broken), key=_controllers_first)
-    suspect = [node for node in nodes if node.health is NodeHealth.STUCK and node.why_stale is None]
+    unready = [node for node in nodes if node.health is not NodeHealth.READY and not node.idle]
+    stuck = [node for node in unready if node.health is NodeHealth.STUCK]
     if broken:
         # Restarting a node that is down costs nothing. But if a node with the new revision is stuck, that revision is
         # suspect, and only rollbacks go on; unless Kafka doesn't answer at all, when only a new revision can help.
         refused: list[str] = []
+        suspect = [node for node in stuck if node.why_stale is None and not node.leaving]
         if suspect and kafka is not None:
             broken = [node for node in broken if node.id in back]
             if not broken:
@@ -194,14 +210,15 @@ def _choose(
                     node, f"{node.why_stale} ({node.trouble or 'it does not become ready'})", verdict.notes
                 )
             refused += verdict.against
-        return RestartWait(refused, blocked=True)
-    unready = [node for node in nodes if node.health is not NodeHealth.READY]
+        stale = [node for node in stale if not node.idle]
+        if not stale or not all(node.idle for node in broken):
+            return RestartWait(refused, blocked=True)
     if unready:
-        return RestartWait(_not_ready(unready), blocked=bool(suspect))
+        return RestartWait(_not_ready(unready), blocked=bool(stuck))
     if kafka is None:
         return RestartWait(["Kafka doesn't answer, so Sluice can't tell whether a node may be restarted"], blocked=True)
     against: dict[int, Sequence[str]] = {}
-    for candidate in chain(_next_group(stale, kafka), _lagging_nodes(stale, kafka)):
+    for candidate in chain(_next_group(stale, kafka), find_lagging_nodes(stale, kafka)):
         if candidate.id in against:
             continue
         verdict = _may_stop(candidate, nodes, kafka, down=False)
@@ -211,31 +228,28 @@ def _choose(
     return RestartWait([why for reasons in against.values() for why in reasons], blocked=True)
 
 
-def can_spare_any_node(nodes: Sequence[NodeState], kafka: KafkaState | None, *, before: bool) -> bool:
-    """Whether any one node may go down, whichever it is: Kubernetes chooses when machines are drained.
-
-    Args:
-        kafka: brokers, quorum and partitions; None if Kafka wasn't asked, or doesn't answer.
-        before: the previous answer, which stands while all nodes are ready and ``kafka`` is None.
-    """
-    # Without nodes of the spec, only former ones run, and nobody asks Kafka about them.
-    if not nodes or any(node.health is not NodeHealth.READY for node in nodes):
-        return False
-    return before if kafka is None else not any(_may_stop(node, nodes, kafka, down=False).against for node in nodes)
+def list_stop_objections(node: NodeState, nodes: Sequence[NodeState], kafka: KafkaState) -> Sequence[str]:
+    """The reasons why a working node may not go down now; empty if it may."""
+    return _may_stop(node, nodes, kafka, down=False).against
 
 
-def find_spare_node(nodes: Sequence[NodeState], kafka: KafkaState | None, *, before: int | None) -> int | None:
-    """Id of one lagging node that may be evicted while the other nodes may not; None if there is none.
+def find_unused_nodes(absent: Collection[int], kafka: KafkaState) -> frozenset[int]:
+    """The ids among ``absent`` that neither serve nor vote, and have no replicas but the probe's, which never move."""
+    unused = {node_id for node_id in absent if not kafka.counts_on(node_id)}
+    for partition in kafka.partitions:
+        if not unused:
+            break
+        if partition.name.topic != PROBE_TOPIC:
+            unused -= partition.replicas
+    return frozenset(unused)
 
-    Its machine may be why it lags. Only one node: two together may have records that no third has. ``before``: the
-    previous answer, which stands while ``kafka`` is None.
-    """
-    if any(node.health is not NodeHealth.READY for node in nodes):
-        return None
-    if kafka is None:
-        return before
-    behind = _lagging_nodes(nodes, kafka)
-    return next((node.id for node in behind if not _may_stop(node, nodes, kafka, down=False).against), None)
+
+def without_idle_probes(kafka: KafkaState, nodes: Iterable[NodeState]) -> KafkaState:
+    """Kafka's state without the probe's partitions on idle brokers, which would block the other replicas' brokers."""
+    if not (idle := {node.id for node in nodes if node.idle}):
+        return kafka
+    kept = [part for part in kafka.partitions if part.name.topic != PROBE_TOPIC or idle.isdisjoint(part.replicas)]
+    return replace(kafka, partitions=kept)
 
 
 def all_in_sync(topics: Iterable[TopicDescription], quorum: QuorumDescription) -> bool:
@@ -245,7 +259,7 @@ def all_in_sync(topics: Iterable[TopicDescription], quorum: QuorumDescription) -
     )
 
 
-def _lagging_nodes(nodes: Iterable[NodeState], kafka: KafkaState) -> Iterator[NodeState]:
+def find_lagging_nodes(nodes: Iterable[NodeState], kafka: KafkaState) -> Iterator[NodeState]:
     """Brokers with out-of-sync replicas (those with most first), and controllers that aren't caught up."""
     lacking = Counter(
         broker
@@ -288,6 +302,9 @@ def _may_stop(node: NodeState, nodes: Sequence[NodeState], kafka: KafkaState | N
         return _Verdict([f"{node.name} wouldn't start again: {node.lacks}"])
     if kafka is None or node.pod_blocked:
         return _Verdict(())
+    unnoticed = [other for other in nodes if other.stopping and kafka.counts_on(other.id)]
+    if unnoticed and not node.stopping and kafka.counts_on(node.id):
+        return _Verdict([f"{_names(unnoticed)} going down, and Kafka hasn't noticed yet"])
     against: list[str] = []
     notes: list[str] = []
     if node.controller:
@@ -297,19 +314,20 @@ def _may_stop(node: NodeState, nodes: Sequence[NodeState], kafka: KafkaState | N
         against += verdict.against
         notes += verdict.notes
     if not down:
-        missing = [other for other in nodes if other.broker and other.id not in kafka.brokers]
+        missing = [other for other in nodes if other.broker and not other.idle and other.id not in kafka.brokers]
         if missing and node not in missing:
             against.append(f"{_names(missing)} not registered with the controllers yet")
     return _Verdict(against, notes)
 
 
 def _quorum_objections(node: NodeState, nodes: Sequence[NodeState], quorum: QuorumDescription) -> list[str]:
-    if sum(other.controller for other in nodes) < 3:
+    voters = {voter.id for voter in quorum.voters}
+    if sum(other.controller and (other.id in voters or not other.leaving) for other in nodes) < 3:
         return []  # without spare controllers there is no restart without a pause
     if quorum.leader is None:
         return ["the controller quorum has no leader"]
-    absent = [other for other in nodes if other.controller and other.id not in {voter.id for voter in quorum.voters}]
-    if absent and node not in absent:
+    absent = [other for other in nodes if other.controller and not (other.id in voters or other.leaving or other.idle)]
+    if absent and node.id in voters:
         return [f"{_names(absent)} not in the controller quorum yet"]
     remaining = len(quorum.caught_up - {node.id})
     if remaining < quorum.majority:

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
+from sluice.api.base import FIELD_MANAGER
 from sluice.api.resources import parse_quantity
 
 
@@ -41,16 +42,29 @@ def size_of(claim: Mapping[str, Any]) -> str:
 
 
 def plan_resize(claim: Mapping[str, Any], wanted: str) -> KeepVolume | GrowVolume | RefuseResize:
-    """Decide whether to resize a PersistentVolumeClaim; ``wanted`` is the size in the spec."""
+    """Decide whether to resize a PersistentVolumeClaim; ``wanted``, the size in the spec, is a minimum."""
     requested, has = claim["spec"]["resources"]["requests"]["storage"], size_of(claim)
+    if quantity_bytes(wanted) > quantity_bytes(requested):
+        return GrowVolume(wanted)
+    if quantity_bytes(wanted) == quantity_bytes(requested) or not _is_requested_by_sluice(claim):
+        return KeepVolume()
+    # Sluice itself has asked for more, so the spec was lowered.
     if quantity_bytes(wanted) < quantity_bytes(has):
         return RefuseResize(
             f"{claim['metadata']['name']} has {has}, but the spec asks for {wanted}, and volumes can't "
             f"shrink: set storage.size back to {has}, or add a pool with smaller volumes"
         )
     # Kubernetes lets a failed expansion be lowered, but not down to the volume's present size.
-    unchanged = quantity_bytes(wanted) in (quantity_bytes(has), quantity_bytes(requested))
-    return KeepVolume() if unchanged else GrowVolume(wanted)
+    return KeepVolume() if quantity_bytes(wanted) == quantity_bytes(has) else GrowVolume(wanted)
+
+
+def _is_requested_by_sluice(claim: Mapping[str, Any]) -> bool:
+    """Whether Sluice was the last to set a claim's size, and not a user or a tool such as pvc-autoresizer."""
+    for entry in claim["metadata"].get("managedFields") or ():
+        requests = (entry.get("fieldsV1") or {}).get("f:spec", {}).get("f:resources", {}).get("f:requests", {})
+        if entry.get("manager") == FIELD_MANAGER and "f:storage" in requests:
+            return True
+    return False
 
 
 def waits_for_another_class(claim: Mapping[str, Any], wanted: str | None) -> bool:

@@ -9,6 +9,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from sluice.engine.cluster.controllers import WantedController, change_voters, observe_departure
+from sluice.engine.cluster.step_values import NodesView
 from sluice.kafka.errors import KafkaUnreachableError
 from sluice.manifests import labels
 from tests.unit.engine.cluster.test_objects import OURS, load, made
@@ -30,7 +31,7 @@ async def test_a_former_controller_goes_only_when_the_new_one_of_the_spec_exists
         votes=SimpleNamespace(quorum=quorum("0 1 2 5" if created else "0 1 2")),
         identity=SimpleNamespace(format_version="4.4.0"),
     )
-    assert observe_departure(await load(world, *former), desired, kafka, settled=True).why_kept(2) == why
+    assert observe_departure(await load(world, *former), desired, kafka, NodesView({}, [])).why_kept(2) == why
 
 
 async def test_a_vote_that_was_given_though_its_request_timed_out_counts_for_restarts() -> None:

@@ -19,7 +19,7 @@ spec:
     matchLabels:
       app.kubernetes.io/name: kafka
       sluice.dev/cluster: demo
-  unhealthyPodEvictionPolicy: AlwaysAllow
+  unhealthyPodEvictionPolicy: IfHealthyBudget
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

@@ -2,50 +2,93 @@
 
 from __future__ import annotations
 
-from sluice.plan.cluster.restart_gate import (
-    NodeHealth,
-    PartitionState,
-    all_in_sync,
-    can_spare_any_node,
-    find_spare_node,
-)
-from sluice.plan.kafka_types import (
-    PartitionDescription,
-    TopicDescription,
-)
-from tests.unit.plan.cluster.test_restart_gate import kafka, node, partition, quorum
+from dataclasses import replace
+
+import pytest
+
+from sluice.manifests.names import PROBE_TOPIC
+from sluice.plan.cluster.evictions import NO_EVICTIONS, EvictionBudget, find_disrupted_pods, plan_budget, tighten_budget
+from sluice.plan.cluster.restart_gate import NodeHealth, PartitionState, all_in_sync
+from sluice.plan.kafka_types import PartitionDescription, TopicDescription
+from tests.unit.plan.cluster.test_restart_gate import away, kafka, node, partition, quorum
+
+OPEN = EvictionBudget(is_open=True)
+NODES = [node(number, stale=False) for number in range(3)]
+STARTING = node(3, stale=False, health=NodeHealth.STARTING, roles="b")
+
+
+def only(*ids: int) -> EvictionBudget:
+    return EvictionBudget(unprotected=frozenset(ids))
 
 
 def test_kubernetes_may_take_a_node_only_when_the_last_one_is_in_sync_again() -> None:
-    nodes = [node(number, stale=False) for number in range(3)]
-    down = [*nodes[:2], node(2, stale=False, health=NodeHealth.STARTING)]
+    down = [*NODES[:2], node(2, stale=False, health=NodeHealth.STARTING)]
     behind, caught_up = partition("orders", {0, 1, 2}, {0, 1}), partition("orders", {0, 1, 2})
-    assert not can_spare_any_node(down, None, before=True)
-    assert not can_spare_any_node(down, kafka(caught_up), before=True)
-    assert not can_spare_any_node(nodes, kafka(behind), before=True)
-    assert not can_spare_any_node(nodes, kafka(caught_up, seen=quorum(behind=frozenset({2}))), before=True)
-    assert can_spare_any_node(nodes, kafka(caught_up), before=False)
+    assert plan_budget(OPEN, down, None) == NO_EVICTIONS
+    assert plan_budget(OPEN, down, kafka(caught_up)) == NO_EVICTIONS
+    assert not plan_budget(OPEN, NODES, kafka(behind)).is_open
+    assert not plan_budget(OPEN, NODES, kafka(caught_up, seen=quorum(behind=frozenset({2})))).is_open
+    assert plan_budget(OPEN, NODES, kafka(caught_up), busy=True) == NO_EVICTIONS
+    assert plan_budget(NO_EVICTIONS, NODES, kafka(caught_up)) == OPEN
     # Nothing that could get better is in the way.
-    assert can_spare_any_node(
-        nodes, kafka(partition("single", {0}), partition("orders", {0, 1, 2}, {0, 1}, min_isr=1)), before=False
-    )
+    state = kafka(partition("single", {0}), partition("orders", {0, 1, 2}, {0, 1}, min_isr=1))
+    assert plan_budget(NO_EVICTIONS, NODES, state) == OPEN
 
 
 def test_only_the_node_that_is_behind_may_be_evicted_while_others_have_what_it_lacks() -> None:
     """Its machine may be why, and then no other way leads out of it."""
     nodes = [node(number, stale=False) for number in range(5)]
 
-    def spared(*partitions: PartitionState) -> int | None:
-        return find_spare_node(nodes, kafka(*partitions, brokers=5, seen=quorum(5)), before=None)
+    def budget(*partitions: PartitionState) -> EvictionBudget:
+        return plan_budget(NO_EVICTIONS, nodes, kafka(*partitions, brokers=5, seen=quorum(5)))
 
     orders, prices = partition("orders", {0, 1, 2}, {0, 1}), partition("prices", {2, 3, 4}, {3, 4})
-    assert spared(orders) == 2
-    assert spared(orders, prices) == 2
-    assert spared(partition("orders", {0, 1, 2})) is None
-    assert spared(partition("orders", {0, 1, 2}, {2})) == 0, "one at a time"
-    assert find_spare_node(nodes, None, before=2) == 2, "the last answer holds until there is another"
+    assert budget(orders) == budget(orders, prices) == only(2)
+    assert budget(partition("orders", {0, 1, 2}, {2})) == only(0), "one at a time"
     down = [*nodes[:4], node(4, stale=False, health=NodeHealth.STARTING)]
-    assert find_spare_node(down, kafka(orders, brokers=5, seen=quorum(5)), before=2) is None
+    assert plan_budget(only(2), down, kafka(orders, brokers=5, seen=quorum(5))) == NO_EVICTIONS
+
+
+@pytest.mark.parametrize("state", [None, kafka(partition("orders", {0, 1, 3}, {0, 1}))])
+def test_a_broken_pod_may_be_evicted_and_one_that_starts_or_recovers_may_not(state) -> None:
+    def budget(**changes) -> EvictionBudget:
+        return plan_budget(only(3), [*NODES, replace(STARTING, **changes)], state)
+
+    assert budget() == budget(overdue=True, recovering=True) == NO_EVICTIONS
+    assert budget(overdue=True) == budget(health=NodeHealth.STUCK) == only(3)
+
+
+@pytest.mark.parametrize(("behind", "budget"), [(frozenset(), only(2)), (frozenset({1}), NO_EVICTIONS)])
+def test_an_unready_node_that_votes_may_be_evicted_only_if_the_quorum_can_spare_it(behind, budget) -> None:
+    nodes = [*NODES[:2], node(2, stale=False, health=NodeHealth.STUCK)]
+    assert plan_budget(NO_EVICTIONS, nodes, kafka(brokers=2, seen=quorum(behind=behind))) == budget
+
+
+def test_an_idle_broker_is_left_out_of_an_open_budget_until_it_is_back() -> None:
+    """Kubernetes would count its pod as the one that may be unavailable."""
+    budget = plan_budget(NO_EVICTIONS, [*NODES, away(3)], kafka(partition(PROBE_TOPIC, {1, 2, 3}, {1, 2})))
+    assert budget == EvictionBudget(is_open=True, unprotected=frozenset({3}))
+    assert tighten_budget(budget, [*NODES, STARTING]) == budget
+    assert tighten_budget(budget, [*NODES, replace(STARTING, recovering=True)]) == NO_EVICTIONS
+    assert tighten_budget(budget, [*NODES, replace(STARTING, health=NodeHealth.READY)]) == NO_EVICTIONS
+
+
+@pytest.mark.parametrize("before", [OPEN, NO_EVICTIONS, only(2)])
+def test_the_last_answer_holds_while_all_nodes_are_ready_and_kafka_gives_no_other(before) -> None:
+    assert plan_budget(before, NODES, None) == tighten_budget(before, NODES) == before
+
+
+def test_a_pod_is_disrupted_if_it_is_deleted_replaced_or_has_stopped_serving() -> None:
+    def pod(ready: str = "True", restarts: int = 0, **metadata) -> dict:
+        kafka_container = {"name": "kafka", "restartCount": restarts}
+        status = {"conditions": [{"type": "Ready", "status": ready}], "containerStatuses": [kafka_container]}
+        return {"metadata": {"name": "a", "uid": "1", **metadata}, "status": status}
+
+    stopping = pod(deletionTimestamp="2026-01-01T00:00:00Z")
+    for after in ([], [stopping], [pod(uid="2")], [pod("False")], [pod(restarts=1)]):
+        assert find_disrupted_pods([pod()], after) == ["a"]
+    assert find_disrupted_pods([pod()], [pod()]) == find_disrupted_pods([stopping], []) == []
+    assert find_disrupted_pods([pod("False")], [pod("False", restarts=1)]) == []
 
 
 def test_a_replica_or_a_controller_that_is_behind_is_noticed_though_all_pods_are_ready() -> None:
@@ -55,8 +98,3 @@ def test_a_replica_or_a_controller_that_is_behind_is_noticed_though_all_pods_are
     assert all_in_sync(topics(2, 0, 1), quorum())
     assert not all_in_sync(topics(0, 1), quorum())
     assert not all_in_sync(topics(0, 1, 2), quorum(behind=frozenset({2})))
-
-
-def test_who_is_not_asked_changes_nothing() -> None:
-    nodes = [node(number, stale=False) for number in range(3)]
-    assert [can_spare_any_node(nodes, None, before=before) for before in (True, False)] == [True, False]

@@ -8,6 +8,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from sluice.manifests.names import PROBE_TOPIC
+from sluice.plan.cluster.evictions import NO_EVICTIONS, plan_budget
 from sluice.plan.cluster.restart_gate import (
     KafkaState,
     NodeHealth,
@@ -16,7 +18,7 @@ from sluice.plan.cluster.restart_gate import (
     PartitionState,
     RestartNode,
     RestartWait,
-    can_spare_any_node,
+    find_unused_nodes,
     plan_restart,
 )
 from sluice.plan.kafka_types import (
@@ -242,10 +244,10 @@ def test_the_last_in_sync_replica_stays_up_while_others_are_to_come(replicas: se
     step = plan_restart(nodes, state)
     assert isinstance(step, RestartWait)
     assert "orders-0 (0 of" in step.why[0]
-    assert not can_spare_any_node(nodes, state, before=True)
+    assert not plan_budget(NO_EVICTIONS, nodes, state).is_open
     whole = kafka(partition("orders", replicas, min_isr=min_isr))
     assert isinstance(plan_restart(nodes, whole), RestartNode), "writes may pause, and nothing is lost"
-    assert can_spare_any_node(nodes, whole, before=False)
+    assert plan_budget(NO_EVICTIONS, nodes, whole).is_open
 
 
 def test_a_node_that_nobody_can_copy_from_is_restarted_though_it_has_the_only_copy() -> None:
@@ -287,7 +289,7 @@ def test_moves_that_take_hours_hold_up_neither_restarts_nor_drains() -> None:
     ):
         state = kafka(partition("orders", replicas, isr, staying=staying, adding={3}), brokers=4)
         assert isinstance(plan_restart(nodes, state), RestartNode)
-        assert can_spare_any_node(nodes, state, before=False)
+        assert plan_budget(NO_EVICTIONS, nodes, state).is_open
     behind = kafka(partition("orders", {0, 1, 2, 3}, {0, 1}, staying={0, 1, 3}, adding={3}), brokers=4)
     assert isinstance(plan_restart(nodes, behind), RestartWait)
     grows = kafka(partition("orders", {0, 3}, {0}, adding={3}), brokers=4)
@@ -405,3 +407,45 @@ def test_a_roll_of_a_healthy_cluster_always_ends(count: int, active: int, copies
         assert isinstance(step, RestartNode), step
         nodes[step.node.id] = dataclasses.replace(step.node, why_stale=None)
     assert plan_restart(nodes, state) == NodesUpToDate()
+
+
+def away(number: int, **changes) -> NodeState:
+    """A broker that fits no machine, and whose replicas other brokers have."""
+    return dataclasses.replace(node(number, stale=False, health=NodeHealth.STUCK, roles="b"), idle=True, **changes)
+
+
+def test_a_node_is_unused_if_it_neither_serves_nor_votes_and_has_only_the_probes_replicas() -> None:
+    state = kafka(
+        partition(PROBE_TOPIC, {0, 1, 4}, {0, 1}), partition("single", {5}), brokers=3, seen=quorum(4, leader=3)
+    )
+    assert find_unused_nodes({2, 3, 4, 5}, state) == {4}
+
+
+def test_an_idle_broker_holds_up_no_restart_and_gets_its_own_change_first() -> None:
+    nodes, state = [node(n) for n in range(3)], kafka(partition(PROBE_TOPIC, {1, 2, 3}, {1, 2}))
+    assert isinstance(plan_restart([*nodes, dataclasses.replace(away(3), idle=False)], state), RestartWait)
+    assert plan_restart([*nodes, away(3)], state).node.id == 1
+    assert plan_restart([*nodes, away(3, why_stale="its image")], state).node.id == 3
+    assert plan_restart([*nodes, away(3, why_stale="its image", volume_deleting=True)], state).node.id == 1
+
+
+@pytest.mark.parametrize(("voters", "step"), [(3, RestartWait), (5, RestartNode)])
+def test_an_idle_node_that_votes_is_still_missed_in_the_quorum(voters: int, step: type) -> None:
+    last = voters - 1
+    nodes = [*(node(n) for n in range(last)), away(last, controller=True)]
+    state = kafka(brokers=last, seen=quorum(voters, behind=frozenset({last})))
+    assert isinstance(plan_restart(nodes, state), step)
+    assert plan_budget(NO_EVICTIONS, nodes, state).is_open is (step is RestartNode)
+
+
+def test_the_controllers_of_a_removed_pool_count_for_the_quorum() -> None:
+    former = [dataclasses.replace(node(n, stale=False), leaving=True) for n in (1, 2)]
+    step = plan_restart([node(0), *former], kafka(seen=quorum(behind=frozenset({2}))))
+    assert "only 1 of 3 controllers" in step.why[0]
+
+
+def test_a_broken_node_that_still_serves_waits_until_kafka_has_noticed_an_eviction() -> None:
+    expired = dataclasses.replace(node(1), certificate_expired=True)
+    evicted = dataclasses.replace(node(2, stale=False, health=NodeHealth.STARTING), stopping=True)
+    step = plan_restart([node(0, stale=False), expired, evicted], kafka(partition("orders", {0, 1, 2})))
+    assert step.why == ["node-2 is going down, and Kafka hasn't noticed yet"]

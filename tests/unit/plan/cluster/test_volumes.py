@@ -49,6 +49,14 @@ def test_volumes_grow_and_never_shrink(capacity: str | None) -> None:
     assert "set storage.size back to 2Gi" in refused.message
 
 
+@pytest.mark.parametrize("capacity", ["1Gi", "2Gi"])
+def test_a_claim_that_somebody_else_has_grown_keeps_its_size_until_the_spec_asks_for_more(capacity: str) -> None:
+    grown = claim(capacity, sized_by="pvc-autoresizer")
+    assert plan_resize(grown, "1Gi") == plan_resize(grown, "1500Mi") == KeepVolume()
+    assert explain_pending_resize(grown, "1Gi") is None
+    assert plan_resize(grown, "3Gi") == GrowVolume("3Gi")
+
+
 def test_what_a_volume_could_not_get_can_be_taken_back() -> None:
     stuck = claim("1Gi", ("ControllerResizeError", "no quota left"))
     assert plan_resize(stuck, "1Gi") == KeepVolume()
@@ -67,10 +75,11 @@ def test_sizes_are_written_as_people_read_them(size: int, text: str) -> None:
     assert format_bytes(size) == text
 
 
-def claim(capacity: str | None, *conditions: tuple[str, str]) -> dict[str, Any]:
+def claim(capacity: str | None, *conditions: tuple[str, str], sized_by: str = "sluice") -> dict[str, Any]:
+    fields = {"f:spec": {"f:resources": {"f:requests": {"f:storage": {}}}}}
     status = {"conditions": [{"type": type_, "status": "True", "message": message} for type_, message in conditions]}
     return {
-        "metadata": {"name": "data-a"},
+        "metadata": {"name": "data-a", "managedFields": [{"manager": sized_by, "fieldsV1": fields}]},
         "spec": {"resources": {"requests": {"storage": "2Gi"}}},
         "status": status | ({"capacity": {"storage": capacity}} if capacity else {}),
     }

@@ -15,6 +15,7 @@ from sluice.api.placement import REBALANCE_ANNOTATION, Rebalance, Transfer
 from sluice.api.reasons import Reason
 from sluice.api.topic import DeletionPolicy
 from sluice.engine.cluster.controllers import observe_departure
+from sluice.engine.cluster.eviction_lock import block_evictions
 from sluice.engine.cluster.kafka_snapshot import KafkaSnapshot
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.cluster.step_values import KafkaView, NodeDecision, ObservedCluster, ReplicaProgress
@@ -133,7 +134,7 @@ class ReplicaMover:
             left, metrics = step.moves.left + len(step.moves.cramped) + step.running, self._context.metrics
             metrics.replace(cluster.key, metrics.replicas_to_move, {(cluster.namespace, cluster.name): left})
             remover = BrokerRemover(self._context, objects, admin)
-            going = observe_departure(objects, observed.desired, kafka, settled=not decided.view.stale)
+            going = observe_departure(objects, observed.desired, kafka, decided.view)
             waits = await remover.advance(cluster, kafka.brokers, placed, going, may_stop=step.problem is None)
             if waits is not None:
                 replicas = dataclasses.replace(replicas, moving=True, waits=[*replicas.waits, *waits])
@@ -356,7 +357,8 @@ class BrokerRemover:
             if step in _GOES and (why := departure.why_kept(node)) is not None:
                 waits += [] if leaving.stop_requested else [f"{observed.leaving[node]}: {why}"]
                 continue
-            await self._carry_out(cluster, node, stateful_set, step)
+            if step is not RemovalStep.STOP or not await block_evictions(self._objects):
+                await self._carry_out(cluster, node, stateful_set, step)
             return []
         return waits if waits or any(departure.stop_requested.values()) else None
 

@@ -71,6 +71,7 @@ async def decide_upgrade_step(
         permission=restart_permission(cluster, now),
         vetoes=_vetoes(observed, kafka, back),
         measured_before=measured(now - _BASELINE) if measured and may_begin else {},
+        leftover=view.leftover,
     )
     step = steps.plan_upgrade_step(view.upgrade, upgrade, cluster.spec.upgrade or Upgrade(), context.clock())
     return NodeDecision(step, replace(view, upgrade=step.status) if isinstance(step, RecordUpgrade) else view, back)

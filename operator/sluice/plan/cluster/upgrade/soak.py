@@ -76,9 +76,16 @@ class UpgradeNode:
 
 
 def sort_upgraded(members: Sequence[UpgradeNode]) -> list[UpgradeNode]:
-    """Nodes that run the target, in the order in which they were upgraded."""
+    """Nodes that run the target, in the order in which they were upgraded, except those that nothing waits for."""
     ours = [member for member in members if member.since is not None and not member.rolling_back]
+    ours = [member for member in ours if not _is_excused(member)]
     return sorted(ours, key=lambda member: (member.since, member.node.id))
+
+
+def _is_excused(member: UpgradeNode) -> bool:
+    """Whether a node is idle, and the target isn't why: it was down before, or the target can't cause its obstacle."""
+    elsewhere = member.obstacle is not None and member.obstacle not in member.possible_obstacles
+    return member.node.idle and (elsewhere or not member.worked)
 
 
 def soak_seconds(upgraded: Sequence[UpgradeNode], members: Sequence[UpgradeNode], policy: Upgrade) -> int:
@@ -118,7 +125,7 @@ def soaking_since(record: UpgradeStatus | None, members: Sequence[UpgradeNode], 
 
 def find_peers(upgraded: Sequence[UpgradeNode], members: Sequence[UpgradeNode]) -> dict[int, set[int]]:
     """For each upgraded node's id, the ids of working nodes with the same roles that aren't upgraded."""
-    others = [member.node for member in members if member.proven and not member.hopeless]
+    others = [member.node for member in members if member.proven and not (member.hopeless or member.node.idle)]
     return {
         node.id: {other.id for other in others if (other.broker, other.controller) == (node.broker, node.controller)}
         for node in (member.node for member in upgraded)

@@ -70,6 +70,7 @@ class ObservedUpgrade:
     ``target``: see `format_target`. ``retry``: value of the retry annotation. ``permission``: whether nodes may restart
     for a new Sluice release alone. ``vetoes``: reasons to delay restarts briefly, by node id. ``measured_before``: the
     probe's recent results, if an upgrade is about to begin.
+    ``leftover``: nodes that run but get no updates, such as those of a removed pool.
     """
 
     target: str
@@ -82,6 +83,7 @@ class ObservedUpgrade:
     permission: RestartPermission = ALWAYS
     vetoes: Mapping[int, str] = field(default_factory=dict)
     measured_before: Mapping[int, ProbeResults] = field(default_factory=dict)
+    leftover: Sequence[NodeState] = ()
 
 
 @dataclass(frozen=True)
@@ -236,7 +238,7 @@ def _choose_next_node(record: UpgradeStatus, state: ObservedUpgrade, policy: Upg
         for member in state.members
     ]
     permitted = record.cause is not UpgradeCause.RELEASE or record.at_once or state.permission.open
-    chosen = plan_restart(candidates, state.kafka, vetoes=state.vetoes if permitted else {})
+    chosen = plan_restart([*candidates, *state.leftover], state.kafka, vetoes=state.vetoes if permitted else {})
     if isinstance(chosen, RestartNode):
         if not permitted and chosen.node.id not in broken:
             if state.permission.forced:
@@ -269,7 +271,7 @@ def _soak(
     if seconds == 0:
         return None
     since = watched_since(upgraded) or now
-    probed = {member.node.id for member in state.members if member.node.broker and not member.node.leaving}
+    probed = {m.node.id for m in state.members if m.node.broker and not (m.node.leaving or m.node.idle)}
     brokers = probed & {member.node.id for member in upgraded}
     others = probed & {member.node.id for member in state.members if member.proven}
     window, analysis = state.window, policy.analysis
@@ -395,7 +397,7 @@ def _decide_restarts(state: ObservedUpgrade) -> RestartNode | RestartWait | Node
             node = dataclasses.replace(node, health=NodeHealth.STUCK)
             back.add(node.id)
         nodes.append(node)
-    return plan_restart(nodes, state.kafka, back, state.vetoes)
+    return plan_restart([*nodes, *state.leftover], state.kafka, back, state.vetoes)
 
 
 def _share(state: ObservedUpgrade, upgraded: Sequence[UpgradeNode]) -> str:

@@ -1,0 +1,51 @@
+"""A cluster's PodDisruptionBudget as the lock between evictions and what the operator itself does to nodes.
+
+While the budget allows an eviction, anything that was read may be out of date already. So the operator closes it and
+reads the pods again, before it takes a node down or allows other evictions.
+"""
+
+from __future__ import annotations
+
+from sluice.engine.cluster.objects import ClusterObjects
+from sluice.manifests import labels, names, protection
+from sluice.plan.cluster.evictions import NO_EVICTIONS, EvictionBudget, find_disrupted_pods
+
+
+def read_budget(objects: ClusterObjects) -> EvictionBudget:
+    """The evictions that the cluster's PodDisruptionBudget allows. A missing budget is created closed."""
+    body = objects.get("PodDisruptionBudget", names.disruption_budget(objects.cluster.name))
+    if body is None:
+        return NO_EVICTIONS
+    return EvictionBudget(body["spec"].get("maxUnavailable") != 0, protection.unprotected_node_ids(body))
+
+
+async def block_evictions(objects: ClusterObjects) -> list[str]:
+    """Close the budget for every pod; return the names of pods that have gone down since ``objects`` was loaded.
+
+    If there are none, no eviction has outdated what this reconciliation has read of pods and Kafka, and none will
+    before the budget is written again.
+    """
+    cluster = objects.cluster
+    await write_budget(objects, NO_EVICTIONS)
+    # The API server records an eviction in the budget before it deletes the pod, and the record stays until then.
+    body = await objects.kube.get(
+        "policy/v1", "PodDisruptionBudget", cluster.namespace, names.disruption_budget(cluster.name)
+    )
+    granted = ((body or {}).get("status") or {}).get("disruptedPods") or {}
+    pods = await objects.kube.list("v1", "Pod", cluster.namespace, labels.nodes_selector(cluster.name))
+    known = [pod for pod in objects.all("Pod") if labels.NODE_ID in (pod["metadata"].get("labels") or {})]
+    return sorted({*granted, *find_disrupted_pods(known, pods)})
+
+
+async def write_budget(objects: ClusterObjects, budget: EvictionBudget) -> None:
+    """Apply the PodDisruptionBudget that allows these evictions."""
+    cluster = objects.cluster
+    await objects.ensure(
+        protection.disruption_budget(
+            cluster.name,
+            cluster.namespace,
+            cluster.owner_reference(),
+            evictable=budget.is_open,
+            unprotected=budget.unprotected,
+        )
+    )

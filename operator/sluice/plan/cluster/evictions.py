@@ -1,0 +1,115 @@
+"""Which of Kafka's pods Kubernetes may evict, as when a machine is drained.
+
+Kubernetes chooses the pod, so the PodDisruptionBudget is open only while the restart gate would let any one node go
+down. A node that may go down while the others may not is left out of the budget.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Any, Final
+
+from sluice.plan.cluster.kafka_pod import is_serving, kafka_status
+from sluice.plan.cluster.restart_gate import (
+    KafkaState,
+    NodeHealth,
+    NodeState,
+    find_lagging_nodes,
+    list_stop_objections,
+    without_idle_probes,
+)
+
+
+@dataclass(frozen=True)
+class EvictionBudget:
+    """The evictions that a cluster's PodDisruptionBudget allows.
+
+    Attributes:
+        is_open: any one of the protected nodes may be evicted.
+        unprotected: ids of the nodes that the budget leaves out, which may be evicted at any time.
+    """
+
+    is_open: bool = False
+    unprotected: frozenset[int] = frozenset()
+
+    def allows_more_than(self, other: EvictionBudget) -> bool:
+        """Whether this budget allows an eviction that ``other`` refuses."""
+        return (self.is_open and not other.is_open) or not self.unprotected <= other.unprotected
+
+
+NO_EVICTIONS: Final = EvictionBudget()
+
+
+def tighten_budget(before: EvictionBudget, nodes: Sequence[NodeState]) -> EvictionBudget:
+    """The part of a budget that still holds, judging by the pods alone. Only Kafka's state can allow more."""
+    unready = {node.id for node in nodes if node.health is not NodeHealth.READY}
+    still_down = frozenset(node.id for node in nodes if node.id in unready & before.unprotected and not node.recovering)
+    # A closed budget may leave out one ready node, because it lags. Any other has come back, and may be needed again.
+    ready = before.unprotected & {node.id for node in nodes} - unready
+    if nodes and unready == still_down and len(ready) <= (0 if before.is_open else 1):
+        return EvictionBudget(before.is_open, still_down | ready)
+    return EvictionBudget(unprotected=still_down)
+
+
+def plan_budget(
+    before: EvictionBudget, nodes: Sequence[NodeState], kafka: KafkaState | None, *, busy: bool = False
+) -> EvictionBudget:
+    """The evictions that are safe now.
+
+    Args:
+        nodes: every node whose pod the budget can select, also those of pools that the spec no longer has.
+        kafka: brokers, quorum and partitions; None if Kafka doesn't answer, or has every replica in sync as before.
+        busy: a node has just come back, or is about to go down.
+    """
+    broken = [node for node in nodes if _is_broken(node)]
+    if kafka is None:
+        kept = NO_EVICTIONS if busy else tighten_budget(before, nodes)
+        waited_for = any(node.health is not NodeHealth.READY for node in nodes) and not kept.is_open
+        return EvictionBudget(unprotected=_ids(broken)) if waited_for else kept
+    # Kubernetes would count an unready pod against an open budget, so an idle node has to be left out as well.
+    idle = [node for node in nodes if node.idle and node.health is not NodeHealth.READY]
+    unused = _ids([*idle, *(node for node in broken if not kafka.counts_on(node.id))])
+    needed = [node for node in nodes if not node.idle]
+    unready = [node for node in needed if node.health is not NodeHealth.READY]
+    if busy or not needed:
+        return EvictionBudget(unprotected=unused)
+    # Whole partitions can spare any one replica, and nearly all are whole.
+    kafka = without_idle_probes(replace(kafka, partitions=[p for p in kafka.partitions if not p.whole]), nodes)
+    if not unready and not any(list_stop_objections(node, nodes, kafka) for node in needed):
+        return EvictionBudget(is_open=True, unprotected=unused)
+    # The machine may be why a node lags or is unready. Only one node: two may have records that no third has.
+    if unready:
+        candidates = unready if len(unready) == 1 and unready[0] in broken else []
+    else:
+        candidates = list(find_lagging_nodes(needed, kafka))
+    spare = next((node for node in candidates if not list_stop_objections(node, nodes, kafka)), None)
+    return EvictionBudget(unprotected=unused if spare is None else unused | {spare.id})
+
+
+def _is_broken(node: NodeState) -> bool:
+    """Whether a node is unready, and an eviction would interrupt neither its start nor the recovery of its logs."""
+    if node.health is NodeHealth.READY or node.recovering:
+        return False
+    return node.health is NodeHealth.STUCK or node.overdue
+
+
+def _ids(nodes: Iterable[NodeState]) -> frozenset[int]:
+    return frozenset(node.id for node in nodes)
+
+
+def find_disrupted_pods(before: Iterable[Mapping[str, Any]], after: Iterable[Mapping[str, Any]]) -> list[str]:
+    """Names of the pods that have been deleted, or whose Kafka has stopped serving, between two listings."""
+    by_uid = {pod["metadata"]["uid"]: pod for pod in after}
+    return [
+        pod["metadata"]["name"]
+        for pod in before
+        if "deletionTimestamp" not in pod["metadata"] and _is_disrupted(pod, by_uid.get(pod["metadata"]["uid"]))
+    ]
+
+
+def _is_disrupted(before: Mapping[str, Any], after: Mapping[str, Any] | None) -> bool:
+    if after is None or "deletionTimestamp" in after["metadata"]:
+        return True
+    restarted = kafka_status(after).get("restartCount") != kafka_status(before).get("restartCount")
+    return is_serving(before) and (restarted or not is_serving(after))
