@@ -235,11 +235,11 @@ def build_cluster_status(cluster: Cluster, report: ClusterReport, now: datetime)
     bootstrap = report.observed.desired.addresses.bootstrap
     # Clients are sent to a new listener only once they can connect to any broker there.
     served = report.observed.desired.served | {listener_status.name for listener_status in before.listeners}
+    complete = not report.observed.desired.addresses.incomplete
+    has_arrived = view.runs_version(kafka.identity.version) and complete and all(node.ready for node in nodes)
     return MessagingClusterStatus(
         cluster_id=kafka.identity.cluster_id,
-        version=kafka.identity.version
-        if not view.stale and all(n.current and n.ready for n in nodes)
-        else before.version,
+        version=kafka.identity.version if has_arrived else before.version,
         format_version=kafka.identity.format_version,
         brokers=len(kafka.brokers) if kafka.description else before.brokers,
         nodes=nodes,
