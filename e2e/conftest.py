@@ -35,6 +35,7 @@ GROUPS = {
     "disaster": ("disaster",),
     "identity": ("identity", "lost_namespace"),
     "controllers": ("controllers",),
+    "zones": ("zones",),
     "cluster": ("cluster",),
     "keys": ("keys",),  # runs alone, too
     "unkind": ("unkind",),  # and so does this

@@ -130,6 +130,7 @@ SUITES: Final = (
                 "test_lost_namespace.py",
                 "test_rolling.py",
                 "test_runbooks.py",
+                "test_zones.py",
             ),
         ),
         sources=(

@@ -1,4 +1,5 @@
-# Three controllers of their own and a pool of brokers in each of three zones.
+# Three controllers and six brokers, spread evenly over three zones. Replace the zones with those that
+# `kubectl get nodes -L topology.kubernetes.io/zone` shows.
 apiVersion: sluice.dev/v1alpha1
 kind: MessagingCluster
 metadata:
@@ -10,6 +11,7 @@ spec:
     - name: controllers
       roles: [controller]
       replicas: 3
+      zones: [zone-a, zone-b, zone-c]
       storage:
         size: 20Gi
       jvm:
@@ -17,31 +19,17 @@ spec:
       resources:
         requests: {cpu: 500m, memory: 2Gi}
         limits: {memory: 2Gi}
-    - name: zone-a
+    - name: brokers
       roles: [broker]
-      replicas: 2
-      rack: zone-a
-      storage: &brokerStorage
+      replicas: 6
+      zones: [zone-a, zone-b, zone-c]
+      storage:
         size: 500Gi
-      jvm: &brokerJvm
+      jvm:
         heap: 6g
-      resources: &brokerResources
+      resources:
         requests: {cpu: "2", memory: 16Gi}
         limits: {memory: 16Gi}
-    - name: zone-b
-      roles: [broker]
-      replicas: 2
-      rack: zone-b
-      storage: *brokerStorage
-      jvm: *brokerJvm
-      resources: *brokerResources
-    - name: zone-c
-      roles: [broker]
-      replicas: 2
-      rack: zone-c
-      storage: *brokerStorage
-      jvm: *brokerJvm
-      resources: *brokerResources
   config:
     default.replication.factor: "3"
     auto.create.topics.enable: "false"

@@ -210,6 +210,8 @@ class ConditionType(StrEnum):
     OFFSETS_KEPT = "OffsetsKept"
     DELETED_WITH_OBJECT = "DeletedWithObject"
     CLIENTS_RESTARTED = "ClientsRestarted"
+    QUORUM_SPREAD = "QuorumSpread"
+    PARTITIONS_SPREAD = "PartitionsSpread"
     PRINCIPALS_MANAGED = "PrincipalsManaged"
     ALL_TOPICS_ARCHIVED = "AllTopicsArchived"
     WITHOUT_GAPS = "WithoutGaps"

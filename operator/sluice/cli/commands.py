@@ -131,7 +131,7 @@ def check(
 
 
 def rebalance(cluster: ClusterName, namespace: Namespace = None, context: Context = None) -> None:
-    """Balance replicas over a cluster's brokers once, at the rate in spec.rebalance."""
+    """Spread partitions over a cluster's racks and balance its brokers once, at the rate in spec.rebalance."""
     from sluice.cli.cluster_rebalance import run_rebalance
 
     raise typer.Exit(run_rebalance(cluster, namespace, context))

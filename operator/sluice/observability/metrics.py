@@ -187,6 +187,12 @@ class Metrics:
             " lost, back to brokers that return, to new brokers, and replicas that a Topic asks for in addition.",
             ["namespace", "cluster"],
         )
+        self.partitions_on_too_few_racks = gauge(
+            "sluice_partitions_on_too_few_racks",
+            "Partitions whose replicas are in fewer zones or racks than they could be. Only for clusters with three or"
+            " more brokers, if the zones of all are known.",
+            ["namespace", "cluster"],
+        )
         self.replay_offsets = gauge("sluice_replay_offsets", "Offsets in the range of a replay.", ["namespace", "name"])
         self.replay_offsets_done = gauge(
             "sluice_replay_offsets_done", "Offsets that a replay has passed.", ["namespace", "name"]

@@ -38,6 +38,7 @@ from sluice.plan.archive.spec_checks import list_archive_mistakes
 from sluice.plan.cluster.broker_config import list_replication_refusals
 from sluice.plan.cluster.identity import version_key
 from sluice.plan.cluster.spec_conflicts import known_conflicts, warn_of_unapplied_fields
+from sluice.plan.cluster.spread import warn_of_pool_zones
 from sluice.plan.cluster.volumes import quantity_bytes
 from sluice.plan.maintenance_windows import list_window_errors
 from sluice.plan.ownership import allows_namespace
@@ -145,6 +146,7 @@ def find_warnings(body: Body, old_body: Body | None, view: ClusterView) -> list[
     warnings = warn_of_foreign_names(body, (view.cluster, view.target))
     if body["kind"] == "MessagingCluster":
         warnings += [*warn_of_tenant_changes(body, old_body, view.dependents), *warn_of_unapplied_fields(body)]
+        warnings += warn_of_pool_zones(body)
     elif body["kind"] == "User":
         warnings += check_user_acls(body, old_body)[1]
     old_body = _drop_if_moved(body, old_body)

@@ -133,6 +133,8 @@ class ManifestChange:
         if key.kind == "MessagingCluster" and old and body["spec"].get("version") != old["spec"].get("version"):
             why = "spec.version changes: only the cluster's status says how far back it may go"
             yield ManifestFinding(CheckLevel.UNCHECKED, why, ("spec", "version"))
+        if key.kind == "MessagingCluster" and old:
+            yield from _find_changed_zones(body["spec"], old["spec"])
         if key.kind == "Topic":
             former = old or self._predecessors.get(_find_claim(body))
             yield from self._check_schema(body, former or self._recover_schema(body))
@@ -212,6 +214,18 @@ class ManifestChange:
         else:
             effect = "a tool that prunes deletes it" + (", and its data stays" if "deletionPolicy" in spec else "")
         return ManifestFinding(CheckLevel.WARNING, f"removed: {effect}")
+
+
+def _find_changed_zones(spec: Body, old: Body) -> Iterator[ManifestFinding]:
+    """Existing pools whose ``zones`` may now lack the zone of a volume, which only Kubernetes knows."""
+    before = {pool["name"]: pool for pool in old.get("nodePools") or ()}
+    for number, pool in enumerate(spec.get("nodePools") or ()):
+        if "zones" not in pool or (former := before.get(pool["name"])) is None:
+            continue
+        had = former.get("zones") or [former.get("rack")]
+        if not set(had) <= set(pool["zones"]) or former.get("rackTopologyKey") != pool.get("rackTopologyKey"):
+            why = f"zones of node pool {pool['name']} change: that is refused if one of its volumes is in another zone"
+            yield ManifestFinding(CheckLevel.UNCHECKED, why, ("spec", "nodePools", number, "zones"))
 
 
 def _find_waiting_changes(spec: Body, old: Body) -> Iterator[ManifestFinding]:

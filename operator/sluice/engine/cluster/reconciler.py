@@ -29,6 +29,7 @@ from sluice.engine.cluster.replicas.leadership import LeaderBalancer
 from sluice.engine.cluster.replicas.reassignment import ReplicaMover
 from sluice.engine.cluster.restored_nodes import stop_restored_nodes
 from sluice.engine.cluster.running_kafka import RunningKafka
+from sluice.engine.cluster.spread import SpreadMonitor
 from sluice.engine.cluster.status import PHASES, READY_AGAIN, ClusterReport, build_cluster_status
 from sluice.engine.cluster.step_values import NodeDecision, ObservedCluster
 from sluice.engine.cluster.stray_folders import StrayFolderCleaner
@@ -80,6 +81,7 @@ class ClusterReconciler:
         self._strays = StrayFolderCleaner(context)
         self._reassignments = ReplicaMover(context)
         self._leaderships = LeaderBalancer(context)
+        self._spread = SpreadMonitor(context)
         self._token_keys = TokenKeys(context)
         self._inventories = InventoryRequests(context)
         self._surveys = KafkaSurveyor(context)
@@ -140,6 +142,7 @@ class ClusterReconciler:
         self._surveys.forget(key)
         self._restores.forget(key)
         self._token_keys.forget(key)
+        self._spread.forget(key)
         self._strays.forget(key)
         self._leaderships.clear_metrics(key)
         self._reassignments.clear_metrics(key)
@@ -222,6 +225,7 @@ class ClusterReconciler:
             leaders_misplaced=leaders_misplaced,
             notes=[*notes, *strays.notes],
             strays=strays,
+            spread=await self._spread.check(objects, observed.desired, kafka, replicas),
         )
         await self._write(cluster, report)
         return Outcome(requeue_after=min(report.requeue_after(), observed.keys.again))

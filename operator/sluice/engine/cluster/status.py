@@ -78,6 +78,7 @@ class ClusterReport:
         guarded: no pod may be evicted until the others have caught up.
         leaders_misplaced: some partitions aren't led by their preferred leader yet.
         notes: warnings for the message of the Ready condition.
+        spread: conditions on zones and machines whose loss would stop the cluster.
     """
 
     observed: ObservedCluster
@@ -88,6 +89,7 @@ class ClusterReport:
     guarded: bool = False
     leaders_misplaced: bool = False
     notes: Sequence[str] = ()
+    spread: Sequence[Condition] = ()
     strays: StrayFoldersView = field(default_factory=StrayFoldersView)
 
     @classmethod
@@ -259,7 +261,11 @@ def build_cluster_status(cluster: Cluster, report: ClusterReport, now: datetime)
         finalize=kafka.finalized or before.finalize,
         roll=view.used_roll_token(cluster.annotations.get(ROLL_ANNOTATION) or None, before.roll),
         rebalance=cluster.annotations.get(REBALANCE_ANNOTATION) or before.rebalance,
-        conditions=[*_conditions(cluster, report, now), *_principal_conditions(cluster, kafka.notes, now)],
+        conditions=[
+            *_conditions(cluster, report, now),
+            *_principal_conditions(cluster, kafka.notes, now),
+            *conditions.stamp_conditions(cluster, now, report.spread),
+        ],
     )
 
 

@@ -28,6 +28,7 @@ from sluice.plan.doctor.pods_and_volumes import (
     diagnose_volume,
     diagnose_volume_zones,
 )
+from sluice.plan.doctor.quorum_zones import diagnose_quorum_zones
 from sluice.plan.doctor.webhook import GUARDED_ACTIONS
 from sluice.plan.text import format_count
 
@@ -118,6 +119,7 @@ def _diagnose_resource(facts: ClusterFacts, now: datetime) -> Iterator[DoctorFin
         yield from diagnose_object(facts.cluster, now)
         yield from diagnose_majority_down(facts.cluster)
         yield from diagnose_conflicts(facts.cluster)
+        yield from diagnose_quorum_zones(facts.cluster, facts.pods, facts.machines)
     elif "MessagingCluster" not in facts.hidden:
         blocks = f"everything that refers to it: {format_count(len(facts.objects), 'object')}"
         then = "kubectl get messagingclusters.sluice.dev -A"

@@ -200,6 +200,12 @@ ADVICE: Final[Mapping[Reason, Advice]] = {
     Reason.KEY_NOT_FOUND: Advice(Severity.WARNING, "the erasure, if the topic has the key in another spelling"),
     Reason.WRITTEN_AGAIN: Advice(Severity.ERROR, _ERASURE),
     Reason.NOT_ERASED: Advice(Severity.ERROR, _ERASURE),
+    Reason.MAJORITY_IN_ONE_ZONE: Advice(Severity.WARNING, "nothing yet; if that zone fails, the whole cluster", _PODS),
+    Reason.MAJORITY_ON_ONE_MACHINE: Advice(
+        Severity.WARNING, "nothing yet; if that machine fails, the whole cluster", _PODS
+    ),
+    Reason.TOO_FEW_RACKS: Advice(Severity.WARNING, "nothing yet; if a zone fails, writes to these partitions"),
+    Reason.ZONES_UNKNOWN: Advice(Severity.NOTE, "nothing, but Sluice can't warn if one zone could stop the cluster"),
     Reason.PRINCIPAL_WITHOUT_USER: Advice(
         Severity.WARNING, "nothing, but neither revoke nor spec.tenants reach these principals"
     ),
@@ -287,8 +293,8 @@ def diagnose_object(body: Body, now: datetime) -> Iterator[DoctorFinding]:
                 is_unread = check["reason"] in (Reason.KAFKA_REFUSED, Reason.KAFKA_UNREACHABLE)
                 blocks = ADVICE[Reason.NO_EVIDENCE].blocks
                 yield replace(finding, severity=Severity.WARNING, blocks=blocks) if is_unread else finding
-    if (principals := conditions.get("PrincipalsManaged")) is not None:
-        yield from _diagnose_condition(key, principals, now)
+    for risk in filter(None, map(conditions.get, ("PrincipalsManaged", "QuorumSpread", "PartitionsSpread"))):
+        yield from _diagnose_condition(key, risk, now)
     if key.kind == "MessagingCluster" and ready["status"] == "True":
         yield from _diagnose_postponed(body, key, ready)
         yield from _diagnose_reassignment(body, key, ready, conditions.get("Reconciling"), now)

@@ -248,7 +248,7 @@ def diagnose_volume_zones(pod: Body, claims: Sequence[Body], classes: Sequence[B
             about = Key("PersistentVolumeClaim", meta["namespace"], meta["name"])
             what = (
                 f"its volume is in a place where its pod may not run, because StorageClass {class_name} creates "
-                "volumes before pods are scheduled. For pools with a rack, use a class with volumeBindingMode "
+                "volumes before pods are scheduled. With zones or a rack, use a class with volumeBindingMode "
                 f"{_AFTER_SCHEDULING}"
             )
             then = f"kubectl describe storageclass {class_name}"

@@ -448,9 +448,20 @@ def select_objects(documents: Iterable[Any], chosen: str | None, report: Convers
             )
         else:
             others[kind] += 1
+            if kind == "Kafka" and group in _GROUPS:
+                report.notes += _describe_racks(body)
     if others:
         report.ignored.append("other kinds: " + ", ".join(f"{kind} ({others[kind]})" for kind in sorted(others)))
     return _select_cluster(bodies, chosen, report) if bodies else []
+
+
+def _describe_racks(kafka: Body) -> Iterator[str]:
+    """A note if a Strimzi Kafka has racks. It isn't converted, and its successor would silently have none."""
+    if key := get_part(get_part(get_part(kafka, "spec"), "kafka"), "rack").get("topologyKey"):
+        yield (
+            f"{name_object(kafka)} spreads its replicas over racks. For the same in a Kafka that Sluice runs, set "
+            f"rackTopologyKey: {key} on each node pool, and list the values of that label in zones"
+        )
 
 
 def _select_cluster(bodies: list[Body], chosen: str | None, report: Conversion) -> list[Body]:

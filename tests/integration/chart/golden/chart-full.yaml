@@ -1775,6 +1775,34 @@ spec:
           of their lifetime, so something prevents that: the condition Ready of the {{ $labels.kind }} says what. Sluice renews
           CAs only if spec.keys gives them a lifetime: replace others yourself.'
         runbook_url: https://docs.example/runbooks/SluiceCertificateExpiring.md
+    - alert: SluiceQuorumNotSpread
+      expr: 'max by (kind, namespace, name) (sluice_object_condition_failing{type="QuorumSpread", status="False"})
+
+        '
+      for: 1h
+      labels:
+        severity: warning
+      annotations:
+        summary: One zone or machine has a majority of the controllers of {{ $labels.namespace }}/{{ $labels.name }}
+        description: If it fails, Kafka has no quorum and elects no new leaders. The cluster's condition QuorumSpread names
+          the zone or machine, and the controllers.
+        runbook_url: https://docs.example/runbooks/SluiceQuorumNotSpread.md
+    - alert: SluicePartitionsOnTooFewRacks
+      expr: 'max by (namespace, cluster) (sluice_partitions_on_too_few_racks) > 0
+
+        unless on (namespace, cluster)
+
+        max by (namespace, cluster) (sluice_replicas_to_move) > 0
+
+        '
+      for: 1h
+      labels:
+        severity: warning
+      annotations:
+        summary: '{{ $labels.namespace }}/{{ $labels.cluster }} has partitions on too few racks'
+        description: '{{ $value }} partitions are in fewer zones or racks than they could be, and no replicas are being moved.
+          Losing one zone can stop writes to them. The cluster''s condition PartitionsSpread names the topics.'
+        runbook_url: https://docs.example/runbooks/SluicePartitionsOnTooFewRacks.md
     - alert: SluicePrincipalWithoutUser
       expr: 'max by (kind, namespace, name) (sluice_object_condition_failing{type="PrincipalsManaged"})
 

@@ -741,6 +741,36 @@ tests:
           - {labels: '{alertname="SluiceConsumerGroupUnprotected", name="refused"}', value: 1}
           - {labels: '{alertname="SluiceConsumerGroupUnprotected", name="blind"}', value: 1}
           - {labels: '{alertname="SluiceConsumerGroupStuck", name="stuck"}', value: 1}
+  - name: 'a majority of the voters in one zone alarms, and neither unknown zones nor a change of controllers do'
+    interval: 1m
+    input_series:
+      - series: 'sluice_object_condition_failing{kind="MessagingCluster",namespace="demo",name="crowded",type="QuorumSpread",status="False",reason="MajorityInOneZone"}'
+        values: '1x70'
+      - series: 'sluice_object_condition_failing{kind="MessagingCluster",namespace="demo",name="blind",type="QuorumSpread",status="Unknown",reason="ZonesUnknown"}'
+        values: '1x70'
+      - series: 'sluice_object_condition_failing{kind="MessagingCluster",namespace="demo",name="changing",type="QuorumSpread",status="False",reason="MajorityInOneZone"}'
+        values: '1x10 stale'
+    promql_expr_test:
+      - expr: count by (name) (last_over_time(ALERTS{alertname="SluiceQuorumNotSpread", alertstate="firing"}[65m]))
+        eval_time: 65m
+        exp_samples:
+          - {labels: '{name="crowded"}', value: 1}
+  - name: 'partitions on too few racks alarm, unless replicas are being moved'
+    interval: 1m
+    input_series:
+      - series: 'sluice_partitions_on_too_few_racks{namespace="demo",cluster="narrow"}'
+        values: '15x70'
+      - series: 'sluice_partitions_on_too_few_racks{namespace="demo",cluster="spread"}'
+        values: '0x70'
+      - series: 'sluice_partitions_on_too_few_racks{namespace="demo",cluster="repairing"}'
+        values: '100-1x70'
+      - series: 'sluice_replicas_to_move{namespace="demo",cluster="repairing"}'
+        values: '100-1x70'
+    promql_expr_test:
+      - expr: count by (cluster) (last_over_time(ALERTS{alertname="SluicePartitionsOnTooFewRacks", alertstate="firing"}[65m]))
+        eval_time: 65m
+        exp_samples:
+          - {labels: '{cluster="narrow"}', value: 1}
   - name: 'a principal that stays without a User alarms, and one whose User is soon applied again does not'
     interval: 1m
     input_series:

@@ -155,6 +155,14 @@ def test_other_kinds_are_counted_in_one_line_and_name_no_second_kafka() -> None:
     assert found.ignored == ["other kinds: KafkaConnector (1), Service (2)"]
 
 
+def test_the_racks_of_a_kafka_are_noted_since_it_is_not_converted() -> None:
+    racked = build_topic("main", kind="Kafka", spec={"kafka": {"rack": {"topologyKey": "example.com/rack"}}})
+    found = convert_strimzi([build_topic(), racked, build_topic("plain", kind="Kafka")], "shared", None)
+    (note,) = found.notes
+    assert "set rackTopologyKey: example.com/rack on each node pool, and list the values of that label in zones" in note
+    assert not found.left_out
+
+
 def test_the_kinds_of_event_streams_are_strimzis() -> None:
     metadata = {"name": "orders", "labels": {"eventstreams.ibm.com/cluster": "es"}}
     theirs = build_topic(apiVersion="eventstreams.ibm.com/v1beta2", metadata=metadata)

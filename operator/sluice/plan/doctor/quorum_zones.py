@@ -1,0 +1,36 @@
+"""The zones of a cluster's controllers, where the user may read Kubernetes nodes and the operator may not."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from sluice.api.base import ConditionType
+from sluice.api.objects import Body, key_of
+from sluice.manifests import labels
+from sluice.plan.cluster.machines import parse_machine
+from sluice.plan.cluster.spread import ZONE_LABEL, NodePlace, assess_quorum
+from sluice.plan.doctor.finding import DoctorFinding
+from sluice.plan.doctor.object_advice import ADVICE, format_command
+
+
+def diagnose_quorum_zones(cluster: Body, pods: Sequence[Body], machines: Sequence[Body]) -> Iterator[DoctorFinding]:
+    """A finding if one zone has a majority of the controllers, and the cluster's condition can't tell."""
+    status = cluster.get("status") or {}
+    states = {condition["type"]: condition["status"] for condition in status.get("conditions") or ()}
+    if states.get(ConditionType.QUORUM_SPREAD) != "Unknown" or not machines:
+        return
+    zone_labels = {pool["name"]: pool.get("rackTopologyKey") for pool in cluster["spec"].get("nodePools") or ()}
+    voters = [
+        NodePlace(
+            int(marks[labels.NODE_ID]),
+            pod["metadata"]["name"].removesuffix("-0"),
+            pod["spec"].get("nodeName"),
+            zone_label=zone_labels.get(marks.get(labels.POOL)) or ZONE_LABEL,
+        )
+        for pod in pods
+        if labels.CONTROLLER in (marks := pod["metadata"].get("labels") or {})
+    ]
+    if warning := assess_quorum(voters, {machine.name: machine for machine in map(parse_machine, machines)}):
+        key, advice = key_of(cluster), ADVICE[warning.reason]
+        then = format_command(advice.next, key)
+        yield DoctorFinding(advice.severity, key, warning.reason.value, warning.message, advice.blocks, then)
