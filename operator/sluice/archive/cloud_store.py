@@ -10,6 +10,7 @@ import builtins
 import os
 import re
 import tempfile
+import weakref
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
@@ -96,6 +97,7 @@ class CloudStore:
     def _build_client(self, headers: dict[str, str]) -> Any:
         options: dict[str, Any] = {"allow_http": self._server.startswith("http:"), "timeout": "120s"}
         options |= {"read_timeout": "30s", "default_headers": headers}
+        options["pool_idle_timeout"] = "15s"  # One connection stays from commit to commit, and those of a burst go.
         if self._address.ca:
             options["root_certificate"] = self._address.ca
         if self._proxy and not self._address.ambient_identity:
@@ -291,7 +293,7 @@ class VersionedS3Store(CloudStore):
             verify = self._ca_file.name
         session = botocore.session.Session(variables)
         session.register_component("data_loader", _get_shared_loader())
-        return session.create_client(
+        client = session.create_client(
             "s3",
             region_name=self.settings["region"],
             endpoint_url=self.settings.get("endpoint"),
@@ -301,6 +303,9 @@ class VersionedS3Store(CloudStore):
             verify=verify,
             config=config,
         )
+        # The client has cycles, so its connections would stay open until a full garbage collection.
+        weakref.finalize(self, client.close)
+        return client
 
     async def _call(self, action: str, call: Callable[[Any], Any], absent: tuple[str, ...] = ()) -> Any:
         """Run a call of boto3 in a thread. The codes in ``absent`` give None."""

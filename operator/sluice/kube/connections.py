@@ -9,6 +9,7 @@ from urllib.parse import quote
 
 import aiohttp
 from aiohttp.client_proto import ResponseHandler
+from aiohttp.client_reqrep import ConnectionKey
 from kubernetes.aio.client.configuration import Configuration
 from kubernetes.aio.client.rest import RESTClientObject
 
@@ -53,6 +54,12 @@ class _Connector(aiohttp.TCPConnector):
         if wait := self._turns.wait(asyncio.get_running_loop().time()):
             await asyncio.sleep(wait)
         return await super()._create_connection(*args, **options)
+
+    def _release(self, key: ConnectionKey, protocol: ResponseHandler, *, should_close: bool = False) -> None:
+        """Use this connection next. aiohttp uses all in turn, so those of the largest burst would never become idle."""
+        super()._release(key, protocol, should_close=should_close)
+        if (idle := self._conns.get(key)) and idle[-1][0] is protocol:
+            idle.rotate()
 
 
 def impersonation_headers(user: Mapping[str, Any]) -> list[tuple[str, str]]:

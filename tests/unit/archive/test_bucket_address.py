@@ -12,6 +12,7 @@ from unittest.mock import AsyncMock
 
 import obstore
 import pytest
+from botocore.client import BaseClient
 from botocore.loaders import JSONFileLoader
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
@@ -19,6 +20,7 @@ from cryptography.hazmat.primitives.asymmetric import rsa
 from sluice.archive.cloud_settings import build_settings
 from sluice.archive.errors import BucketRefusedError
 from sluice.archive.store import BucketAddress, BucketLock, open_store
+from tests.support.company_pki import authority
 
 AWS = {"AWS_ACCESS_KEY_ID": "AKIDMINE", "AWS_SECRET_ACCESS_KEY": "hush"}
 AZURE = {"AZURE_STORAGE_ACCOUNT": "acme", "AZURE_STORAGE_KEY": "aHVzaA=="}
@@ -152,3 +154,14 @@ async def test_a_store_that_is_kept_notices_that_a_bucket_has_other_versions_now
     store._list_versions = AsyncMock(return_value=[("a", "copied")])
     now += 300_000
     assert "versionId=copied" in await store.sign("a", "original", 60)
+
+
+def test_a_store_that_is_dropped_closes_its_connections_and_removes_its_file_at_once(monkeypatch) -> None:
+    closed: list[object] = []
+    monkeypatch.setattr(BaseClient, "close", lambda client: closed.append(client))
+    store: Any = open_store(BucketAddress("s3://acme/main", ENDPOINT, credentials=AWS, ca=authority("CA").pem))
+    client, ca_file = store.boto, Path(store._ca_file.name)
+    assert ca_file.exists()
+    del store
+    assert client in closed
+    assert not ca_file.exists()

@@ -37,3 +37,24 @@ async def test_requests_side_by_side_have_a_connection_each_and_leave_it_to_late
         await kube.close()
     assert len(peers) == 10
     assert len(set(peers)) == 5
+
+
+async def test_after_a_burst_one_connection_gets_all_requests_so_that_the_others_become_idle() -> None:
+    together, peers = asyncio.Barrier(5), []
+
+    async def answer(request: web.Request) -> web.Response:
+        assert request.transport is not None
+        peers.append(request.transport.get_extra_info("peername"))
+        if len(peers) <= together.parties:
+            await together.wait()
+        return web.json_response({"kind": "Version"})
+
+    app = web.Application()
+    app.router.add_get("/version", answer)
+    async with TestServer(app) as running:
+        kube = Kube(Configuration(host=str(running.make_url("/")).rstrip("/")))
+        await asyncio.gather(*(kube.version() for _ in range(5)))
+        for _ in range(10):
+            await kube.version()
+        await kube.close()
+    assert (len(set(peers[:5])), len(set(peers[5:]))) == (5, 1)
