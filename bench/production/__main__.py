@@ -16,7 +16,7 @@ from bench.common import keep_part
 from bench.production.results import PartResult
 
 RESULTS: Final = Path(__file__).parents[1] / "results" / "production.json"
-PARTS: Final = ("histories", "partitions", "soak")
+PARTS: Final = ("histories", "partitions", "features", "soak")
 """Modules of this package, each with ``add_arguments(parser)`` and ``measure(options) -> PartResult``."""
 
 

@@ -56,6 +56,8 @@ class S3Access:
     writer_access_key: str = "writer"
     """May read, write, list and lock in all buckets, but delete nothing."""
     writer_secret_key: str = field(default_factory=lambda: secrets.token_hex(20))
+    further_access_keys: tuple[str, ...] = ()
+    """Of the administrator, each with ``secret_key``."""
 
     def client(self, *, writer: bool = False) -> Any:
         """A client of boto3 that repeats no request; the administrator's, unless it is for the ``writer``."""
@@ -100,10 +102,12 @@ class S3Access:
         actions = ["s3:Get*", "s3:List*", "s3:PutObject*", "s3:*MultipartUpload", "s3:UploadPart"]
         allowed = {"Effect": "Allow", "Action": actions, "Resource": ["*"]}
         policy = {"Version": "2012-10-17", "Statement": [allowed]}
-        admin = {"accessKey": self.access_key, "secretKey": self.secret_key}
+        admin = [
+            {"accessKey": key, "secretKey": self.secret_key} for key in (self.access_key, *self.further_access_keys)
+        ]
         writer = {"accessKey": self.writer_access_key, "secretKey": self.writer_secret_key}
         identities = [
-            {"name": "admin", "credentials": [admin], "actions": ["Admin", "Read", "Write", "List", "Tagging"]},
+            {"name": "admin", "credentials": admin, "actions": ["Admin", "Read", "Write", "List", "Tagging"]},
             {"name": "writer", "credentials": [writer], "policyNames": ["no-deletion"]},
         ]
         return json.dumps(
@@ -175,7 +179,9 @@ class S3Server(S3Access):
 
 
 @contextmanager
-def start_s3(folder: Path, *, host: str = "127.0.0.1", options: tuple[str, ...] = ()) -> Iterator[S3Server]:
+def start_s3(
+    folder: Path, *, host: str = "127.0.0.1", options: tuple[str, ...] = (), further_access_keys: tuple[str, ...] = ()
+) -> Iterator[S3Server]:
     """SeaweedFS with its data and log in ``folder``, once it stores objects. S3 is served at the address ``host``."""
     (folder / "data").mkdir(parents=True)
     port = free_port()
@@ -183,7 +189,9 @@ def start_s3(folder: Path, *, host: str = "127.0.0.1", options: tuple[str, ...] 
     command += [f"-s3.config={folder / 's3.json'}", f"-s3.ip.bind={host}", f"-s3.port={port}"]
     command += [f"-{part}.port={free_port()}" for part in ("master", "volume", "filer")]
     command += [f"-{part}.port.grpc={free_port()}" for part in ("master", "volume", "filer", "s3")]
-    server = S3Server(endpoint=f"http://{host}:{port}", folder=folder, command=tuple(command))
+    server = S3Server(
+        endpoint=f"http://{host}:{port}", folder=folder, command=tuple(command), further_access_keys=further_access_keys
+    )
     (folder / "s3.json").write_text(server.render_identities())
     try:
         server.restart()
