@@ -46,7 +46,7 @@ _AGAIN: Final = timedelta(seconds=30)
 _AGAIN_IF_NONE: Final = timedelta(minutes=5)
 """The same for a broker without any. They arise only when Kafka starts, and each start is followed by a check."""
 _PATIENCE: Final = timedelta(minutes=2)
-"""How long replicas wait for a broker whose check fails, as when DNS still has its former address. Then they return
+"""The time for which replicas wait for a broker whose check fails, as when DNS has its former address. Then they return
 as far as there is room: a check that never works must not keep them away."""
 _TOPICS_AT_ONCE: Final = 200
 """Topics that are described together, which limits the memory for a broker that returns with thousands."""
