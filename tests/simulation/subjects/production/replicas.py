@@ -12,6 +12,8 @@ _TOPICS = {"orders": (12, 3, {}), "clicks": (3, 2, {"min.insync.replicas": 1}), 
 """Partitions, replicas and settings."""
 _PARTITION_BYTES = DISK_GIB * 2**30 * 45 // 100 // 16
 """A broker with a replica of every partition fills 45 % of its disk: the same again doesn't fit below the limit."""
+_FORECAST_SECONDS = 6 * 3600
+"""For so long, the forecast of a disk that has received replicas keeps changing."""
 _LISTS = ("leader.replication.throttled.replicas", "follower.replication.throttled.replicas")
 _MARKER = "0:2147483647"
 _RATE = "follower.replication.throttled.rate"
@@ -55,6 +57,7 @@ class Replicas(Subject):
         if self.simulation.changes.racks_came_later:
             self.rebalance()
             self._cluster.settle()
+        self.simulation.skip(_FORECAST_SECONDS, looks=1)
 
     def _create(self, name):
         partitions, replicas, config = _TOPICS[name]
