@@ -31,6 +31,7 @@ class Changes(Subject):
         """The group and its fields from before the latest change of pods."""
         self._restarts, self._needed = Counter(), Counter()
         """By node: the restarts by Sluice since the cluster was last settled, and the changes that need one."""
+        self._needed_by_all = 0
         self._phase, self._is_rollback_due = None, False
         self._last_start = 0
         self.racks_came_later = False
@@ -97,6 +98,13 @@ class Changes(Subject):
         self._cluster.layout.brokers.name = f"brokers{self._count}"
         self._apply()
 
+    @action(0.4, when=lambda changes: changes._cluster.layout.groups[0].name == "controllers")
+    def replace_controllers(self):
+        """The other nodes restart once to learn of the new controllers, and once to forget the former ones."""
+        self._cluster.layout.groups[0].name = "voters"
+        self._needed_by_all += 2
+        self._apply()
+
     @action(0.5)
     def raise_storage_size(self):
         for group in self._cluster.layout.groups:
@@ -154,7 +162,7 @@ class Changes(Subject):
             self._cluster.report("a broker that recovers its logs is left alone", f"Sluice deletes {process.name}")
         if process.state is State.SERVING:
             self._restarts[process.id] += 1
-            if (count := self._restarts[process.id]) > (needed := self._needed[process.id]):
+            if (count := self._restarts[process.id]) > (needed := self._needed[process.id] + self._needed_by_all):
                 details = f"{process.name} is restarted {count} times for {needed} changes"
                 self._cluster.report("no node restarts more often than the changes need", details)
 
@@ -177,6 +185,7 @@ class Changes(Subject):
         if self._cluster.is_settled():
             self._restarts.clear()
             self._needed.clear()
+            self._needed_by_all = 0
             self._is_rollback_due = bool(self._list_broken())
 
     def _check_settings(self):

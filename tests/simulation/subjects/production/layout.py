@@ -6,6 +6,7 @@ from sluice.api.node_pool import NodePool
 from tests.simulation.subjects.production.machines import ZONE_KEY, ZONES
 
 HAS_ZONES = "zones" in NodePool.model_fields
+_STARTUP_TIMEOUT = {"startupTimeoutSeconds": 6 * 3600} if "startup_timeout_seconds" in NodePool.model_fields else {}
 MOST_BROKERS = 12
 DISK_GIB = 100
 BROKEN_OPTION = "-XX:+NoSuchOption"
@@ -55,6 +56,7 @@ class Layout:
             "replicas": group.replicas,
             "storage": {"size": f"{group.gib}Gi"},
             "resources": {"limits": {"memory": "8Gi"}},
+            **_STARTUP_TIMEOUT,
             **group.fields,
         }
         if "broker" not in group.roles:

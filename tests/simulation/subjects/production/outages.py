@@ -12,6 +12,7 @@ from tests.simulation.subjects.production.pod_status import State
 
 PATIENCE = range(0, 40, 2)
 """A reconciliation makes about thirty requests."""
+_RECOVERIES = ("5m", "25m", "25m", "110m", "4h")
 _GRACE_SECONDS = 420
 """The manual's five minutes after which an absent node without replicas blocks nothing, and two reconciliations."""
 
@@ -123,12 +124,12 @@ class Outages(Subject):
         self._lose([self._nodes.processes[node].machine], "1m", is_deleted=True)
         self._end_after(time, find_room)
 
-    @action(1, node=list_brokers, recovery=("5m", "25m", "110m"), when=_is_serving)
+    @action(1, node=list_brokers, recovery=_RECOVERIES, when=_is_serving)
     def reboot_machine(self, node, recovery):
         self._nodes.recoveries[node] = to_seconds(recovery)
         self._lose([self._nodes.processes[node].machine], "30s", is_deleted=False)
 
-    @action(1.5, node=list_brokers, recovery=("5m", "25m", "110m"), when=_is_serving)
+    @action(1.5, node=list_brokers, recovery=_RECOVERIES, when=_is_serving)
     def make_next_stop_unclean(self, node, recovery):
         """The broker has grown so large that its grace period doesn't suffice for closing its logs."""
         self._nodes.recoveries[node] = to_seconds(recovery)

@@ -153,7 +153,10 @@ class Replicas(Subject):
     def _check_loss(self, zone, *, with_partitions):
         kafka, check = self._kafka, "losing one zone stops no writes"
         lost = {one.id for one in self._cluster.nodes.processes.values() if find_zone(one.machine) == zone}
-        if len(kafka.voters.keys() - lost) <= len(kafka.voters) // 2:
+        # Later controllers may have been scheduled while a zone was away. Then the status has to warn.
+        is_later = self._cluster.layout.groups[0].name == "voters"
+        is_told = is_later and self.simulation.get_condition(CLUSTER, "QuorumSpread").get("status") == "False"
+        if len(kafka.voters.keys() - lost) <= len(kafka.voters) // 2 and not is_told:
             self.simulation.violate(check, f"zone {zone} has the voters {sorted(lost & kafka.voters.keys())}")
         for partition in kafka.list_partitions() if with_partitions else ():
             if len(set(partition.isr) - lost) < partition.min_isr:
