@@ -18,7 +18,7 @@ WITHDRAWN: Final = "the spec no longer asks for it"
 
 
 class Assignment(Enum):
-    """What becomes of a node's StatefulSet."""
+    """The revision that a node's StatefulSet gets or keeps."""
 
     TARGET = "target"
     """It is as the spec asks, and needs no previous revision."""

@@ -42,7 +42,7 @@ class Surroundings:
 
 
 def find_outside_cause(member: UpgradeNode, around: Surroundings) -> str | None:
-    """What an upgraded node that isn't ready or lags is waiting for; None if the revision may be the cause."""
+    """The thing that an unready or lagging upgraded node waits for; None if the revision may be the cause."""
     if member.obstacle is not None:
         return None if _has_caused(member.obstacle, member, around) else member.obstacle.value
     if _lacks_quorum(member, around):
