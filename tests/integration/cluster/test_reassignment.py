@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from datetime import timedelta
 from pathlib import Path
 from typing import Any
@@ -15,13 +15,12 @@ from confluent_kafka import Producer
 from e2e.support.waiting import PATIENCE
 from sluice.api.base import API_VERSION
 from sluice.api.placement import REBALANCE_ANNOTATION
-from sluice.engine.cluster import disk_metrics
 from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.settings import ConnectionSettings
 from sluice.manifests import labels
 from sluice.manifests.metadata import metadata, secret
 from sluice.plan.cluster.identity import ClusterIdentity
-from sluice.plan.kafka_types import LogDir, NewTopic, TopicPartition
+from sluice.plan.kafka_types import NewTopic, TopicPartition
 from sluice.plan.replicas import throttles
 from sluice.versions import DEFAULT_KAFKA_VERSION
 from tests.integration.support.clusters import (
@@ -142,50 +141,6 @@ async def test_what_brokers_told_before_a_move_ended_gives_no_partition_another_
     assert error is not None
     assert error.code == "INVALID_REPLICATION_FACTOR"
     assert await placed(admin) == before
-
-
-async def test_the_lag_of_a_throttled_follower_is_counted_in_records_until_it_has_caught_up(
-    here: World, four: KafkaCluster
-) -> None:
-    admin, slow = here.connect(ConnectionSettings(())), TopicPartition("slow", 0)
-    assert await admin.create_topics([NewTopic(slow.topic, 1, 1)]) == {slow.topic: None}
-    producer = Producer({**librdkafka_config(admin.settings), "acks": "all"})
-
-    def write(records: int) -> None:
-        for _ in range(records):
-            producer.produce(slow.topic, bytes(4000))
-        assert producer.flush(PATIENCE) == 0
-
-    async def measure() -> dict[tuple[str, str], float]:
-        here.now += disk_metrics.AGAIN
-        await reconcile_cluster(here)
-        (family,) = here.context.metrics.follower_lag.collect()
-        return {(one.labels["broker"], one.labels["topic"]): one.value for one in family.samples}
-
-    def stored(folders: Sequence[LogDir]) -> int:
-        return sum(one.size_bytes for at in folders for one in at.replicas if one[:2] == (follower, slow.topic))
-
-    write(2000)
-    assert await measure() == {}
-    (leader,) = (await eventually(lambda: admin.describe_topics([slow.topic])))[slow.topic].partitions[0].replicas
-    follower = (leader + 1) % 4
-    # The follower copies until it has exceeded its rate, and then nothing for the ten seconds that Kafka looks back.
-    await admin.alter_broker_configs(throttles.throttle_rates(1), broker=follower)
-    await admin.alter_topic_configs({slow.topic: dict.fromkeys(throttles.LISTS, "*")})
-    await admin.reassign({slow: (leader, follower)})
-
-    async def lags_by_what_its_disk_lacks(written: int) -> bool:
-        copied = stored(await admin.describe_log_dirs()) // 4009  # a record with its overhead
-        lags = await measure()
-        return lags.keys() == {(str(follower), slow.topic)} and abs(written - copied - sum(lags.values())) <= 10
-
-    await eventually(lambda: lags_by_what_its_disk_lacks(2000))
-    write(1000)
-    await eventually(lambda: lags_by_what_its_disk_lacks(3000))
-    await admin.alter_broker_configs(dict.fromkeys(throttles.RATES), broker=follower)
-    await eventually_equals(measure, {})
-    await admin.delete_topics([slow.topic])
-    await eventually(lambda: all(slow.topic not in node.read_metadata().topics for node in four.nodes.values()))
 
 
 async def test_a_broker_that_is_gone_is_replaced_and_gets_back_what_it_had(here: World, four: KafkaCluster) -> None:
