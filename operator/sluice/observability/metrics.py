@@ -156,8 +156,8 @@ class Metrics:
         )
         self.follower_lag = gauge(
             "sluice_replication_lag_records",
-            "Records by which a broker's follower replicas of a topic are behind their leaders, in the partition that is"
-            " furthest behind. Only topics that lag have a series: on each broker the 100 that lag most.",
+            "Records by which a broker's follower replicas of a topic are behind their leaders, in the partition that"
+            " is furthest behind. Only topics that lag have a series: on each broker the 100 that lag most.",
             ["namespace", "cluster", "broker", "topic"],
         )
         self.user_slowed = gauge(

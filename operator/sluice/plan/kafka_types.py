@@ -5,7 +5,7 @@ from __future__ import annotations
 import base64
 import uuid
 from collections import defaultdict
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field
 from functools import lru_cache
 from typing import Final, NamedTuple
@@ -227,7 +227,7 @@ class LogDir:
     broker: int
     volume_bytes: int | None
     free_bytes: int | None
-    replicas: tuple[LogDirReplica, ...]
+    replicas: Collection[LogDirReplica]
 
 
 SHARE: Final = "share"

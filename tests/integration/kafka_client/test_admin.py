@@ -158,7 +158,7 @@ async def test_disks_are_described(admin: KafkaAdmin) -> None:
 
     await eventually(seen)
     ((folder,), (volume,)) = await admin.describe_log_dirs(), await admin.describe_volumes()
-    assert (volume.volume_bytes, volume.replicas) == (folder.volume_bytes, ())
+    assert (volume.volume_bytes, len(volume.replicas)) == (folder.volume_bytes, 0)
     assert 0 < (volume.free_bytes or 0) < (volume.volume_bytes or 0)
 
 

@@ -9,7 +9,11 @@ from __future__ import annotations
 import struct
 import sys
 import uuid
-from collections.abc import Iterator
+from array import array
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass
+from functools import partial
+from itertools import repeat
 from operator import attrgetter
 from typing import Final
 
@@ -31,6 +35,8 @@ _VOLUME: Final = struct.Struct(">qq")
 _NO_ID: Final = bytes(16)
 _CONTINUED: Final = 0x80
 
+_make_replica: Final = partial(tuple.__new__, LogDirReplica)
+"""Twice as fast as the constructor of a named tuple."""
 _Brokers = tuple[int, ...]
 
 
@@ -73,9 +79,9 @@ def decode_log_dirs(body: bytes, version: int, broker: int) -> tuple[int, list[L
     return error_code, folders
 
 
-def _decode_replicas(reader: _AnswerReader, broker: int) -> tuple[LogDirReplica, ...]:
+def _decode_replicas(reader: _AnswerReader, broker: int) -> _PackedReplicas:
     body, unpack, length = reader.body, _REPLICA.unpack_from, _REPLICA.size
-    replicas = []
+    topics, partitions, sizes = [], array("i"), array("q")
     for _ in range(reader.count()):
         topic = reader.string()
         for _ in range(reader.count()):
@@ -85,9 +91,30 @@ def _decode_replicas(reader: _AnswerReader, broker: int) -> tuple[LogDirReplica,
                 reader.at -= 1
                 reader.skip_tags()
             if not is_future:
-                replicas.append(LogDirReplica(broker, topic, partition, size))
+                topics.append(topic)
+                partitions.append(partition)
+                sizes.append(size)
         reader.skip_tags()
-    return tuple(replicas)
+    return _PackedReplicas(broker, topics, partitions, sizes)
+
+
+@dataclass(frozen=True)
+class _PackedReplicas(Collection[LogDirReplica]):
+    """A folder's replicas by columns: a fifth of the memory of objects, and no work for the garbage collector."""
+
+    broker: int
+    topics: Sequence[str]
+    partitions: Sequence[int]
+    sizes: Sequence[int]
+
+    def __len__(self) -> int:
+        return len(self.topics)
+
+    def __iter__(self) -> Iterator[LogDirReplica]:
+        return map(_make_replica, zip(repeat(self.broker), self.topics, self.partitions, self.sizes))
+
+    def __contains__(self, replica: object) -> bool:
+        return any(replica == own for own in self)
 
 
 class _PartitionDecoder:

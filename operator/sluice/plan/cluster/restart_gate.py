@@ -119,7 +119,11 @@ class PartitionState:
 
 @dataclass(frozen=True)
 class KafkaState:
-    """The state that Kafka reports. ``brokers``: ids of brokers that are registered and not fenced."""
+    """The state that Kafka reports. ``brokers``: ids of brokers that are registered and not fenced.
+
+    ``partitions`` may lack those that can spare any broker: all their replicas are in sync and on ``brokers``, there
+    are more than min ISR, and no reassignment runs.
+    """
 
     brokers: frozenset[int]
     quorum: QuorumDescription

@@ -6,7 +6,7 @@ Kafka does only when its successor is in sync.
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Final
@@ -34,13 +34,13 @@ class DiskSizes:
     Attributes:
         left: room left on each disk; negative if the disk is above the limit.
         capacity: size of each disk.
-        sizes: size of each partition.
+        sizes: size of each partition, by topic and number.
         percent: the limit.
     """
 
     left: Mapping[int, int] = field(default_factory=dict)
     capacity: Mapping[int, int] = field(default_factory=dict)
-    sizes: Mapping[TopicPartition, int] = field(default_factory=dict)
+    sizes: Mapping[tuple[str, int], int] = field(default_factory=dict)
     percent: int = LIMIT_PERCENT
 
     def size(self, partition: TopicPartition) -> int:
@@ -69,26 +69,25 @@ def measure_disks(found: Iterable[LogDir], moving: Mapping[TopicPartition, Reass
 
     Of a broker with several disks the fullest counts: Kafka chooses among them by number of replicas, not by room.
     """
-    by_topic: dict[str, dict[int, int]] = defaultdict(dict)
-    copied = {(broker, *name): 0 for name, move in moving.items() for broker in move.adding}
+    sizes: dict[tuple[str, int], int] = {}
+    copied: dict[tuple[int, str, int], int] = {}
     left: dict[int, int] = {}
     capacity: dict[int, int] = {}
     for folder in found:
         for broker, topic, number, size in folder.replicas:
-            if size > by_topic[topic].get(number, -1):
-                by_topic[topic][number] = size
-            if (broker, topic, number) in copied:
+            if size > sizes.get(place := (topic, number), -1):
+                sizes[place] = size
+            if place in moving:
                 copied[broker, topic, number] = size
         if folder.volume_bytes is None or folder.free_bytes is None:
             continue
         below = folder.volume_bytes * percent // 100 - (folder.volume_bytes - folder.free_bytes)
         if below < left.get(folder.broker, below + 1):
             left[folder.broker], capacity[folder.broker] = below, folder.volume_bytes
-    sizes = {TopicPartition(topic, number): size for topic, own in by_topic.items() for number, size in own.items()}
     for name, move in moving.items():
         for broker in move.adding:
             if broker in left:
-                left[broker] -= max(0, sizes.get(name, 0) - copied[broker, name.topic, name.partition])
+                left[broker] -= max(0, sizes.get(name, 0) - copied.get((broker, *name), 0))
     return DiskSizes(left, capacity, sizes, percent)
 
 
@@ -120,16 +119,23 @@ class DiskRoom:
         self._known = known
         self._left = dict(known.left)
         self._missing: Counter[int] = Counter()
+        self._fullness = {broker: self._measure_fullness(broker) for broker in self._left}
 
     def fits(self, broker: int, partition: TopicPartition) -> bool:
         """Whether a replica fits on a broker's disk. An empty replica always does."""
         size = self._known.size(partition)
         return size == 0 or broker not in self._left or size <= self._left[broker]
 
+    def list_fitting(self, brokers: Iterable[int], partition: TopicPartition) -> list[int]:
+        """The ``brokers`` on whose disks a replica `fits`."""
+        size, left = self._known.size(partition), self._left
+        return [broker for broker in brokers if size == 0 or size <= left.get(broker, size)]
+
     def reserve(self, broker: int, partition: TopicPartition) -> None:
         """Subtract the size of a planned replica from a broker's free room."""
         if broker in self._left:
             self._left[broker] -= self._known.size(partition)
+            self._fullness[broker] = self._measure_fullness(broker)
 
     def note_lack(self, broker: int, partition: TopicPartition) -> None:
         """Record that a broker lacks the room for a replica of this partition."""
@@ -137,13 +143,19 @@ class DiskRoom:
 
     def fullness(self, broker: int) -> float:
         """The used, planned and reserved share of a broker's disk: 1 at the limit, 0 if it isn't known."""
+        return self._fullness.get(broker, 0.0)
+
+    def _measure_fullness(self, broker: int) -> float:
         capacity = self._known.capacity.get(broker, 0)
         return 1 - self._left[broker] / capacity if capacity else 0.0
 
     def fuller(self, brokers: Collection[int]) -> frozenset[int]:
         """The ``brokers`` whose disks are clearly fuller than the emptiest disk among them."""
-        least = min(map(self.fullness, brokers), default=0.0)
-        return frozenset(broker for broker in brokers if self.fullness(broker) - least >= _UNEVEN)
+        shares = [self._fullness.get(broker, 0.0) for broker in brokers]
+        least = min(shares, default=0.0)
+        if max(shares, default=0.0) - least < _UNEVEN:
+            return frozenset()
+        return frozenset(broker for broker, share in zip(brokers, shares, strict=True) if share - least >= _UNEVEN)
 
     @property
     def lacking(self) -> dict[int, int]:

@@ -28,6 +28,8 @@ Placements = Mapping[TopicPartition, Placement]
 
 _TENTH: Final = 10
 """Each replica weighs its size plus the average partition size divided by this number."""
+_CHOICES: Final = 100
+"""A broker that gives replicas away gives the best of about so many, which are evenly spaced among its replicas."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -126,7 +128,8 @@ def plan_moves(partitions: Sequence[PlacedPartition], brokers: PlacementBrokers,
     loads = _BrokerLoads(partitions, brokers)
     begin: dict[TopicPartition, Placement] = {}
     stuck, cramped = [], []
-    losing = [partition for partition in partitions if brokers.to_move(partition)]
+    usable = brokers.staying - brokers.gone
+    losing = [part for part in partitions if not usable.issuperset(part.replicas) and brokers.to_move(part)]
     for partition in sorted(losing, key=lambda part: (len(set(part.replicas) & brokers.serving), part.name)):
         if partition.moving or len(begin) >= most:
             continue
@@ -141,7 +144,7 @@ def plan_moves(partitions: Sequence[PlacedPartition], brokers: PlacementBrokers,
     left = len(losing) - len(stuck) - len(cramped)
     evacuates = left > 0
 
-    by_name = {partition.name: partition for partition in partitions}
+    by_name = {partition.name: partition for partition in partitions} if brokers.returned else {}
     restored = set()
     for broker, before in brokers.returned.items():
         owed = dict(_returning_replicas(broker, before, by_name, brokers))
@@ -151,7 +154,7 @@ def plan_moves(partitions: Sequence[PlacedPartition], brokers: PlacementBrokers,
         left += len(due) - len(homeless)
         for name in homeless:
             loads.room.note_lack(broker, name)
-        for name in [name for name in movable if name not in homeless][: max(0, most - len(begin))]:
+        for name in [name for name in movable if loads.room.fits(broker, name)][: max(0, most - len(begin))]:
             if loads.room.fits(broker, name):
                 begin[name] = due[name]
                 loads.move(by_name[name], due[name])
@@ -237,20 +240,29 @@ class _BrokerLoads:
     def __init__(self, partitions: Sequence[PlacedPartition], brokers: PlacementBrokers) -> None:
         self.room = DiskRoom(brokers.disks)
         self._brokers = brokers
-        self._extra = max(
-            1, sum(brokers.disks.size(part.name) for part in partitions) // (_TENTH * len(partitions) or 1)
-        )
+        sizes = [brokers.disks.sizes.get(partition.name, 0) for partition in partitions]
+        self._extra = max(1, sum(sizes) // (_TENTH * len(partitions) or 1))
+        self._takers = sorted(brokers.serving - brokers.gone)
+        self._racks = {id_: brokers.rack(id_) for id_ in self._takers}
+        self._usable_racks = brokers.count_racks(brokers.staying - brokers.gone)
         typical = fmean(brokers.disks.capacity.values()) if brokers.disks.capacity else 1.0
         self._capacity = {id_: brokers.disks.capacity.get(id_, typical) / typical for id_ in brokers.staying}
-        self._load: Counter[int] = Counter(dict.fromkeys(brokers.staying, 0))
-        self._number: Counter[int] = Counter()
-        self._led: Counter[int] = Counter()
-        self._of_topic: Counter[tuple[str, int]] = Counter()
-        self._on: dict[int, dict[TopicPartition, PlacedPartition]] = defaultdict(dict)
-        for partition in partitions:
-            self._count(partition, partition.replicas, 1)
+        self._moved: set[TopicPartition] = set()
+        self._movable: dict[tuple[int, str | None], list[PlacedPartition]] = {}
+        self._on: dict[int, list[PlacedPartition]] = defaultdict(list)
+        stored: dict[int, int] = defaultdict(int)
+        for partition, size in zip(partitions, sizes, strict=True):
             for replica in partition.replicas:
-                self._on[replica][partition.name] = partition
+                self._on[replica].append(partition)
+                stored[replica] += size
+        self._number = Counter({id_: len(own) for id_, own in self._on.items()})
+        self._load = Counter(
+            {id_: stored[id_] + self._extra * self._number[id_] for id_ in {*brokers.staying, *stored}}
+        )
+        self._led = Counter(partition.replicas[0] for partition in partitions if partition.replicas)
+        self._of_topic: dict[int, Counter[str]] = defaultdict(Counter)
+        for id_, own in self._on.items():
+            self._of_topic[id_].update([partition.name.topic for partition in own])
 
     def move(self, partition: PlacedPartition, replicas: Placement) -> None:
         """Count a move as done. The partition isn't moved again in this plan."""
@@ -258,8 +270,7 @@ class _BrokerLoads:
         self._count(partition, replicas, 1)
         for taker in set(replicas) - set(partition.replicas):
             self.room.reserve(taker, partition.name)
-        for replica in partition.replicas:
-            self._on[replica].pop(partition.name, None)
+        self._moved.add(partition.name)
 
     def lacks_room(self, partition: PlacedPartition) -> bool:
         """Whether only a lack of disk room keeps a partition from moving. The lack is recorded."""
@@ -278,28 +289,26 @@ class _BrokerLoads:
         replicas = list(partition.replicas)
         kept = [replica for replica in replicas if replica not in losing]
         for place, replica in enumerate(partition.replicas):
-            takers = [
-                broker
-                for broker in brokers.serving - brokers.gone - set(replicas)
-                if not need_room or self.room.fits(broker, partition.name)
-            ]
-            if replica in losing and takers:
-                on_rack = Counter(brokers.rack(other) for other in kept)
-                fuller = self.room.fuller(takers) if brokers.disks.size(partition.name) else frozenset()
-                taker = min(
-                    takers,
-                    key=lambda broker: (
-                        on_rack[brokers.rack(broker)],
-                        broker in fuller,
-                        self._of_topic[partition.name.topic, broker],
-                        self._level(broker),
-                        broker,
-                    ),
-                )
-                replicas[place] = taker
-                kept.append(taker)
-        possible = min(brokers.count_racks(partition.replicas), brokers.count_racks(brokers.staying - brokers.gone))
-        return tuple(replicas) if brokers.count_racks(replicas) >= possible else partition.replicas
+            if replica not in losing:
+                continue
+            takers = [broker for broker in self._takers if broker not in replicas]
+            if takers := self.room.list_fitting(takers, partition.name) if need_room else takers:
+                replicas[place] = self._choose_successor(partition.name, takers, kept)
+                kept.append(replicas[place])
+        racks = brokers.count_racks(replicas)
+        is_spread = racks >= self._usable_racks or racks >= brokers.count_racks(partition.replicas)
+        return tuple(replicas) if is_spread else partition.replicas
+
+    def _choose_successor(self, name: TopicPartition, takers: Sequence[int], kept: Iterable[int]) -> int:
+        used = [self._brokers.rack(other) for other in kept]
+        sharing = [used.count(self._racks[broker]) for broker in takers]
+        fewest = min(sharing)
+        fuller = self.room.fuller(takers) if self._brokers.disks.size(name) else frozenset()
+        return min(
+            (broker in fuller, self._of_topic[broker].get(name.topic, 0), self._level(broker), broker)
+            for broker, others in zip(takers, sharing, strict=True)
+            if others == fewest
+        )[-1]
 
     def list_takers_in_other_racks(self, replicas: Iterable[int]) -> list[int]:
         """Serving brokers in racks that have none of these replicas, those with the lowest load first."""
@@ -317,7 +326,7 @@ class _BrokerLoads:
             takers = [id_ for id_ in self.list_takers_in_other_racks(replicas) if self.room.fits(id_, partition.name)]
             if crowded == 1 or not takers:
                 return replicas
-            taker = min(takers, key=lambda broker: self._of_topic[partition.name.topic, broker])
+            taker = min(takers, key=lambda broker: self._of_topic[broker][partition.name.topic])
             giver = min(
                 (replica for replica in replicas if on_rack[rack(replica)] == crowded),
                 key=lambda broker: (self._unbalances_leaders(partition, broker, taker), -self._level(broker), broker),
@@ -362,21 +371,41 @@ class _BrokerLoads:
             gap = self._level(giver) - self._level(taker)
             if gap < 2 * self._average:
                 return None
-            choices = [
-                partition
-                for partition in self._on[giver].values()
-                if taker not in partition.replicas
-                and partition.free
-                and not partition.moving
-                and partition.name.topic != PROBE_TOPIC
-                and self._evens_out(partition, giver, taker, gap)
-                and self.room.fits(taker, partition.name)
-                and self._keeps_spread(partition, giver, taker)
-            ]
-            if choices:
-                best = min(choices, key=lambda partition: self._preference(partition, giver, taker))
-                return best, tuple(taker if broker == giver else broker for broker in best.replicas)
+            own = self._list_movable(giver, taker)
+            stride = ceil(len(own) / _CHOICES)
+            # Each move begins with another sample. All samples together have every replica, so none is overlooked.
+            for sample in range(len(self._moved), len(self._moved) + stride):
+                choices = [
+                    partition
+                    for partition in own[sample % stride :: stride]
+                    if taker not in partition.replicas
+                    and partition.name not in self._moved
+                    and self._evens_out(partition, giver, taker, gap)
+                    and self.room.fits(taker, partition.name)
+                ]
+                if choices:
+                    best = min(choices, key=lambda partition: self._preference(partition, giver, taker))
+                    return best, tuple(taker if broker == giver else broker for broker in best.replicas)
         return None
+
+    def _list_movable(self, giver: int, taker: int) -> Sequence[PlacedPartition]:
+        """The partitions whose replica on ``giver`` may move to the rack of ``taker``."""
+        rack = self._brokers.racks.get(taker) or None  # a broker without a rack shares none with another
+        key = giver, rack
+        if key not in self._movable:
+            # Many partitions have the same brokers, and one of them answers for all.
+            examples = {partition.replicas: partition for partition in self._on[giver]}
+            allowed = {
+                replicas
+                for replicas, partition in examples.items()
+                if rack is None or self._keeps_spread(partition, giver, taker)
+            }
+            self._movable[key] = [
+                part
+                for part in self._on[giver]
+                if part.replicas in allowed and part.free and not part.moving and part.name.topic != PROBE_TOPIC
+            ]
+        return self._movable[key]
 
     def _evens_out(self, partition: PlacedPartition, giver: int, taker: int, gap: float) -> bool:
         """Whether moving this replica narrows the ``gap`` between the loads of giver and taker."""
@@ -389,7 +418,7 @@ class _BrokerLoads:
         racks = self._brokers.count_racks
         gain = racks(taker if id_ == giver else id_ for id_ in partition.replicas) - racks(partition.replicas)
         topic = partition.name.topic
-        uneven = self._of_topic[topic, taker] - self._of_topic[topic, giver]
+        uneven = self._of_topic[taker][topic] - self._of_topic[giver][topic]
         return (
             -gain,
             self._unbalances_leaders(partition, giver, taker),
@@ -413,8 +442,10 @@ class _BrokerLoads:
         return self._brokers.disks.size(partition.name) + self._extra
 
     def _count(self, partition: PlacedPartition, replicas: Placement, step: int) -> None:
-        self._load.update(dict.fromkeys(replicas, step * self._weight(partition)))
-        self._number.update(dict.fromkeys(replicas, step))
-        self._of_topic.update(dict.fromkeys(((partition.name.topic, id_) for id_ in replicas), step))
+        weight = self._weight(partition)
+        for id_ in replicas:
+            self._load[id_] += step * weight
+            self._number[id_] += step
+            self._of_topic[id_][partition.name.topic] += step
         if replicas:
             self._led[replicas[0]] += step

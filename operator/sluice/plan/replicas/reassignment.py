@@ -142,8 +142,10 @@ def _refuse_if_too_full(state: ObservedReplicas, partitions: Sequence[PlacedPart
         returned={},
         repair_racks=False,
     )
-    whole = plan_moves(partitions, brokers, len(partitions))
-    theirs = {partition.name for partition in partitions if not state.leaving.keys().isdisjoint(partition.replicas)}
+    # Replicas that stay are already counted in the disks' free room.
+    losing = [partition for partition in partitions if not brokers.serving.issuperset(partition.replicas)]
+    whole = plan_moves(losing, brokers, len(losing))
+    theirs = {partition.name for partition in losing if not state.leaving.keys().isdisjoint(partition.replicas)}
     if theirs.isdisjoint(whole.cramped):
         return None
     return Problem(

@@ -1,6 +1,7 @@
 """Sluice's own decoders read what kafka-python reads, in every version, from answers that are drawn with a seed."""
 
 import uuid
+from dataclasses import replace
 from random import Random
 
 import pytest
@@ -112,7 +113,8 @@ def test_log_folders_are_decoded_as_the_library_decodes_them(version):
         body = draw_log_dirs(seed, version)
         answer = DescribeLogDirsResponse.decode(body, version=version)
         expected = answer.error_code, [_log_dir(7, folder) for folder in answer.results if not folder.error_code]
-        assert decode_log_dirs(body, version, 7) == expected, seed
+        error_code, folders = decode_log_dirs(body, version, 7)
+        assert (error_code, [replace(one, replicas=tuple(one.replicas)) for one in folders]) == expected, seed
 
 
 async def test_the_library_decodes_the_answers_of_older_brokers():
@@ -125,5 +127,5 @@ async def test_the_library_decodes_the_answers_of_older_brokers():
     old = world.connect()
     assert (await old.describe_topics())["orders"].partitions == topics["orders"].partitions
     assert [(one.replicas, one.free_bytes) for one in await old.describe_log_dirs()] == [
-        (one.replicas, None) for one in folders
+        (tuple(one.replicas), None) for one in folders
     ]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 
@@ -375,3 +376,13 @@ def test_a_throttle_of_every_replica_is_left_as_it_is(value: str) -> None:
     step = plan_reassignment(played.seen(), RATE)
     assert {name.topic for name in step.begin} == {"a", "b"}
     assert ("a" in step.lists) == (value == "")
+
+
+def test_a_new_broker_among_brokers_with_many_replicas_gets_its_share_of_each_topic_from_its_own_rack() -> None:
+    placed = {TopicPartition(f"t{n}", number): (number % 2, 2) for n in range(50) for number in range(24)}
+    played = Played(placed, {0, 1, 2, 3}, {0: "a", 1: "a", 2: "b", 3: "a"}, new={3})
+    settle(played)
+    assert all(2 in replicas for replicas in played.placed.values())
+    taken = Counter(name.topic for name, replicas in played.placed.items() if 3 in replicas)
+    assert (taken.total(), len(taken)) == (400, 50)
+    assert max(taken.values()) - min(taken.values()) <= 2

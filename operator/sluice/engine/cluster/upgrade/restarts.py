@@ -176,14 +176,15 @@ async def read_kafka_state(admin: KafkaAdmin) -> KafkaState:
 async def kafka_state(
     snapshot: KafkaSnapshot, description: ClusterDescription, quorum: QuorumDescription
 ) -> KafkaState:
-    """State of Kafka for the gate of restarts: every partition with its in-sync replicas and min ISR."""
+    """State of Kafka for the gate of restarts, with the partitions that a broker's restart may disturb."""
     topics, moving = await snapshot.topics(), await snapshot.reassignments()
     configs = await snapshot.admin.describe_topic_configs(dict.fromkeys(topics, ("min.insync.replicas",)))
+    serving = frozenset(broker.id for broker in description.active_brokers)
     shared: dict[frozenset[int], frozenset[int]] = {}
 
     @cache
     def as_set(brokers: tuple[int, ...]) -> frozenset[int]:
-        """Equal sets are shared: four sets for each of 100,000 partitions would take 80 MB."""
+        """Equal sets are shared: when a zone is down, all of 100,000 partitions may be listed."""
         return shared.setdefault(frozenset(brokers), frozenset(brokers))
 
     partitions = []
@@ -191,9 +192,11 @@ async def kafka_state(
         least = configs.get(name, {}).get("min.insync.replicas")
         min_isr = int(least.value) if least is not None and least.value else 1
         for partition in topic.partitions:
-            place, replicas = TopicPartition(name, partition.id), as_set(partition.replicas)
+            replicas, isr = as_set(partition.replicas), as_set(partition.isr)
+            place = TopicPartition(name, partition.id)
             move = moving.get(place)
-            staying = replicas.difference(move.removing) if move else replicas
-            adding = as_set(move.adding if move else ())
-            partitions.append(PartitionState(place, replicas, as_set(partition.isr), min_isr, staying, adding))
-    return KafkaState(frozenset(broker.id for broker in description.active_brokers), quorum, partitions)
+            if move or replicas != isr or len(replicas) <= min_isr or not replicas <= serving:
+                staying = replicas.difference(move.removing) if move else replicas
+                adding = as_set(move.adding if move else ())
+                partitions.append(PartitionState(place, replicas, isr, min_isr, staying, adding))
+    return KafkaState(serving, quorum, partitions)
