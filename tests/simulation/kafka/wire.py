@@ -12,7 +12,9 @@ def find_response_class(api_key):
 
 
 def encode_response(api_key, reply, version):
-    """The bytes of a reply's body."""
+    """The bytes of a reply's body. A reply may be bytes already."""
+    if isinstance(reply, bytes):
+        return reply
     return bytes(_convert(find_response_class(api_key), reply).encode(version=version))
 
 
