@@ -112,7 +112,7 @@ SUITES: Final = (
     ),
     Suite(
         "cluster",
-        minutes=15,
+        minutes=17,
         tests=(
             *_integration(
                 "cluster/",

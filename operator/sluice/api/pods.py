@@ -46,7 +46,8 @@ class CommonPodTemplate(Model):
         description="Affinity. For Kafka nodes it replaces Sluice's default, which spreads them over hosts.",
     )
     topology_spread_constraints: list[TopologySpreadConstraint] = Field(
-        default_factory=list, description="Topology spread constraints."
+        default_factory=list,
+        description="Topology spread constraints. For Kafka nodes they replace Sluice's default, which prefers different zones.",
     )
     image_pull_secrets: list[str] = Field(default_factory=list, description="Names of Secrets for pulling the image.")
     priority_class_name: str | None = Field(default=None, description="Priority class.")

@@ -1511,7 +1511,8 @@ spec:
                     x-kubernetes-preserve-unknown-fields: true
                     description: Affinity. For Kafka nodes it replaces Sluice's default, which spreads them over hosts.
                   topologySpreadConstraints:
-                    description: Topology spread constraints.
+                    description: Topology spread constraints. For Kafka nodes they replace Sluice's default, which prefers
+                      different zones.
                     items:
                       description: Constraint on the spread of pods over Kubernetes nodes.
                       properties:

@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from functools import cache
+from functools import cache, cached_property
 from itertools import islice
 from math import ceil, floor
 from statistics import fmean
@@ -76,10 +76,15 @@ class PlacementBrokers:
         It is 0 unless every broker has a rack, since a broker without one may be anywhere. It is also 0 for replicas
         that move off leaving or gone brokers anyway.
         """
-        usable = self.staying - self.gone
-        if not self.racks.keys() >= self.staying or not usable.issuperset(replicas):
-            return 0
-        return min(len(replicas), self.count_racks(usable)) - self.count_racks(replicas)
+        racks, count = self._known_racks
+        used = set(map(racks.get, replicas))
+        return 0 if None in used else min(len(replicas), count) - len(used)
+
+    @cached_property
+    def _known_racks(self) -> tuple[Mapping[int, str], int]:
+        """The racks of the staying brokers that aren't gone, and their number; none if a broker has no rack."""
+        racks = {id_: self.racks[id_] for id_ in self.staying - self.gone} if self.racks.keys() >= self.staying else {}
+        return racks, len(set(racks.values()))
 
     def count_racks(self, replicas: Iterable[int]) -> int:
         """The number of racks that these replicas are on."""
@@ -196,13 +201,16 @@ def _plan_rack_repairs(
     narrow = [part for part in partitions if count_missing(part.replicas) and part.name.topic != PROBE_TOPIC]
     begin: dict[TopicPartition, Placement] = {}
     cramped, unspread = [], []
+    takers_by_racks: dict[frozenset[str], list[int]] = {}
     for partition in sorted(narrow, key=lambda part: -count_missing(part.replicas)):
         if len(planned) + len(begin) >= most:
             break
         if partition.moving or partition.name in planned:
             continue
-        takers = loads.list_takers_in_other_racks(partition.replicas) if partition.free else []
-        if not takers:
+        if (racks := frozenset(map(brokers.rack, partition.replicas))) not in takers_by_racks:
+            takers_by_racks[racks] = loads.list_takers_in_other_racks(partition.replicas)
+        takers = takers_by_racks[racks]
+        if not takers or not partition.free:
             unspread.append(partition.name)
         elif not any(loads.room.fits(taker, partition.name) for taker in takers):
             loads.room.note_lack(takers[0], partition.name)
