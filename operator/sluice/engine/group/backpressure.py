@@ -158,7 +158,7 @@ async def _topics_of(
     if names is None and (unlisted := sorted(literal - answers.found.keys())):
         # Kafka lists only the topics that Sluice may describe: asking by name brings a missing right to light.
         answers.errors |= (await scan.admin.each_topic(unlisted)).errors
-    refused = {name: error for name, error in answers.errors.items() if error.code != "INVALID_TOPIC_EXCEPTION"}
+    refused = {name: error for name, error in answers.errors.items() if error.code != "INVALID_TOPIC"}
     hidden = {key: refused[min(own)] for key, acls in rights.items() if (own := covered_topics(refused, acls))}
     found = {name: topic for name, topic in answers.found.items() if not topic.internal}
     present = await _read_acls(scan.admin) if external else None

@@ -436,6 +436,15 @@ async def test_a_user_with_a_topic_that_sluice_may_not_see_is_not_cut_by_a_rate_
     assert "TOPIC_AUTHORIZATION_FAILED" in world.message(BILLING, "Backpressure")
 
 
+async def test_a_right_to_a_name_that_no_topic_can_have_does_not_keep_a_user_from_being_slowed(world: World) -> None:
+    put_producer(
+        world, acls=[{"resource": "Topic", "name": name, "operations": ["Write"]} for name in ("orders", "a b")]
+    )
+    put_consumer(world, capacity=0)
+    await run_for(world, 60)
+    assert find_quota(world) is not None
+
+
 async def test_a_wait_that_is_longer_than_the_calendar_troubles_no_group(world: World) -> None:
     put_producer(world)
     put_consumer(world, capacity=0, after="9999999d")
