@@ -1,4 +1,4 @@
-"""Listeners with which brokers run, and the hosts to which they send clients."""
+"""Listeners with which nodes run, and the addresses that they give to clients or use for the controllers."""
 
 from __future__ import annotations
 
@@ -8,9 +8,11 @@ from typing import Final
 
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.manifests import labels, names
+from sluice.manifests.metadata import Body
 from sluice.manifests.statefulset import files_of
 
 _ADVERTISED: Final = re.compile(r"^advertised\.listeners=(.*)$", re.MULTILINE)
+_ADDRESSES: Final = re.compile(r"^(?:advertised\.listeners|controller\.quorum\.bootstrap\.servers)=(.*)$", re.MULTILINE)
 
 
 def hosts_in_use(objects: ClusterObjects) -> dict[str, str]:
@@ -26,6 +28,22 @@ def hosts_in_use(objects: ClusterObjects) -> dict[str, str]:
 def listeners_in_use(objects: ClusterObjects) -> list[str]:
     """Names of listeners, in the order in which brokers have them."""
     return list(dict.fromkeys(name for _, name, _ in _advertised_addresses(objects)))
+
+
+def lacks_addresses(objects: ClusterObjects, present: Body, wanted: Body) -> bool:
+    """Whether a node's ``wanted`` StatefulSet has an advertised address or a controller that its present one lacks."""
+    known = _read_addresses(objects, present)
+    return bool(known) and not _read_addresses(objects, wanted) <= known
+
+
+def _read_addresses(objects: ClusterObjects, stateful_set: Body) -> set[str]:
+    return {
+        address.strip()
+        for name in files_of(stateful_set)
+        if (config := objects.get("ConfigMap", name)) is not None
+        for line in _ADDRESSES.findall((config.get("data") or {}).get("server.properties", ""))
+        for address in line.split(",")
+    }
 
 
 def _advertised_addresses(objects: ClusterObjects) -> Iterator[tuple[int, str, str]]:

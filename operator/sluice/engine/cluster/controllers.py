@@ -101,7 +101,7 @@ def observe_departure(
         stop_requested=former_controllers(objects, staying),
         wanted={id_: controller.name for id_, controller in staying.items()},
         quorum=kafka.votes.quorum if kafka.votes is not None else None,
-        settled=not view.stale,
+        settled=view.at_rest and all(member.current or member.release_only for member in view.members),
         forgets=can_remove_controllers(kafka.identity.format_version),
         postponed=len(staying) < asked,
         stopping=frozenset(node.id for node in view.nodes if node.stopping),

@@ -90,7 +90,7 @@ class LeavingControllers:
         stop_requested: for each leaving controller, by id, whether its StatefulSet is scaled to 0.
         wanted: names of the controllers that stay, by id.
         quorum: the quorum as its leader describes it; None until the first voters are complete.
-        settled: every node that stays runs as the spec asks, and so knows where the other controllers are.
+        settled: no node lacks more than a Sluice release, so all know where the other controllers are.
         forgets: Kafka can unregister controllers (KIP-1312). Otherwise a removed controller would block every later
             metadata version, since it never reported support for it.
         draining: a leaving broker still has replicas, and may know only the former controllers.

@@ -11,6 +11,7 @@ from typing import Any
 from sluice.api.maintenance import ROLL_ANNOTATION
 from sluice.api.objects import Cluster
 from sluice.api.upgrade import RETRY_ANNOTATION, Upgrade, UpgradePhase, UpgradeStatus
+from sluice.engine.cluster.advertised_hosts import lacks_addresses
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.cluster.pod_templates import explain_missing_needs
 from sluice.engine.cluster.step_values import KafkaView, NodeDecision, NodesView, ObservedCluster
@@ -242,11 +243,13 @@ def _why_target(body: Mapping[str, Any] | None, target: Mapping[str, Any] | None
     return why_stale(body["spec"]["template"], target)
 
 
-def _is_unrequested(objects: ClusterObjects, node: Node, target: Mapping[str, Any] | None) -> bool:
+def _is_unrequested(objects: ClusterObjects, node: Node, target: Body | None) -> bool:
+    """Whether a node lacks only another release of Sluice, so that its restart can wait for a maintenance window."""
     present = objects.get("StatefulSet", node.name)
     if present is None or target is None or revision.has_same_design(present, target):
         return False
-    return revision.only_release_differs(present, target)
+    # The hash of a pool's spec covers neither assigned addresses nor the controllers of other pools.
+    return revision.only_release_differs(present, target) and not lacks_addresses(objects, present, target)
 
 
 def _is_half_restarted(objects: ClusterObjects, node: Node, present: Mapping[str, Any]) -> bool:

@@ -237,7 +237,9 @@ def _choose_next_node(record: UpgradeStatus, state: ObservedUpgrade, policy: Upg
         )
         for member in state.members
     ]
-    permitted = record.cause is not UpgradeCause.RELEASE or record.at_once or state.permission.open
+    # A node may get a new address while the rest of a release waits for the next window.
+    is_urgent = any(member.why_target is not None and not member.release_only for member in state.members)
+    permitted = record.cause is not UpgradeCause.RELEASE or record.at_once or state.permission.open or is_urgent
     chosen = plan_restart([*candidates, *state.leftover], state.kafka, vetoes=state.vetoes if permitted else {})
     if isinstance(chosen, RestartNode):
         if not permitted and chosen.node.id not in broken:

@@ -69,6 +69,15 @@ def test_when_a_window_closes_no_other_node_is_taken_until_the_next_one_or_a_wor
     assert fleet.order == [1, 2, 0]
 
 
+def test_a_new_address_between_two_windows_does_not_wait_for_the_next() -> None:
+    fleet = Fleet(["cb"] * 3, release_only=True)
+    while len(fleet.order) < 1:
+        fleet.look()
+    fleet.permission, fleet.release_only = CLOSED, False
+    fleet.play(UpgradePhase.COMPLETE)
+    assert fleet.order == [1, 2, 0]
+
+
 def test_a_release_that_comes_while_another_waits_for_its_window_restarts_nothing_before_it_opens() -> None:
     fleet = Fleet(["cb"] * 3, target="spec 1", release_only=True)
     while len(fleet.order) < 1:
