@@ -25,6 +25,7 @@ from sluice.engine.cluster.log_recovery import ReadRecovery, RecoveryWatches
 from sluice.engine.cluster.nodes import delete_unused_files, keep_running_order
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.cluster.observation import ensure_nodes, observe_cluster
+from sluice.engine.cluster.past_requests import record_past_requests
 from sluice.engine.cluster.replicas.leadership import LeaderBalancer
 from sluice.engine.cluster.replicas.reassignment import ReplicaMover
 from sluice.engine.cluster.restored_nodes import stop_restored_nodes
@@ -51,6 +52,7 @@ from sluice.kafka.tls_handshake import shake_hands
 from sluice.observability.node_metrics import read_log_recovery, read_node
 from sluice.plan.cluster.changed_pods import warn_of_small_limits
 from sluice.plan.cluster.restart_gate import NodesUpToDate, RestartNode, RestartWait
+from sluice.plan.cluster.unknown_brokers import warn_of_unknown_brokers
 from sluice.plan.cluster.upgrade.steps import AdvanceNode, DeferRestarts, RecordUpgrade
 from sluice.plan.cluster.zones import warn_of_uneven_pools
 from sluice.plan.problem import Problem
@@ -169,6 +171,7 @@ class ClusterReconciler:
         Where another step belongs: Services, volumes and files in `nodes`; Kafka's settings and its controllers in
         `running_kafka`; replicas in `replicas`.
         """
+        cluster = await record_past_requests(self._context, cluster)
         objects = ClusterObjects(self._context.kube, cluster)
         await objects.load()
         objects.recoveries = await self._recoveries.observe(objects)
@@ -215,6 +218,7 @@ class ClusterReconciler:
         notes = [*warn_of_longer_retention(self._context, cluster), *kafka.notes, *kafka.warnings, *token_keys.notes]
         notes += warn_of_small_limits(objects.all("Pod"), objects.all("StatefulSet"))
         notes += warn_of_uneven_pools(observed.desired.nodes, observed.desired.leaving)
+        notes += warn_of_unknown_brokers(observed.desired.broker_ids, kafka.brokers, kafka.state)
         report = ClusterReport(
             observed,
             kafka,

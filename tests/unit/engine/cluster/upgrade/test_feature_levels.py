@@ -8,6 +8,7 @@ import pytest
 
 from sluice.api.reasons import Reason
 from sluice.api.upgrade import UpgradePhase, UpgradeStatus
+from sluice.engine.cluster.past_requests import record_past_requests
 from sluice.engine.cluster.step_values import KafkaView, NodesView
 from sluice.engine.cluster.upgrade.feature_levels import finalise_features
 from sluice.engine.runtime.errors import ChangedError
@@ -18,7 +19,7 @@ from sluice.plan.cluster import identity
 from sluice.plan.cluster.kafka_version import target_version
 from sluice.plan.cluster.restart_gate import NodeHealth, NodeState
 from sluice.plan.cluster.upgrade.soak import UpgradeNode
-from tests.unit.engine.cluster.clusters import DEMO, load_objects
+from tests.unit.engine.cluster.clusters import DEMO, list_ready_nodes, load_objects
 from tests.unit.engine.world import World
 
 NAME = names.identity_secret("demo")
@@ -150,3 +151,26 @@ async def test_a_word_for_which_there_was_nothing_to_do_does_not_hold_for_later_
     await finalise(world)
     await finalise(world)
     assert list_left(world) == ["metadata.version", "share.version"]
+
+
+async def test_the_annotation_of_an_earlier_upgrade_raises_nothing_when_it_is_restored_without_the_status(
+    world: World,
+) -> None:
+    ask_to_finalise(world, "last-year")
+    await record_past_requests(world.context, world.resource(DEMO))
+    await finalise(world)
+    await finalise(world)
+    assert list_left(world) == ["metadata.version", "share.version"]
+    ask_to_finalise(world, "today")
+    await record_past_requests(world.context, world.resource(DEMO))
+    await finalise(world)
+    assert list_left(world) == []
+
+
+async def test_the_first_annotation_on_a_running_cluster_is_a_request(world: World) -> None:
+    world.merge(DEMO, {"status": {"nodes": list_ready_nodes("n", 1)}})
+    await finalise(world)
+    ask_to_finalise(world)
+    await record_past_requests(world.context, world.resource(DEMO))
+    await finalise(world)
+    assert list_left(world) == []

@@ -1,0 +1,26 @@
+"""Brokers that Kafka has and Kubernetes doesn't, as after restoring a backup from before they were added."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+
+from sluice.plan.cluster.restart_gate import KafkaState
+from sluice.plan.kafka_types import Broker
+from sluice.plan.text import name_items
+
+
+def warn_of_unknown_brokers(
+    nodes: Collection[int], registered: Iterable[Broker], kafka: KafkaState | None
+) -> list[str]:
+    """A warning on brokers that are down, have replicas, and aren't among the ids of the cluster's ``nodes``."""
+    unknown = {broker.id for broker in registered if broker.fenced and broker.id not in nodes}
+    if not unknown or kafka is None:
+        return []
+    needed = sorted({broker for partition in kafka.partitions for broker in unknown & partition.replicas})
+    if not needed:
+        return []
+    return [
+        f"Kafka has replicas on {name_items('broker', [str(broker) for broker in needed])}, which this "
+        "MessagingCluster doesn't have, so partitions lack copies or have no leader. If it was restored from a backup, "
+        "restore the missing volumes, and apply its latest spec.nodePools"
+    ]
