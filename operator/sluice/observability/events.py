@@ -18,8 +18,11 @@ _LOG = logging.getLogger(__name__)
 _REPEAT_AFTER: Final = 600.0
 """Seconds within which the same Event about the same object isn't written again."""
 _BURST: Final = 25
+_BURST_OF_CLUSTER: Final = 250
+"""A MessagingCluster has Events about each of its nodes."""
 _REFILL: Final = 300.0
-"""Each object may have 25 Events at once, and one more in each five minutes (the measure of client-go's recorder)."""
+"""Seconds after which one more Event may follow a burst, as in client-go's recorder. Each type and reason of an object
+has its own limit, so that routine Events don't crowd out a warning."""
 _REMEMBERED: Final = 4096
 _MESSAGE_LIMIT: Final = 1024
 """Bytes: Kubernetes refuses Events with longer notes."""
@@ -41,7 +44,7 @@ class Events:
         self._instance = instance
         self._monotonic = monotonic or (lambda: asyncio.get_running_loop().time())
         self._sent: OrderedDict[tuple[str, str, str], float] = OrderedDict()
-        self._tokens: OrderedDict[str, tuple[float, float]] = OrderedDict()
+        self._tokens: OrderedDict[tuple[str, str, str], tuple[float, float]] = OrderedDict()
         self._tasks: set[asyncio.Task[None]] = set()
 
     def publish(
@@ -57,7 +60,10 @@ class Events:
         now = self._monotonic()
         word = reason.value if isinstance(reason, Reason) else reason
         same = (resource.uid, word, message)
-        if now - self._sent.get(same, float("-inf")) < _REPEAT_AFTER or not self._take_token(resource.uid, now):
+        if now - self._sent.get(same, float("-inf")) < _REPEAT_AFTER:
+            return False
+        burst = _BURST_OF_CLUSTER if resource.key.kind == "MessagingCluster" else _BURST
+        if not self._take_token((resource.uid, type_, word), burst, now):
             return False
         self._sent[same] = now
         self._sent.move_to_end(same)
@@ -74,12 +80,12 @@ class Events:
         while self._tasks:
             await asyncio.gather(*self._tasks, return_exceptions=True)
 
-    def _take_token(self, uid: str, now: float) -> bool:
-        tokens, since = self._tokens.get(uid, (float(_BURST), now))
-        tokens = min(float(_BURST), tokens + (now - since) / _REFILL)
+    def _take_token(self, series: tuple[str, str, str], burst: int, now: float) -> bool:
+        tokens, since = self._tokens.get(series, (float(burst), now))
+        tokens = min(float(burst), tokens + (now - since) / _REFILL)
         allowed = tokens >= 1.0
-        self._tokens[uid] = (tokens - 1.0 if allowed else tokens, now)
-        self._tokens.move_to_end(uid)
+        self._tokens[series] = (tokens - 1.0 if allowed else tokens, now)
+        self._tokens.move_to_end(series)
         while len(self._tokens) > _REMEMBERED:
             self._tokens.popitem(last=False)
         return allowed

@@ -8,6 +8,7 @@ from typing import Any
 from sluice.api.objects import parse
 from sluice.api.reasons import Reason
 from sluice.observability.events import Events
+from tests.unit.engine.cluster.clusters import make_cluster
 
 TOPIC = parse(
     {
@@ -62,6 +63,15 @@ async def test_one_object_cannot_flood() -> None:
     assert said == 25
     clock.now = 300
     assert events.publish(TOPIC, "Normal", Reason.READY, "later")
+    await events.flush()
+
+
+async def test_each_of_a_hundred_nodes_has_its_event_and_no_flood_hides_a_warning() -> None:
+    events, cluster = Events(Writer(), instance="i", monotonic=Clock()), make_cluster()
+    published = [events.publish(cluster, "Normal", Reason.ROLLING, f"node {n} is restarted") for n in range(1000)]
+    assert all(published[:100])
+    assert not published[-1]
+    assert events.publish(cluster, "Warning", Reason.SETTINGS_NOT_IN_EFFECT, "broker 7 ignored the settings")
     await events.flush()
 
 
