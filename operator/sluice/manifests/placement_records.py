@@ -1,11 +1,14 @@
 """Records of the replicas that a broker had before it was lost for too long, so that it can get them back.
 
 A ConfigMap for each such broker, written before anything is moved; ``placements`` holds topic → partition → replicas.
+A large record is compressed, since a ConfigMap holds only 1 MiB.
 """
 
 from __future__ import annotations
 
+import base64
 import json
+import zlib
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
@@ -14,6 +17,9 @@ from sluice.manifests.metadata import Body, make_config_map, metadata
 
 PART: Final = "placements"
 _KEY: Final = "placements"
+_COMPRESSED_KEY: Final = "placements.zlib.base64"
+_LONGEST_PLAIN: Final = 2**19
+"""Characters up to which a record stays readable, for people and for releases before 0.4.0."""
 
 Topics = Mapping[str, Mapping[int, Sequence[int]]]
 
@@ -31,7 +37,10 @@ def placements_record(
         sort_keys=True,
         separators=(",", ":"),
     )
-    return make_config_map(metadata(names.placements(cluster, broker), namespace, marks, owner=owner), {_KEY: text})
+    data = {_KEY: text}
+    if len(text) > _LONGEST_PLAIN:
+        data = {_COMPRESSED_KEY: base64.b64encode(zlib.compress(text.encode())).decode()}
+    return make_config_map(metadata(names.placements(cluster, broker), namespace, marks, owner=owner), data)
 
 
 def recorded_broker(body: Mapping[str, Any]) -> int | None:
@@ -43,14 +52,15 @@ def recorded_broker(body: Mapping[str, Any]) -> int | None:
 
 def recorded_placements(body: Mapping[str, Any]) -> dict[str, dict[int, tuple[int, ...]]]:
     """The replicas by topic and partition that a ConfigMap records for a lost broker; empty if it is damaged."""
-    broker = recorded_broker(body)
+    broker, data = recorded_broker(body), body.get("data") or {}
     try:
-        placements = json.loads((body.get("data") or {}).get(_KEY, "{}"))
+        compressed = data.get(_COMPRESSED_KEY)
+        placements = json.loads(zlib.decompress(base64.b64decode(compressed)) if compressed else data.get(_KEY, "{}"))
         return {
             str(topic): {
                 int(number): tuple(map(int, replicas)) for number, replicas in partitions.items() if broker in replicas
             }
             for topic, partitions in placements.items()
         }
-    except (ValueError, TypeError, AttributeError):
+    except (ValueError, TypeError, AttributeError, zlib.error):
         return {}

@@ -21,6 +21,15 @@ def test_a_record_that_somebody_has_damaged_gives_nothing_back(text: str) -> Non
     assert recorded_placements(record) == {}
 
 
+def test_a_broker_with_replicas_of_many_topics_fits_into_a_config_map() -> None:
+    topics = {f"cdc.production.tenant-{n:05}.public.order_line_items_history": {0: (3, 117, 129)} for n in range(15000)}
+    record = placements_record("demo", "here", 3, topics, None)
+    assert sum(map(len, record["data"].values())) < 2**20
+    assert recorded_placements(record) == topics
+    cut = {key: value[:400] for key, value in record["data"].items()}
+    assert recorded_placements(record | {"data": cut}) == {}
+
+
 def test_partitions_that_the_broker_never_had_are_left_out() -> None:
     assert recorded_placements(placements_record("demo", "here", 4, TOPICS, None)) == {"orders": {}}
 
