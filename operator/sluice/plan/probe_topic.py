@@ -4,12 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from types import MappingProxyType
 from typing import Final
 
 from sluice.plan.kafka_types import TopicDescription
+from sluice.plan.replicas.disk_limit import rack_of
 from sluice.plan.replicas.replication_factor import Placement
 
 MAX_REPLICAS: Final = 3
+NO_RACKS: Final[Mapping[int, str]] = MappingProxyType({})
 
 
 @dataclass(frozen=True)
@@ -33,11 +36,23 @@ class ProbePlan:
         return bool(self.create or self.add or self.move or self.elect)
 
 
-def place_probe_replicas(brokers: Sequence[int], leader: int) -> Placement:
-    """Replicas of the partition that ``leader`` leads: itself and the next ones, three at most."""
+def place_probe_replicas(brokers: Sequence[int], leader: int, racks: Mapping[int, str] = NO_RACKS) -> Placement:
+    """Replicas of the partition that ``leader`` leads: itself and the next brokers in other racks, three at most.
+
+    With two replicas in one zone, losing it would make the probe fail through a healthy broker of another zone.
+    """
     ids = sorted(brokers)
     start = ids.index(leader)
-    return tuple(ids[(start + step) % len(ids)] for step in range(min(MAX_REPLICAS, len(ids))))
+    others, replicas = ids[start + 1 :] + ids[:start], [leader]
+    while others and len(replicas) < MAX_REPLICAS:
+        used = {rack_of(racks, replica) for replica in replicas}
+        replicas.append(next((other for other in others if rack_of(racks, other) not in used), others[0]))
+        others.remove(replicas[-1])
+    return tuple(replicas)
+
+
+def _count_racks(brokers: Sequence[int], racks: Mapping[int, str]) -> int:
+    return len({rack_of(racks, broker) for broker in brokers})
 
 
 def commit_groups(coordinators: Mapping[str, int]) -> dict[int, str]:
@@ -45,7 +60,9 @@ def commit_groups(coordinators: Mapping[str, int]) -> dict[int, str]:
     return {coordinators[name]: name for name in sorted(coordinators, reverse=True)}
 
 
-def plan_probe(brokers: Sequence[int], topic: TopicDescription | None) -> ProbePlan:
+def plan_probe(
+    brokers: Sequence[int], topic: TopicDescription | None, racks: Mapping[int, str] = NO_RACKS
+) -> ProbePlan:
     """Compare the probe's topic with the brokers that the cluster should have (whether they are up or not).
 
     A partition stays with the broker that is its preferred leader. Partitions of brokers that are gone go to new ones;
@@ -55,7 +72,7 @@ def plan_probe(brokers: Sequence[int], topic: TopicDescription | None) -> ProbeP
     if not wanted:
         return ProbePlan()
     if topic is None:
-        return ProbePlan(create=tuple(place_probe_replicas(wanted, broker) for broker in wanted))
+        return ProbePlan(create=tuple(place_probe_replicas(wanted, broker, racks) for broker in wanted))
 
     copies = min(MAX_REPLICAS, len(wanted))
     # Kafka wants as many replicas of a partition that is added as the others have; a later pass corrects that.
@@ -73,7 +90,7 @@ def plan_probe(brokers: Sequence[int], topic: TopicDescription | None) -> ProbeP
         if spare:
             owner[broker] = spare.pop(0)
         elif existing_copies <= copies:
-            add.append(place_probe_replicas(wanted, broker)[:existing_copies])
+            add.append(place_probe_replicas(wanted, broker, racks)[:existing_copies])
     # Kafka can't remove partitions: those left over must not stay on brokers that are gone.
     leaders = {partition: broker for broker, partition in owner.items()}
     preferred = {partition.id: partition.replicas[:1] for partition in topic.partitions}
@@ -85,11 +102,13 @@ def plan_probe(brokers: Sequence[int], topic: TopicDescription | None) -> ProbeP
     move: dict[int, Placement] = {}
     elect: list[int] = []
     routes: dict[int, int] = {}
+    spread = min(copies, _count_racks(wanted, racks))
     for partition in topic.partitions:
         leader = leaders[partition.id]
         replicas = partition.replicas
-        if replicas[:1] != (leader,) or len(replicas) != copies or not set(replicas) <= set(wanted):
-            move[partition.id] = place_probe_replicas(wanted, leader)
+        is_placed = replicas[:1] == (leader,) and len(replicas) == copies and set(replicas) <= set(wanted)
+        if not is_placed or _count_racks(replicas, racks) < spread:
+            move[partition.id] = place_probe_replicas(wanted, leader, racks)
         elif partition.leader != leader and leader in partition.isr:
             elect.append(partition.id)
         if partition.leader == leader and owner.get(leader) == partition.id:

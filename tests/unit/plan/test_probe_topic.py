@@ -111,3 +111,17 @@ def test_after_its_changes_every_broker_leads_a_partition_and_no_more_is_to_do(b
 
 def test_partitions_that_others_place_measure_whoever_leads_them() -> None:
     assert partition_by_leader(topic((0, 1), (1, 0), (2, 1), leaders={1: 0, 2: None})) == {0: 0}
+
+
+def test_with_a_pool_in_each_zone_every_partition_gets_a_replica_in_each_zone() -> None:
+    racks = {first + number: zone for first, zone in [(100, "a"), (200, "b"), (300, "c")] for number in range(10)}
+    of_earlier_release = topic(*plan_probe(list(racks), None).create)
+    moves = plan_probe(list(racks), of_earlier_release, racks).move
+    placed = tuple(moves.get(part.id, part.replicas) for part in of_earlier_release.partitions)
+    assert placed == plan_probe(list(racks), None, racks).create
+    assert all({racks[broker] for broker in replicas} == {"a", "b", "c"} for replicas in placed)
+
+
+@given(st.dictionaries(st.integers(0, 8), st.sampled_from(["", "a", "b", "c", "d"]), min_size=1))
+def test_partitions_that_were_placed_by_racks_stay_where_they_are(racks: dict[int, str]) -> None:
+    assert not plan_probe(list(racks), topic(*plan_probe(list(racks), None, racks).create), racks).changes

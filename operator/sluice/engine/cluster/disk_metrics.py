@@ -56,6 +56,8 @@ class DiskMonitor:
         free: dict[Labels, float] = {}
         nodes = {node.id for node in cluster.status.nodes}
         storage = {disk.broker: disk for disk in cluster.status.storage if disk.broker in nodes}
+        # Removed brokers are forgotten: each new pool has new ids.
+        self._room[cluster.key] = {id_: known for id_, known in self._room.get(cluster.key, {}).items() if id_ in nodes}
         for log_dir in log_dirs:
             if log_dir.volume_bytes is None or log_dir.free_bytes is None:
                 continue

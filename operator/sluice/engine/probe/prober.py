@@ -25,7 +25,7 @@ from sluice.kafka.settings import ConnectionSettings
 from sluice.kube.errors import KubeError
 from sluice.observability.metrics import ProbeMetrics
 from sluice.plan.cluster.upgrade.probe_analysis import ProbeResults
-from sluice.plan.probe_topic import partition_by_leader, plan_probe
+from sluice.plan.probe_topic import NO_RACKS, partition_by_leader, plan_probe
 from sluice.plan.read_only import is_read_only
 
 logger = logging.getLogger(__name__)
@@ -60,6 +60,7 @@ class _Probe:
     interval: float
     brokers: tuple[int, ...]
     client: ProbeClient
+    racks: Mapping[int, str]
     routes: Mapping[int, int] = field(default_factory=dict)
     placed_by_others: bool = False
     """Whether the provider of the cluster places partitions, and lets nobody else do it."""
@@ -117,7 +118,12 @@ class Prober:
         self._stopped.set()
 
     def update(
-        self, cluster: Key, settings: ConnectionSettings | None, interval: float, brokers: Sequence[int]
+        self,
+        cluster: Key,
+        settings: ConnectionSettings | None,
+        interval: float,
+        brokers: Sequence[int],
+        racks: Mapping[int, str] = NO_RACKS,
     ) -> None:
         """Probe ``cluster`` every ``interval`` seconds through ``brokers``; not any more if ``settings`` is None.
 
@@ -133,16 +139,18 @@ class Prober:
         if settings is None:
             return
         wanted = tuple(sorted(set(brokers)))
+        self.memory.keep_brokers(cluster, wanted)
         if probe is None:
             client = ProbeClient(settings, fence=self._fence, on_request=self._on_request)
-            self._probes[cluster] = probe = _Probe(cluster, settings, interval, wanted, client)
+            self._probes[cluster] = probe = _Probe(cluster, settings, interval, wanted, client, racks)
             if self._running:
                 self._start(probe)
             return
-        probe.interval = interval
+        probe.interval, probe.racks = interval, racks
         if wanted != probe.brokers:
             for gone in set(probe.brokers) - set(wanted):
                 self._metrics.forget(cluster.namespace, cluster.name, gone)
+                probe.warmed.pop(gone, None)
             probe.brokers, probe.checked_at = wanted, None
             probe.cold &= set(wanted)
 
@@ -224,7 +232,7 @@ class Prober:
         """See where the topic's partitions are, and put them where they should be."""
         brokers = probe.brokers
         topic = await probe.client.describe()
-        plan = plan_probe(brokers, topic)
+        plan = plan_probe(brokers, topic, probe.racks)
         probe.routes = plan.routes
         probe.placed_by_others = False
         if plan.changes:
@@ -377,6 +385,12 @@ class ProbeMemory:
             by_broker[broker] = ProbeResults(seconds, len(failures), last)
         return by_broker
 
+    def keep_brokers(self, cluster: Key, brokers: Iterable[int]) -> None:
+        """Forget all other brokers of a cluster: each new pool has new ids."""
+        known = self._operations.get(cluster, {})
+        for removed in known.keys() - set(brokers):
+            del known[removed]
+
     def forget(self, cluster: Key) -> None:
         """Forget a cluster."""
         self._operations.pop(cluster, None)
@@ -431,19 +445,22 @@ class ProbeTargets:
         if not probe.enabled:
             self._prober.update(cluster.key, None, 0.0, ())
             return
+        racks = NO_RACKS
         try:
             admin = await self._clusters.admin_of(cluster.key)
             if cluster.spec.external is not None:
                 brokers = [broker.id for broker in (await admin.describe_cluster()).brokers]
             else:
-                pools = {pool.name for pool in cluster.spec.node_pools or () if Role.BROKER in pool.roles}
+                pools = {pool.name: pool for pool in cluster.spec.node_pools or () if Role.BROKER in pool.roles}
                 # A draining broker must not get a partition of the probe again.
-                brokers = [
-                    node.id
+                nodes = [
+                    node
                     for node in cluster.status.nodes
                     if node.pool in pools and node.transfer is not Transfer.DRAINING
                 ]
+                brokers = [node.id for node in nodes]
+                racks = {node.id: rack for node in nodes if (rack := node.zone or pools[node.pool].rack)}
         except (KafkaError, KubeError, WaitingError) as error:
             logger.info("probe of %s stays as it is: %s", cluster.key, error)
             return
-        self._prober.update(cluster.key, admin.settings, float(probe.interval_seconds), brokers)
+        self._prober.update(cluster.key, admin.settings, float(probe.interval_seconds), brokers, racks)

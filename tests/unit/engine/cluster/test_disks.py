@@ -142,3 +142,12 @@ async def test_what_was_said_of_a_broker_that_does_not_answer_stays(world: World
     world.kafka.stop_broker(1)
     assert [one.broker for one in await measure(world, disks)] == [0, 1]
     assert read_broker_metric(world, "sluice_disk_free_bytes", 1) is None
+
+
+async def test_the_measurements_of_a_removed_broker_are_dropped(world: World, disks: DiskMonitor) -> None:
+    await measure(world, disks)
+    world.kafka.brokers[1].fenced = True
+    world.merge(DEMO, {"status": {"nodes": list_ready_nodes("n", 1)}})
+    world.now += AGAIN
+    await measure(world, disks)
+    assert disks._room[DEMO].keys() == {0}

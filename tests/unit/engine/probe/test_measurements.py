@@ -27,3 +27,11 @@ def test_what_was_before_a_window_is_not_in_it_and_no_more_than_a_bound_is_kept(
     assert len(memory.results_since(DEMO, BEGIN)[1].seconds["produce"]) == prober.REMEMBERED
     memory.forget(DEMO)
     assert memory.results_since(DEMO, BEGIN) == {}
+
+
+def test_removed_brokers_are_forgotten() -> None:
+    memory = ProbeMemory(lambda: BEGIN)
+    for broker in (100, 200):
+        memory.record(DEMO, broker, "produce", 0.01)
+    memory.keep_brokers(DEMO, [200, 201])
+    assert memory.results_since(DEMO, BEGIN).keys() == {200}

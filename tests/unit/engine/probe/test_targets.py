@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from types import SimpleNamespace
 from typing import Any
 
@@ -23,11 +23,18 @@ class RecordingProber:
 
     def __init__(self) -> None:
         self.updates: list[tuple[Key, ConnectionSettings | None, float, list[int]]] = []
+        self.racks: Mapping[int, str] | None = None
         self.reachable = True
 
     def update(
-        self, cluster: Key, settings: ConnectionSettings | None, interval: float, brokers: Sequence[int]
+        self,
+        cluster: Key,
+        settings: ConnectionSettings | None,
+        interval: float,
+        brokers: Sequence[int],
+        racks: Mapping[int, str] | None = None,
     ) -> None:
+        self.racks = racks
         self.updates.append((cluster, settings, interval, list(brokers)))
 
     async def admin_of(self, _: Key) -> Any:
@@ -70,6 +77,16 @@ async def test_own_clusters_are_probed_through_the_brokers_they_should_have() ->
     ]
     own = cluster({"nodePools": pools}, [node(0, "ctl"), node(100, "brk"), node(101, "brk")])
     assert await list_updates(own) == [(KEY, SETTINGS, 5.0, [100, 101])]
+
+
+async def test_the_prober_is_told_the_racks_and_zones_of_brokers() -> None:
+    pool = {"roles": ["broker", "controller"], "replicas": 1, "storage": {"size": "1Gi"}}
+    pools = [pool | {"name": "r", "rack": "a"}, pool | {"name": "z", "zones": ["b"]}, pool | {"name": "none"}]
+    recorder: Any = RecordingProber()
+    probing = ProbeTargets(recorder, recorder)
+    probing.update(cluster({"nodePools": pools}, [node(0, "r"), node(100, "z") | {"zone": "b"}, node(200, "none")]))
+    await asyncio.gather(*probing._updates.values())
+    assert recorder.racks == {0: "a", 100: "b"}
 
 
 async def test_external_clusters_are_probed_through_the_brokers_they_have() -> None:
