@@ -100,6 +100,8 @@ def test_a_running_cluster_gets_zones_and_a_rebalance_spreads_its_partitions(
     cluster.produce("narrow", [kafka.Write(None, os.urandom(RECORD_BYTES)) for _ in range(RECORDS)])
     warned = space.wait_condition("messagingcluster", "zoned", "PartitionsSpread", "False", reason="TooFewRacks")
     assert "(topic narrow)" in condition(warned, "PartitionsSpread")["message"]
+    own = {"namespace": space.namespace, "cluster": "zoned"}
+    assert environment.wait_for_metric("sluice_partitions_on_too_few_racks", own, lambda count: count > 0) == 1
     findings = json.loads(space.attempt("sluice", "doctor", "zoned", "-o", "json").stdout)["findings"]
     assert "TooFewRacks" in [finding["reason"] for finding in findings]
 

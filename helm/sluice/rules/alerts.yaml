@@ -115,9 +115,14 @@ groups:
             {{ $value }} partitions have had fewer replicas in sync than they should for 15 minutes: the next
             failure may stop writes, and restarts of nodes wait.
           runbook_url: docs/runbooks/SluiceReplicasMissing.md
+      # Only controllers have this metric. When all of them are down, the brokers' metrics stand in for a count of 0.
       - alert: SluiceNoController
         expr: |
           sum by (namespace, cluster) (kafka_controller_kafkacontroller_activecontrollercount) != 1
+          or
+          0 * sum by (namespace, cluster) (kafka_server_replicamanager_underreplicatedpartitions)
+          unless
+          sum by (namespace, cluster) (kafka_controller_kafkacontroller_activecontrollercount)
         for: 2m
         labels:
           severity: critical

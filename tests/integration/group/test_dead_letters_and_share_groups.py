@@ -128,6 +128,8 @@ async def test_dead_letters_are_told_until_a_redrive_by_the_groups_name_has_sent
     await here.apply("ConsumerGroup", name, {"topics": [orders], "deadLetters": {"topic": "another"}})
     done = await run(here, job, tmp_path, guarded)
     assert (done["sourceTopic"], done["progress"]["records"]) == (dlq, 12)
+    replay = {"namespace": here.namespace, "name": "again"}
+    assert here.metrics.registry.get_sample_value("sluice_replay_offsets_done", replay) == 12
     assert len((await asyncio.to_thread(read_back, guarded, orders))[0]) == 12
 
     await here.apply("ConsumerGroup", name, {"topics": [orders], "deadLetters": letters})

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import AsyncIterator
+from datetime import timedelta
 from pathlib import Path
 
 import pytest
@@ -138,6 +139,20 @@ async def test_lag_is_records_and_the_age_of_the_oldest_unread_one(here: World, 
     assert metric(here, "sluice_consumer_group_lag_seconds", name, 0) == pytest.approx(3600, abs=1)
     assert await here.condition(key, "LagWithinObjective") == ("True", "WithinObjective")
     assert await here.condition(key) == ("True", "Ready")
+
+
+async def test_a_group_that_lags_burns_its_error_budget(here: World, kafka: KafkaCluster) -> None:
+    name = f"burns-{here.namespace}"
+    await topic(here, name)
+    await asyncio.to_thread(produce, kafka, name, 2, int(here.now.timestamp() * 1000))
+    objective = {"maxRecords": 1, "targetPercent": 99}
+    key = await here.apply("ConsumerGroup", name, {"topics": [name], "lagObjective": objective})
+    await here.settle(key)
+    here.now += timedelta(minutes=1)
+    await here.settle(key)
+    labels = {"namespace": here.namespace, "cluster": "demo", "group": name, "window": "5m"}
+    rate = here.metrics.registry.get_sample_value("sluice_consumer_group_error_budget_burn_rate", labels)
+    assert rate == pytest.approx(20, abs=0.5), "a fifth of the time, where a hundredth is allowed"
 
 
 async def test_a_position_that_the_topic_does_not_have_is_told(here: World, kafka: KafkaCluster) -> None:

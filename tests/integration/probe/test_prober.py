@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import os
+import signal
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager
 
@@ -37,6 +39,9 @@ class Measured:
 
     def rounds(self, broker: int) -> float:
         return self.value("sluice_probe_end_to_end_seconds_count", broker=str(broker))
+
+    def slow_rounds(self, broker: int) -> float:
+        return self.rounds(broker) - self.value("sluice_probe_end_to_end_seconds_bucket", broker=str(broker), le="0.5")
 
     def errors(self, broker: int) -> float:
         operations = ("leader", "produce", "end_to_end", "commit")
@@ -81,10 +86,19 @@ async def test_every_broker_is_measured_and_a_dead_one_only_for_itself(three: Ka
         await eventually(lambda: all(min(measured.rounds(one), measured.commits(one)) >= 3 for one in BROKERS))
         assert measured.value("sluice_probe_produce_seconds_count", broker="2") >= 3
 
+        await eventually(lambda: measured.slow_rounds(2) < measured.rounds(2))
+        slow, broker = measured.slow_rounds(2), three.nodes[2].process.pid
+        os.kill(broker, signal.SIGSTOP)
+        await asyncio.sleep(1.5)  # the pause that is to be measured
+        os.kill(broker, signal.SIGCONT)
+        await eventually(lambda: measured.slow_rounds(2) > slow)
+
+        errors = measured.errors(1)
         three.kill(1)
-        await eventually(lambda: measured.errors(1) > 0)
-        before = measured.rounds(0)
+        await eventually(lambda: measured.errors(1) > errors)
+        before, dead = measured.rounds(0), measured.rounds(1)
         await eventually(lambda: measured.rounds(0) >= before + 3)
+        assert measured.rounds(1) == dead
 
         await asyncio.to_thread(three.start, 1)
         before = measured.rounds(1)

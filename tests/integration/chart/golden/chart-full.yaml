@@ -1642,6 +1642,14 @@ spec:
     - alert: SluiceNoController
       expr: 'sum by (namespace, cluster) (kafka_controller_kafkacontroller_activecontrollercount) != 1
 
+        or
+
+        0 * sum by (namespace, cluster) (kafka_server_replicamanager_underreplicatedpartitions)
+
+        unless
+
+        sum by (namespace, cluster) (kafka_controller_kafkacontroller_activecontrollercount)
+
         '
       for: 2m
       labels:

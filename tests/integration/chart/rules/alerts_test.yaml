@@ -240,6 +240,21 @@ tests:
         exp_samples:
           - labels: '{severity="critical", namespace="demo", cluster="kafka"}'
             value: 1
+  - name: 'all controllers are down, and a broker runs'
+    interval: 1m
+    input_series:
+      - series: 'kafka_controller_kafkacontroller_activecontrollercount{instance="a",namespace="demo",cluster="kafka"}'
+        values: '1x5 stale'
+      - series: 'kafka_server_replicamanager_underreplicatedpartitions{instance="b",namespace="demo",cluster="kafka"}'
+        values: '0x30'
+    promql_expr_test:
+      - expr: count by (severity) (ALERTS{alertname="SluiceNoController", alertstate="firing"})
+        eval_time: 5m
+      - expr: count by (cluster, namespace, severity) (ALERTS{alertname="SluiceNoController", alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - labels: '{severity="critical", namespace="demo", cluster="kafka"}'
+            value: 1
   - name: 'one replica leads, then none'
     interval: 1m
     input_series:
