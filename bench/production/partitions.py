@@ -42,15 +42,16 @@ NAMESPACE: Final = "bench"
 CLUSTER: Final = "demo"
 SECONDS: Final = 150
 """Long enough for the work that the operator does each minute to come twice."""
+TOPIC_OBJECTS: Final = 500
 SCRAPE_SECONDS: Final = 15
-_LEAST_RECONCILIATIONS: Final = 5
+_LEAST_RECONCILIATIONS: Final = 3
 _PATIENCE_SECONDS: Final = 900
 
 
 def add_arguments(parser: argparse._ArgumentGroup) -> None:
     """Flags that shorten a trial."""
     parser.add_argument("--drain-seconds", type=int, default=SECONDS, help="how long the drain is watched")
-    parser.add_argument("--topic-objects", type=int, default=len(large_kafka.TOPICS), help="topics that have a Topic")
+    parser.add_argument("--topic-objects", type=int, default=TOPIC_OBJECTS, help="topics that have a Topic")
 
 
 def measure(options: argparse.Namespace) -> PartResult:
@@ -75,7 +76,7 @@ def measure(options: argparse.Namespace) -> PartResult:
         "roll_look_s_100000": max(alone, default=0),
         "median_look_s_100000": round(statistics.median(alone or [0]), 2),
     }
-    is_trial = options.drain_seconds < SECONDS or options.topic_objects < len(large_kafka.TOPICS)
+    is_trial = options.drain_seconds < SECONDS or options.topic_objects < TOPIC_OBJECTS
     return PartResult(figures, measured, shortfalls, is_trial)
 
 

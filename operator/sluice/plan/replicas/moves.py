@@ -17,7 +17,7 @@ from functools import cache, cached_property
 from itertools import islice
 from math import ceil, floor
 from statistics import fmean
-from typing import Final
+from typing import Final, NamedTuple
 
 from sluice.manifests.names import PROBE_TOPIC
 from sluice.plan.kafka_types import TopicPartition
@@ -32,8 +32,7 @@ _CHOICES: Final = 100
 """A broker that gives replicas away gives the best of about so many, which are evenly spaced among its replicas."""
 
 
-@dataclass(frozen=True, slots=True)
-class PlacedPartition:
+class PlacedPartition(NamedTuple):
     """A partition: its replicas, as they will be when a running move is done.
 
     Attributes:

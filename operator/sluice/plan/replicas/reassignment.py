@@ -126,7 +126,7 @@ def placements_after_moves(state: ObservedReplicas) -> list[PlacedPartition]:
             move = moving.get(name)
             replicas = tuple(one for one in part.replicas if one not in move.removing) if move else part.replicas
             free = part.leader is not None and topic.name not in foreign
-            placements.append(PlacedPartition(name, replicas, moving=move is not None, free=free))
+            placements.append(PlacedPartition(name, replicas, move is not None, free))
     return placements
 
 
