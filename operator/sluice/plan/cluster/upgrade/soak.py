@@ -4,11 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from datetime import datetime
+from datetime import datetime, timedelta
+from typing import Final
 
 from sluice.api.upgrade import Upgrade, UpgradePhase, UpgradeStatus
 from sluice.plan.cluster.restart_gate import NodeHealth, NodeState
 from sluice.plan.cluster.upgrade.obstacles import Obstacle
+
+_RESTART_TIME: Final = timedelta(minutes=15)
+"""A node that has been unready since this soon after its upgrade is taken never to have come back from it."""
 
 
 @dataclass(frozen=True)
@@ -76,9 +80,15 @@ class UpgradeNode:
 
 
 def sort_upgraded(members: Sequence[UpgradeNode]) -> list[UpgradeNode]:
-    """Nodes that run the target, in the order in which they were upgraded, except those that nothing waits for."""
+    """Nodes that run the target, in the order in which they were upgraded, except those that nothing waits for.
+
+    One node that doesn't come back from its restart may be chance. If two don't, probably no new pod can start, and
+    going on would take down one node after the other.
+    """
     ours = [member for member in members if member.since is not None and not member.rolling_back]
-    ours = [member for member in ours if not _is_excused(member)]
+    lost = {member.node.id for member in ours if _is_excused(member) and _is_lost_in_restart(member)}
+    awaited = lost if len(lost) > 1 else set()
+    ours = [member for member in ours if member.node.id in awaited or not _is_excused(member)]
     return sorted(ours, key=lambda member: (member.since, member.node.id))
 
 
@@ -86,6 +96,13 @@ def _is_excused(member: UpgradeNode) -> bool:
     """Whether a node is idle, and the target isn't why: it was down before, or the target can't cause its obstacle."""
     elsewhere = member.obstacle is not None and member.obstacle not in member.possible_obstacles
     return member.node.idle and (elsewhere or not member.worked)
+
+
+def _is_lost_in_restart(member: UpgradeNode) -> bool:
+    """Whether an unready node worked until its upgrade. Without a pod, nothing shows that it has worked since."""
+    if member.since is None or not member.worked:
+        return False
+    return member.unready_since is None or member.unready_since - member.since < _RESTART_TIME
 
 
 def soak_seconds(upgraded: Sequence[UpgradeNode], members: Sequence[UpgradeNode], policy: Upgrade) -> int:

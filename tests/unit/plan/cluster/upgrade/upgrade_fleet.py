@@ -53,6 +53,8 @@ class Played:
     seen: dict[str, Any] = field(default_factory=dict)
     """Further fields of its `UpgradeNode`."""
     recovering: bool = False
+    idle: bool = False
+    """It is away, and other brokers have its replicas."""
 
 
 @dataclass
@@ -129,6 +131,7 @@ class Fleet:
             disk_fails="disk" in node.trouble,
             leaving=node.id in self.leaving,
             recovering=node.recovering,
+            idle=node.idle,
         )
         return UpgradeNode(
             node=state,
@@ -160,7 +163,7 @@ class Fleet:
             if "c" in node.roles
         )
         leader = self.leader if self.leader in ready else min((v.id for v in voters if v.id in ready), default=-1)
-        brokers = {node.id for node in self.nodes if "b" in node.roles}
+        brokers = {node.id for node in self.nodes if "b" in node.roles and not node.idle}
         all_of_them, up = frozenset(brokers), frozenset(brokers & ready)
         parts = [
             PartitionState(TopicPartition("t", index), all_of_them, up - behind, 2, all_of_them)
