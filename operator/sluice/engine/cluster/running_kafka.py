@@ -94,8 +94,9 @@ class RunningKafka:
             elections = await run_unclean_elections(self._context, cluster, admin, description)
             view = replace(view, elections=elections, problems=[*view.problems, *elections.problems])
             former = [node.name for node in observed.desired.leftover]
+            unready = [node.name for node in observed.view.nodes if node.health is not NodeHealth.READY]
             view = await finalise_features(
-                self._context, cluster, objects, admin, view, former, at_rest=observed.view.at_rest
+                self._context, cluster, objects, admin, view, former, at_rest=observed.view.at_rest, unready=unready
             )
             for leftovers in self._leftovers:
                 await leftovers.sweep(cluster, admin)

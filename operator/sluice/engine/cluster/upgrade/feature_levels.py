@@ -31,6 +31,7 @@ async def finalise_features(
     former: Sequence[str],
     *,
     at_rest: bool,
+    unready: Sequence[str] = (),
 ) -> KafkaView:
     """Report Kafka's pending feature levels, and raise them if wanted and no upgrade is under way (``at_rest``).
 
@@ -38,6 +39,7 @@ async def finalise_features(
     reconciliation has announced it in the status, since raising may be irreversible.
 
     ``former`` names nodes that the spec no longer has. They get no upgrades, so Kafka may refuse higher levels.
+    The same holds for ``unready`` nodes: an upgrade can complete while one is registered with its former version.
 
     Raises:
         ChangedError: another tool has raised the levels, which rules out the version that this reconciliation chose.
@@ -63,6 +65,9 @@ async def finalise_features(
     due = is_requested or (cluster.spec.upgrade or Upgrade()).finalize is Finalize.AFTER_SOAK
     if due and left and former:
         message = f"feature levels are raised after the removal of {join_some(former)}, which the spec no longer has"
+        problems.append(Problem(Reason.WAITING_FOR_NODES, message, waiting=True))
+    elif due and left and unready:
+        message = f"feature levels are raised when all nodes are ready, also {join_some(unready)}"
         problems.append(Problem(Reason.WAITING_FOR_NODES, message, waiting=True))
     elif due:
         try:

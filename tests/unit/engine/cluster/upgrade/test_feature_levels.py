@@ -174,3 +174,20 @@ async def test_the_first_annotation_on_a_running_cluster_is_a_request(world: Wor
     await record_past_requests(world.context, world.resource(DEMO))
     await finalise(world)
     assert list_left(world) == []
+
+
+async def test_levels_are_not_raised_while_a_node_is_away_and_the_older_version_stays_possible(world: World) -> None:
+    """An upgrade completes without a replaced broker, which Kafka still has registered with its former version."""
+    await finalise(world)
+    ask_to_finalise(world)
+    cluster, kafka = world.resource(DEMO), KafkaView(read_identity(world))
+    objects = await load_objects(world, cluster)
+    view = await finalise_features(
+        world.context, cluster, objects, world.connect(), kafka, (), at_rest=True, unready=["demo-b-104"]
+    )
+    (problem,) = view.problems
+    assert (problem.waiting, problem.message) == (
+        True,
+        "feature levels are raised when all nodes are ready, also demo-b-104",
+    )
+    assert (read_levels(world), read_identity(world).format_version, view.finalized) == (LEVELS, "4.3.1", None)
