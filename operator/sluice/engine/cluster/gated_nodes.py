@@ -88,11 +88,13 @@ def _add_pod_facts(objects: ClusterObjects, node: NodeState, now: datetime) -> N
     if pod is None or _is_scaled_down(objects, node.name):
         # Only brokers of the spec have a time in the status, so a refused pod of a leaving node counts at once.
         return replace(node, stopping=True, overdue=node.leaving and node.name in objects.delays)
-    since = unready_since(pod)
+    since, recovery = unready_since(pod), objects.recoveries.get(node.name)
+    # An operator that has just started may not have seen the broker's metrics yet.
+    may_recover = recovery is not None and not recovery.recovering and recovery.is_worth_waiting_for(now)
     return replace(
         node,
         stopping="deletionTimestamp" in pod["metadata"] or (pod.get("status") or {}).get("phase") == "Pending",
-        overdue=since is not None and now - since >= _RETURN_TIME,
+        overdue=since is not None and now - since >= _RETURN_TIME and not may_recover,
     )
 
 

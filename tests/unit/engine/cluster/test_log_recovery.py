@@ -9,10 +9,13 @@ import pytest
 
 from sluice.api.cluster import NodeStatus
 from sluice.api.placement import Transfer
+from sluice.engine.cluster.gated_nodes import add_leftover_nodes
 from sluice.engine.cluster.log_recovery import RecoveryWatches
 from sluice.engine.cluster.running_kafka import RunningKafka
+from sluice.engine.cluster.step_values import NodesView
 from sluice.engine.cluster.upgrade.restarts import node_states
 from sluice.observability.http_pages import FetchError
+from sluice.plan.cluster.evictions import NO_EVICTIONS, plan_budget
 from sluice.plan.cluster.log_recovery import LogRecovery, RecoveryProgress
 from sluice.plan.cluster.restart_gate import NodeHealth, NodeState
 from sluice.plan.cluster.upgrade.soak import UpgradeNode
@@ -51,7 +54,8 @@ class StartingBroker:
         }
         objects = objects_of(made(self.node), pod)
         objects.recoveries = await self.watches.observe(objects)
-        return node_states(objects, [self.node], {self.node.id: made(self.node)}, {}, self.now)[0]
+        (state,) = node_states(objects, [self.node], {self.node.id: made(self.node)}, {}, self.now)
+        return add_leftover_nodes(objects, NodesView({}, [UpgradeNode(state)]), self.now).nodes[0]
 
 
 async def test_a_broker_recovers_for_as_long_as_the_numbers_change_and_then_hangs():
@@ -81,6 +85,13 @@ async def test_the_end_of_a_recovery_is_progress_once_and_the_next_pod_begins_wi
 async def test_metrics_that_cannot_be_read_are_named():
     state = await StartingBroker().look(FetchError("no answer within 3 s"))
     assert state.trouble.endswith("would show a recovery of logs, can't be read: no answer within 3 s")
+
+
+async def test_a_new_operator_lets_no_broker_be_evicted_before_it_can_tell_whether_it_recovers():
+    broker = StartingBroker()
+    for minutes, unprotected in ((30, set()), (0.5, set()), (1, {broker.node.id})):
+        state = await broker.look(FetchError("no answer within 3 s"), minutes=minutes)
+        assert plan_budget(NO_EVICTIONS, [state], None).unprotected == unprotected
 
 
 async def test_a_broker_that_crashed_twice_is_not_stuck_while_it_recovers():
