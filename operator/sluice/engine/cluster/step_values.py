@@ -338,8 +338,8 @@ class NodeDecision:
 
     @property
     def calm(self) -> bool:
-        """Whether every node is ready and none is about to be restarted (a canary that is watched is no roll)."""
-        return self.view.ready and (
+        """Whether every node is ready or idle, and none is about to be restarted (a watched canary is no roll)."""
+        return all(member.node.health is NodeHealth.READY or member.node.idle for member in self.view.members) and (
             isinstance(self.step, SoakNodes | DeferRestarts) or not self.view.stale or self.view.rolled_back
         )
 

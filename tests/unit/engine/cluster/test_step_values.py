@@ -7,6 +7,7 @@ import pytest
 from sluice.engine.cluster.step_values import NodeDecision, NodesView
 from sluice.plan.cluster.restart_gate import KafkaState, NodeHealth, NodeState, RestartWait, plan_restart
 from sluice.plan.cluster.upgrade.soak import UpgradeNode
+from sluice.plan.cluster.upgrade.steps import SoakNodes
 from sluice.plan.kafka_types import QuorumDescription, QuorumReplica
 
 
@@ -23,3 +24,12 @@ def test_while_a_roll_waits_for_a_silent_machine_replicas_are_made_anew_once_its
     step = plan_restart(nodes, KafkaState(frozenset({0, 1}), QuorumDescription(0, 1, 0, voters, ()), []))
     assert isinstance(step, RestartWait)
     assert NodeDecision(step, NodesView({}, [UpgradeNode(node) for node in nodes])).may_move(gone) is bool(gone)
+
+
+@pytest.mark.parametrize("idle", [False, True])
+def test_leaders_go_back_to_a_canary_though_a_broker_without_replicas_is_away(idle):
+    nodes = [
+        NodeState(0, "n-0", True, True, NodeHealth.READY),
+        NodeState(1, "n-1", False, True, NodeHealth.STUCK, idle=idle),
+    ]
+    assert NodeDecision(SoakNodes("watched"), NodesView({}, [UpgradeNode(node) for node in nodes])).calm is idle
