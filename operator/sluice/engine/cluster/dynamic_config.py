@@ -18,7 +18,12 @@ from sluice.kafka.admin.client import KafkaAdmin
 from sluice.kafka.broker_settings import read_broker_settings
 from sluice.kafka.errors import KafkaRefusedError
 from sluice.plan.cluster import broker_config, thread_counts
-from sluice.plan.cluster.settings_in_effect import BrokerSettings, ignored_settings_problem, warn_of_own_settings
+from sluice.plan.cluster.settings_in_effect import (
+    BrokerSettings,
+    ignored_settings_problem,
+    warn_of_own_settings,
+    warn_of_own_thread_counts,
+)
 from sluice.plan.kafka_types import ConfigValue
 from sluice.plan.problem import Problem
 from sluice.plan.replicas import throttles
@@ -73,7 +78,8 @@ async def apply_dynamic_config(
         settings = await _look_again(admin, serving)
     problems += [*refusals, *filter(None, [ignored_settings_problem(settings)])]
     rates = {key: settings.defaults[key].value or "" for key in throttles.RATES if key in settings.defaults}
-    return ConfigResult(rates, problems, settings.unverified, warn_of_own_settings(settings))
+    warnings = [*warn_of_own_settings(settings), *warn_of_own_thread_counts(settings)]
+    return ConfigResult(rates, problems, settings.unverified, warnings)
 
 
 async def _look_again(admin: KafkaAdmin, serving: Collection[int]) -> BrokerSettings:

@@ -8,6 +8,7 @@ from functools import cached_property
 
 from sluice.api.reasons import Reason
 from sluice.plan.cluster.broker_config import DYNAMIC_KEYS
+from sluice.plan.cluster.thread_counts import KAFKA_DEFAULTS
 from sluice.plan.kafka_types import ConfigValue
 from sluice.plan.problem import Problem
 from sluice.plan.text import join_some, name_items
@@ -102,4 +103,25 @@ def warn_of_own_settings(settings: BrokerSettings) -> list[str]:
         f"{brokers} spec.config with settings that were made outside of Sluice. On broker {first}, "
         f"{settings.describe(first, keys)}. To use the spec's values, run kafka-configs.sh --alter --entity-type "
         f"brokers --entity-name {first} --delete-config {','.join(keys)}"
+    ]
+
+
+def warn_of_own_thread_counts(settings: BrokerSettings) -> list[str]:
+    """A warning if single brokers have a thread count that the spec and the stored defaults lack.
+
+    Somebody has set it by hand, or it left the spec while Sluice was taking brokers there. No file has this count, so
+    the broker may find it out of reach when it starts, and then ignores all settings.
+    """
+    found = [
+        f"{key} is {values[key].value} on broker {broker}"
+        for broker, values in sorted(settings.brokers.items())
+        for key in sorted((KAFKA_DEFAULTS.keys() & values.keys()) - settings.defaults.keys())
+        if values[key].overridden
+    ]
+    if not found:
+        return []
+    return [
+        f"single brokers have thread counts that spec.config lacks: {join_some(found)}. Such a broker may ignore all "
+        "of spec.config when it starts with a new disk. Add each of these keys to spec.config, with the count that all "
+        "brokers should have"
     ]

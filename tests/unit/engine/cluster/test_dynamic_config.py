@@ -184,9 +184,23 @@ async def test_a_setting_that_somebody_made_for_one_broker_stays_and_is_warned_o
     world.kafka.set_broker_config({"log.retention.ms": "-1", "background.threads": "20"}, 1)
     result = await apply_config(world, TUNED)
     assert (result.problems, result.unverified) == ([], set())
-    (warning,) = result.warnings
-    assert "On broker 1, log.retention.ms is -1 instead of 2592000000" in warning
+    retention, threads = result.warnings
+    assert "On broker 1, log.retention.ms is -1 instead of 2592000000" in retention
+    assert "background.threads is 20 on broker 1" in threads
     assert world.kafka.brokers[1].config == {"log.retention.ms": "-1", "background.threads": "20"}
+
+
+async def test_a_thread_count_that_leaves_the_spec_halfway_is_warned_of_and_the_advice_removes_it(
+    world: World, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with monkeypatch.context() as patched:
+        patched.setattr(dynamic_config, "_MOST_LOOKS", 2)
+        await apply_config(world, {"num.replica.fetchers": "16"})
+    (warning,) = (await apply_config(world, {})).warnings
+    assert "num.replica.fetchers is 4 on broker 0" in warning
+    result = await apply_config(world, {"num.replica.fetchers": "1"})
+    assert (result.problems, result.warnings) == ([], [])
+    assert not any(broker.config for broker in world.kafka.brokers.values())
 
 
 @pytest.mark.parametrize(
