@@ -40,8 +40,7 @@ async def test_a_new_cluster_is_made_and_looking_again_writes_nothing(world: Wor
     assert outcome.requeue_after == 60
     assert await resource_versions(world) == before
     assert world.fence.writes == writes
-    text = world.metrics.follower_lag.labels(world.namespace, "demo", "1", "orders")._value.get()
-    assert text == 7
+    assert not any(metric.samples for metric in world.metrics.follower_lag.collect()), "no replica lags"
     ends = {
         sample.labels["secret"]: (sample.value - world.context.clock().timestamp()) / 86400
         for metric in world.metrics.registry.collect()
