@@ -25,7 +25,7 @@ _READ_AGAIN_IN_RECOVERY: Final = timedelta(seconds=30)
 
 
 @dataclass(frozen=True)
-class _Reading:
+class _RecoveryReading:
     at: datetime
     progress: RecoveryProgress
 
@@ -36,7 +36,7 @@ class RecoveryWatches:
     def __init__(self, clock: Callable[[], datetime], read: ReadRecovery) -> None:
         self._clock = clock
         self._read = read
-        self._readings: dict[Key, dict[str, _Reading]] = {}
+        self._readings: dict[Key, dict[str, _RecoveryReading]] = {}
         """By the uid of the pod."""
 
     def forget(self, key: Key) -> None:
@@ -66,7 +66,7 @@ class RecoveryWatches:
         await asyncio.gather(*map(update, running))
         return {name: readings[uids[name]].progress for name in running}
 
-    async def _read_if_due(self, host: str, last: _Reading | None, deadline: timedelta) -> _Reading:
+    async def _read_if_due(self, host: str, last: _RecoveryReading | None, deadline: timedelta) -> _RecoveryReading:
         if last is not None:
             interval = _READ_AGAIN_IN_RECOVERY if last.progress.recovering else _READ_AGAIN
             if self._clock() - last.at < min(interval, deadline / 3):
@@ -77,7 +77,7 @@ class RecoveryWatches:
         except FetchError as failure:
             error = str(failure)
         now = self._clock()
-        return _Reading(now, track_recovery(last.progress if last else None, report, now, deadline, error))
+        return _RecoveryReading(now, track_recovery(last.progress if last else None, report, now, deadline, error))
 
 
 def _is_starting(pod: Mapping[str, Any]) -> bool:

@@ -31,7 +31,7 @@ from sluice.plan.replicas.stray_folders import (
     HeldNames,
     StrayFolder,
     StrayTopics,
-    Verdict,
+    StrayVerdict,
     describe_deletion,
     judge_stray_folder,
     list_stray_warnings,
@@ -90,7 +90,7 @@ class _Disk:
 
     broker: int
     host: str
-    folders: dict[StrayFolder, Verdict] | None = None
+    folders: dict[StrayFolder, StrayVerdict] | None = None
     failure: str = ""
     lasting: bool = False
     deleted: list[StrayFolder] = field(default_factory=list)
@@ -178,7 +178,7 @@ class StrayFolderCleaner:
         async def list_folders(disk: _Disk) -> None:
             try:
                 found = await supervisors.list_stray_folders(disk.host, settings)
-                disk.folders = dict.fromkeys(found, Verdict.UNKNOWN)
+                disk.folders = dict.fromkeys(found, StrayVerdict.UNKNOWN)
             except SupervisorError as error:
                 disk.failure, disk.lasting = str(error), isinstance(error, NoSupervisorError)
 
@@ -192,7 +192,7 @@ class StrayFolderCleaner:
         held = self._read_holds(cluster, by_acl)
         for disk in disks:
             if disk.folders:
-                disk.folders = {one: Verdict.HELD if held.cover(one) else verdicts[one] for one in disk.folders}
+                disk.folders = {one: StrayVerdict.HELD if held.cover(one) else verdicts[one] for one in disk.folders}
         self._context.fence()
         await asyncio.gather(*(_delete(supervisors, settings, disk) for disk in disks))
 
@@ -221,7 +221,9 @@ class StrayFolderCleaner:
             return _Check(start, now + _AGAIN_IF_NONE, None, 0)
         entry = report_stray_folders(disk.broker, disk.folders, disk.failure)
         size = sum(folder.size_bytes for folder in disk.folders)
-        if disk.deleted and Verdict.DELETE in disk.folders.values():  # the supervisor's time for one request was over
+        if (
+            disk.deleted and StrayVerdict.DELETE in disk.folders.values()
+        ):  # the supervisor's time for one request was over
             return _Check(start, now, entry, size, clearing=True)
         if entry != before:
             events.publish(cluster, "Warning", Reason.STRAY_FOLDERS, entry.message)
@@ -230,10 +232,10 @@ class StrayFolderCleaner:
 
 async def _judge(
     cluster: Cluster, admin: KafkaAdmin, folders: Sequence[StrayFolder], held: HeldNames
-) -> Mapping[StrayFolder, Verdict]:
+) -> Mapping[StrayFolder, StrayVerdict]:
     """Decide on folders by fresh descriptions of their topics. Held topics aren't described: holds last for months."""
     elections = cluster.spec.failover.unclean_election if cluster.spec.failover is not None else []
-    verdicts = {folder: Verdict.HELD for folder in folders if held.cover(folder)}
+    verdicts = {folder: StrayVerdict.HELD for folder in folders if held.cover(folder)}
     by_topic: dict[str, list[StrayFolder]] = {}
     shortened: list[StrayFolder] = []
     for folder in folders:
@@ -260,7 +262,7 @@ async def _describe(admin: KafkaAdmin, topics: Sequence[str]) -> StrayTopics:
 
 async def _delete(supervisors: Supervisors, settings: ConnectionSettings, disk: _Disk) -> None:
     folders = disk.folders or {}
-    if not (due := [folder for folder, verdict in folders.items() if verdict is Verdict.DELETE]):
+    if not (due := [folder for folder, verdict in folders.items() if verdict is StrayVerdict.DELETE]):
         return
     try:
         gone = set(await supervisors.delete_stray_folders(disk.host, settings, [folder.name for folder in due]))

@@ -27,7 +27,7 @@ _NO_RIGHT: Final = "the operator may not list nodes. Give it that right, or set 
 
 @dataclass(frozen=True)
 class NodePlace:
-    """Where a Kafka node runs.
+    """The machine and zone in which a Kafka node runs.
 
     Attributes:
         machine: None while its pod has none.

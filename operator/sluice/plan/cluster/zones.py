@@ -22,7 +22,7 @@ _UNKNOWN: Final = frozenset[str]()
 
 @dataclass(frozen=True)
 class NodeLocation:
-    """What ties a node to a zone.
+    """The facts that tie a node to a zone.
 
     Attributes:
         recorded: the zone on its claim, or else the zone that its StatefulSet requires.

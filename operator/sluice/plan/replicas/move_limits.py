@@ -1,4 +1,4 @@
-"""How many partitions move at a time: a few large ones or many small ones on each broker.
+"""Limits on the partitions that move at a time: a few large ones or many small ones on each broker.
 
 Moves to or from a broker share its throttle, and so do the records that producers write to moving partitions. With few
 moves each ends sooner. But moves begin only every few seconds, so small partitions have to move in large numbers.

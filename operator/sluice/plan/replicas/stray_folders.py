@@ -41,7 +41,7 @@ class StrayFolder:
         return topic.startswith(self.topic) if self.is_shortened else topic == self.topic
 
 
-class Verdict(Enum):
+class StrayVerdict(Enum):
     """The decision on a stray folder. Its value ends a sentence that begins with "the folders of topic a"."""
 
     DELETE = "are being deleted"
@@ -90,20 +90,20 @@ class StrayTopics:
 
 def judge_stray_folder(
     folder: StrayFolder, topics: StrayTopics, held: HeldNames, elections: Iterable[UncleanElection] = ()
-) -> Verdict:
+) -> StrayVerdict:
     """Decide whether a stray folder is deleted. ``elections``: the unclean elections that the spec allows."""
     if held.cover(folder):
-        return Verdict.HELD
+        return StrayVerdict.HELD
     topic = topics.by_id.get(folder.topic_id) if folder.topic_id else topics.described.get(folder.topic)
     if topic is None:
-        return Verdict.DELETE if _is_topic_deleted(folder, topics) else Verdict.UNKNOWN
+        return StrayVerdict.DELETE if _is_topic_deleted(folder, topics) else StrayVerdict.UNKNOWN
     if any((allowed.topic, allowed.partition) == (topic.name, folder.partition) for allowed in elections):
-        return Verdict.UNCLEAN_ELECTION
+        return StrayVerdict.UNCLEAN_ELECTION
     partition = next((part for part in topic.partitions if part.id == folder.partition), None)
     if partition is None:
-        return Verdict.UNKNOWN
+        return StrayVerdict.UNKNOWN
     in_sync = partition.leader is not None and not partition.offline and set(partition.replicas) <= set(partition.isr)
-    return Verdict.DELETE if in_sync else Verdict.NOT_IN_SYNC
+    return StrayVerdict.DELETE if in_sync else StrayVerdict.NOT_IN_SYNC
 
 
 def _is_topic_deleted(folder: StrayFolder, topics: StrayTopics) -> bool:
@@ -122,16 +122,18 @@ def describe_deletion(broker: int, deleted: Collection[StrayFolder]) -> str:
     return f"Sluice deleted {format_count(len(deleted), 'stray folder')} of {topics} on broker {broker}, with {size}"
 
 
-def report_stray_folders(broker: int, left: Mapping[StrayFolder, Verdict], failure: str = "") -> BrokerStrayFolders:
+def report_stray_folders(
+    broker: int, left: Mapping[StrayFolder, StrayVerdict], failure: str = ""
+) -> BrokerStrayFolders:
     """The status entry of a broker with stray folders. ``failure``: why those that may be deleted still exist."""
     size = format_bytes(sum(folder.size_bytes for folder in left))
-    topics: dict[Verdict, set[str]] = defaultdict(set)
+    topics: dict[StrayVerdict, set[str]] = defaultdict(set)
     for folder, verdict in left.items():
         topics[verdict].add(folder.topic)
     reasons = [
         f"those of {name_items('topic', sorted(topics[verdict]))} "
-        + (f"can't be deleted ({failure})" if failure and verdict is Verdict.DELETE else verdict.value)
-        for verdict in Verdict
+        + (f"can't be deleted ({failure})" if failure and verdict is StrayVerdict.DELETE else verdict.value)
+        for verdict in StrayVerdict
         if verdict in topics
     ]
     folders = format_count(len(left), "stray folder")

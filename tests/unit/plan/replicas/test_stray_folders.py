@@ -12,7 +12,7 @@ from sluice.plan.replicas.stray_folders import (
     HeldNames,
     StrayFolder,
     StrayTopics,
-    Verdict,
+    StrayVerdict,
     judge_stray_folder,
     list_stray_warnings,
     report_stray_folders,
@@ -35,48 +35,48 @@ def described(name="orders", id_="id", **changes):
 @pytest.mark.parametrize(
     ("topics", "verdict"),
     [
-        (described(), Verdict.DELETE),
-        (described(isr=(1, 2)), Verdict.NOT_IN_SYNC),
-        (described(replicas=(1, 2, 3, 4)), Verdict.NOT_IN_SYNC),
-        (described(leader=None), Verdict.NOT_IN_SYNC),
-        (described(offline=(3,)), Verdict.NOT_IN_SYNC),
-        (described(id=1), Verdict.UNKNOWN),
-        (described(id_="created again", isr=()), Verdict.DELETE),
-        (described(id_=""), Verdict.UNKNOWN),
-        (StrayTopics({}, absent={"orders"}), Verdict.DELETE),
-        (StrayTopics({}), Verdict.UNKNOWN),
+        (described(), StrayVerdict.DELETE),
+        (described(isr=(1, 2)), StrayVerdict.NOT_IN_SYNC),
+        (described(replicas=(1, 2, 3, 4)), StrayVerdict.NOT_IN_SYNC),
+        (described(leader=None), StrayVerdict.NOT_IN_SYNC),
+        (described(offline=(3,)), StrayVerdict.NOT_IN_SYNC),
+        (described(id=1), StrayVerdict.UNKNOWN),
+        (described(id_="created again", isr=()), StrayVerdict.DELETE),
+        (described(id_=""), StrayVerdict.UNKNOWN),
+        (StrayTopics({}, absent={"orders"}), StrayVerdict.DELETE),
+        (StrayTopics({}), StrayVerdict.UNKNOWN),
     ],
 )
 def test_a_folder_goes_if_its_partition_is_in_sync_or_its_topic_is_deleted_and_never_while_held(topics, verdict):
     assert judge_stray_folder(FOLDER, topics, NO_HOLD) is verdict
     for held in (HeldNames(names={"orders"}), HeldNames(ids={"id"})):
-        assert judge_stray_folder(FOLDER, topics, held) is Verdict.HELD
+        assert judge_stray_folder(FOLDER, topics, held) is StrayVerdict.HELD
 
 
 def test_a_folder_without_an_id_is_taken_for_the_present_topic_of_its_name():
     folder = replace(FOLDER, topic_id="")
-    assert judge_stray_folder(folder, described(isr=(1,)), NO_HOLD) is Verdict.NOT_IN_SYNC
-    assert judge_stray_folder(folder, described(), NO_HOLD) is Verdict.DELETE
+    assert judge_stray_folder(folder, described(isr=(1,)), NO_HOLD) is StrayVerdict.NOT_IN_SYNC
+    assert judge_stray_folder(folder, described(), NO_HOLD) is StrayVerdict.DELETE
 
 
 def test_a_shortened_name_is_never_taken_for_a_deleted_topics():
     lagging = replace(described(LONG, isr=(1,)), complete=True)
-    assert judge_stray_folder(SHORTENED, lagging, NO_HOLD) is Verdict.NOT_IN_SYNC
-    assert judge_stray_folder(replace(SHORTENED, topic_id=""), lagging, NO_HOLD) is Verdict.UNKNOWN
-    assert judge_stray_folder(SHORTENED, StrayTopics({}, absent={SHORTENED.topic}), NO_HOLD) is Verdict.UNKNOWN
-    assert judge_stray_folder(SHORTENED, StrayTopics({}, complete=True), NO_HOLD) is Verdict.DELETE
-    assert judge_stray_folder(SHORTENED, described(LONG), HeldNames(names={LONG})) is Verdict.HELD
+    assert judge_stray_folder(SHORTENED, lagging, NO_HOLD) is StrayVerdict.NOT_IN_SYNC
+    assert judge_stray_folder(replace(SHORTENED, topic_id=""), lagging, NO_HOLD) is StrayVerdict.UNKNOWN
+    assert judge_stray_folder(SHORTENED, StrayTopics({}, absent={SHORTENED.topic}), NO_HOLD) is StrayVerdict.UNKNOWN
+    assert judge_stray_folder(SHORTENED, StrayTopics({}, complete=True), NO_HOLD) is StrayVerdict.DELETE
+    assert judge_stray_folder(SHORTENED, described(LONG), HeldNames(names={LONG})) is StrayVerdict.HELD
 
 
 def test_after_an_unclean_election_a_folder_stays_while_the_spec_lists_its_partition():
     allowed = UncleanElection(topic="orders", partition=0, reason="the zone is lost")
-    assert judge_stray_folder(FOLDER, described(), NO_HOLD, [allowed]) is Verdict.UNCLEAN_ELECTION
+    assert judge_stray_folder(FOLDER, described(), NO_HOLD, [allowed]) is StrayVerdict.UNCLEAN_ELECTION
     other = allowed.model_copy(update={"partition": 1})
-    assert judge_stray_folder(FOLDER, described(), NO_HOLD, [other]) is Verdict.DELETE
+    assert judge_stray_folder(FOLDER, described(), NO_HOLD, [other]) is StrayVerdict.DELETE
 
 
 def test_the_report_has_the_size_and_the_reason_for_each_topic():
-    left = {FOLDER: Verdict.HELD, replace(FOLDER, name="bills", topic="bills"): Verdict.DELETE}
+    left = {FOLDER: StrayVerdict.HELD, replace(FOLDER, name="bills", topic="bills"): StrayVerdict.DELETE}
     assert report_stray_folders(4, left, "permission denied").message == (
         "broker 4 has 2Gi in 2 stray folders, which Kafka no longer uses: those of topic bills can't be deleted"
         " (permission denied); those of topic orders stay until their RetentionHold ends"

@@ -34,7 +34,7 @@ from sluice.plan.cluster.kafka_pod import kafka_status, serving_since
 from sluice.plan.cluster.pod_health import exceeded_startup_timeout, has_never_been_ready, unready_since
 from sluice.plan.cluster.restart_gate import NodeHealth, NodeState
 from sluice.plan.cluster.upgrade import assignments, steps
-from sluice.plan.cluster.upgrade.assignments import Assignment, NodeRevisions
+from sluice.plan.cluster.upgrade.assignments import NodeRevisions, RevisionAssignment
 from sluice.plan.cluster.upgrade.obstacles import Obstacle, find_obstacle, list_possible_obstacles
 from sluice.plan.cluster.upgrade.soak import UpgradeNode
 from sluice.plan.cluster.upgrade.steps import ObservedUpgrade, RecordUpgrade
@@ -139,11 +139,11 @@ def view_revisions(
     for node in nodes:
         if node.id not in assigned:
             continue
-        if assigned[node.id] is Assignment.SUPERSEDED and _still_runs(objects, node, previous[node.id]):
+        if assigned[node.id] is RevisionAssignment.SUPERSEDED and _still_runs(objects, node, previous[node.id]):
             # The operator died before it restarted the node for the earlier change. That restart is needless now.
-            assigned[node.id] = Assignment.WAITING
+            assigned[node.id] = RevisionAssignment.WAITING
             bodies[node.id] = _build(
-                objects, Assignment.ROLL_BACK, targets[node.id], present[node.id], previous[node.id], now
+                objects, RevisionAssignment.ROLL_BACK, targets[node.id], present[node.id], previous[node.id], now
             )
         else:
             bodies[node.id] = _build(
@@ -154,9 +154,11 @@ def view_revisions(
     )
     members = []
     for node, state in zip(nodes, node_states(objects, nodes, bodies, ends, now), strict=True):
-        assignment, wanted = assigned.get(node.id, Assignment.TARGET), targets.get(node.id)
-        way_back = None if assignment in (Assignment.TARGET, Assignment.WAITING) else previous.get(node.id)
-        superseded, exempt = assignment is Assignment.SUPERSEDED, assignment is Assignment.EXEMPT
+        assignment, wanted = assigned.get(node.id, RevisionAssignment.TARGET), targets.get(node.id)
+        way_back = (
+            None if assignment in (RevisionAssignment.TARGET, RevisionAssignment.WAITING) else previous.get(node.id)
+        )
+        superseded, exempt = assignment is RevisionAssignment.SUPERSEDED, assignment is RevisionAssignment.EXEMPT
         is_half_back = (
             is_going_back
             and way_back is None
@@ -167,7 +169,7 @@ def view_revisions(
             _observe_pod(objects, node, replace(state, leaving=node.id in leaving)),
             why_target=None if exempt else _why_target(bodies.get(node.id), wanted),
             target_lacks=explain_missing_needs(wanted, objects.absent),
-            rolling_back=assignment is Assignment.ROLL_BACK or is_half_back,
+            rolling_back=assignment is RevisionAssignment.ROLL_BACK or is_half_back,
             release_only=_is_unrequested(objects, node, wanted),
             superseded=superseded,
         )
@@ -196,22 +198,24 @@ def _compare_revisions(present: Body, previous: revision.PreviousRevision | None
 
 def _build(
     objects: ClusterObjects,
-    assignment: Assignment,
+    assignment: RevisionAssignment,
     wanted: Body,
     present: Body,
     previous: revision.PreviousRevision | None,
     now: datetime,
 ) -> Body:
     """The StatefulSet of a node with this assignment."""
-    if assignment is Assignment.TARGET:
+    if assignment is RevisionAssignment.TARGET:
         return wanted
-    if assignment is Assignment.UPGRADED:
+    if assignment is RevisionAssignment.UPGRADED:
         return revision.carry_previous(wanted, present)
     lasting = find_reusable_secrets(objects, wanted, present, now)
-    if assignment is Assignment.ROLL_BACK and previous is not None:
+    if assignment is RevisionAssignment.ROLL_BACK and previous is not None:
         return revision.rollback_revision(wanted, previous, lasting)
     kept = revision.kept_revision(wanted, present, lasting)
-    return kept if assignment is Assignment.WAITING or previous is None else revision.carry_previous(kept, present)
+    return (
+        kept if assignment is RevisionAssignment.WAITING or previous is None else revision.carry_previous(kept, present)
+    )
 
 
 def _observe_pod(objects: ClusterObjects, node: Node, state: NodeState) -> UpgradeNode:

@@ -17,7 +17,7 @@ WITHDRAWN: Final = "the spec no longer asks for it"
 """The evidence of a rollback that the user has asked for. Earlier releases have stored the same words."""
 
 
-class Assignment(Enum):
+class RevisionAssignment(Enum):
     """The revision that a node's StatefulSet gets or keeps."""
 
     TARGET = "target"
@@ -54,7 +54,7 @@ class NodeRevisions:
 
 def assign_revisions(
     nodes: Mapping[int, NodeRevisions], record: UpgradeStatus | None, target: str
-) -> dict[int, Assignment]:
+) -> dict[int, RevisionAssignment]:
     """The assignment of each node, by id. ``record``: ``status.upgrade``; ``target``: see `format_target`."""
     reverted = is_upgrading(record) and all(node.ran_spec for node in nodes.values() if node.has_previous)
     pending = is_upgrading(record) or not all(node.runs_target for node in nodes.values())
@@ -63,20 +63,20 @@ def assign_revisions(
 
 def _assign(
     node: NodeRevisions, record: UpgradeStatus | None, target: str, *, reverted: bool, pending: bool
-) -> Assignment:
+) -> RevisionAssignment:
     if node.has_previous and needs_rollback(record, target):
-        return Assignment.ROLL_BACK
+        return RevisionAssignment.ROLL_BACK
     if node.runs_target:
         is_watched = node.has_previous and pending and not (reverted and node.ran_target)
-        return Assignment.UPGRADED if is_watched else Assignment.TARGET
+        return RevisionAssignment.UPGRADED if is_watched else RevisionAssignment.TARGET
     # A revision that has failed doesn't stay while the next change is tried.
     if node.has_previous and (_has_failed(record) or (reverted and (node.ran_target or not node.runs_spec))):
-        return Assignment.ROLL_BACK if is_upgrading(record) else Assignment.WAITING
+        return RevisionAssignment.ROLL_BACK if is_upgrading(record) else RevisionAssignment.WAITING
     if node.runs_spec and record is not None and record.target != target and is_progressing_to(record, target):
-        return Assignment.EXEMPT
+        return RevisionAssignment.EXEMPT
     if node.has_previous and (record is None or is_upgrading(record)):
-        return Assignment.SUPERSEDED
-    return Assignment.WAITING
+        return RevisionAssignment.SUPERSEDED
+    return RevisionAssignment.WAITING
 
 
 def format_target(asked: str, release: str) -> str:

@@ -17,7 +17,7 @@ from sluice.plan.cluster.restart_gate import (
     RestartNode,
 )
 from sluice.plan.cluster.upgrade import assignments, steps
-from sluice.plan.cluster.upgrade.assignments import Assignment, NodeRevisions, asks_for_same_spec
+from sluice.plan.cluster.upgrade.assignments import NodeRevisions, RevisionAssignment, asks_for_same_spec
 from sluice.plan.cluster.upgrade.obstacles import Obstacle
 from sluice.plan.cluster.upgrade.probe_analysis import ProbeResults, SoakWindow
 from sluice.plan.cluster.upgrade.soak import UpgradeNode
@@ -89,7 +89,7 @@ class Fleet:
         self.nodes = [Played(number, roles) for number, roles in enumerate(self.roles)]
         self.measured = self.measured or {node.id: WELL for node in self.nodes}
 
-    def assigned(self, node: Played) -> Assignment:
+    def assigned(self, node: Played) -> RevisionAssignment:
         def compare(each: Played) -> NodeRevisions:
             now, before = (
                 (runs == self.target, asks_for_same_spec(runs, self.target)) for runs in (each.runs, each.was or "")
@@ -101,8 +101,8 @@ class Fleet:
     def wanted(self, node: Played) -> str:
         """What the node is to run now: as `sluice.engine.cluster.upgrade.decision.view_revisions` has it."""
         assigned = self.assigned(node)
-        needless = assigned is Assignment.SUPERSEDED and node.pod == node.was
-        return node.was if node.was and (assigned is Assignment.ROLL_BACK or needless) else node.runs
+        needless = assigned is RevisionAssignment.SUPERSEDED and node.pod == node.was
+        return node.was if node.was and (assigned is RevisionAssignment.ROLL_BACK or needless) else node.runs
 
     def health(self, node: Played) -> NodeHealth:
         if node.trouble or node.id in self.bad.get(node.pod, ()):
@@ -117,7 +117,11 @@ class Fleet:
             UpgradePhase.ROLLED_BACK,
         )
         half = going_back and node.was is None and node.pod != node.runs
-        since = None if assigned in (Assignment.TARGET, Assignment.WAITING, Assignment.SUPERSEDED) else node.since
+        since = (
+            None
+            if assigned in (RevisionAssignment.TARGET, RevisionAssignment.WAITING, RevisionAssignment.SUPERSEDED)
+            else node.since
+        )
         earlier = since is not None and self.record is not None and format_time(since) < self.record.started_at
         obstacle = next((found for word, found in OBSTACLES.items() if word in node.trouble), None)
         state = NodeState(
@@ -135,11 +139,13 @@ class Fleet:
         )
         return UpgradeNode(
             node=state,
-            why_target=None if wanted == self.target or assigned is Assignment.EXEMPT else f"image {self.target}",
+            why_target=None
+            if wanted == self.target or assigned is RevisionAssignment.EXEMPT
+            else f"image {self.target}",
             since=since,
-            rolling_back=assigned is Assignment.ROLL_BACK or half,
-            superseded=assigned is Assignment.SUPERSEDED,
-            inherited=earlier or assigned is Assignment.EXEMPT,
+            rolling_back=assigned is RevisionAssignment.ROLL_BACK or half,
+            superseded=assigned is RevisionAssignment.SUPERSEDED,
+            inherited=earlier or assigned is RevisionAssignment.EXEMPT,
             obstacle=obstacle,
             possible_obstacles=self.possible,
             progress_at=self.now if node.recovering else None,
@@ -213,7 +219,9 @@ class Fleet:
         """StatefulSets of nodes whose pods are as they should be become so too, as with every look."""
         complete = self.record is not None and self.record.phase is UpgradePhase.COMPLETE
         for node in self.nodes:
-            if node.was and (complete or self.assigned(node) in (Assignment.TARGET, Assignment.WAITING)):
+            if node.was and (
+                complete or self.assigned(node) in (RevisionAssignment.TARGET, RevisionAssignment.WAITING)
+            ):
                 node.was = node.since = None
         for node in self.nodes:
             if node.pod == (wanted := self.wanted(node)) != node.runs:
