@@ -290,7 +290,11 @@ SKIPS: Final = {
         "support/test_supervisor_strays.py::test_a_container_that_waits_for_room_lets_the_operator_make_some",
         "worker/test_faults.py::test_a_disk_that_is_full_in_the_middle_and_has_room_again",
     ),
-    "in a shallow clone": ("tests/unit/api/test_released_imports.py", "e2e/test_releases.py"),
+    "in a shallow clone": (
+        "tests/unit/api/test_released_imports.py",
+        "tests/unit/bench/test_production_histories.py::test_the_simulation_runs_on_the_former_release_and_finds_a_defect_there",
+        "e2e/test_releases.py",
+    ),
     "on another Kubernetes than the embedded one": _scenarios(
         "test_cluster.py::test_a_limited_volume_runs_full_and_is_gone_with_its_claim",
         "test_cluster.py::test_a_pod_reaches_nothing_outside",

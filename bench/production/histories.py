@@ -20,7 +20,7 @@ from bench.production.results import AT_LEAST, PartResult
 
 ROOT: Final = Path(__file__).parents[2]
 _PART: Final = "histories"
-_FORMER_RELEASE: Final = "a59a791f"
+FORMER_RELEASE: Final = "a59a791f"
 _FIRST_SEED: Final = 1_000_001
 """Lower seeds are for tests, and for the work on the simulation."""
 _SEEDS_PER_PROCESS: Final = 50
@@ -43,7 +43,7 @@ def measure(options: argparse.Namespace) -> PartResult:
     if options.anew or "histories" not in total:
         total |= {"histories": 0, "cpu_seconds": 0}
     if options.rediscover or "rediscovered" not in total:
-        total["rediscovered"] = {"package": _FORMER_RELEASE, "defects": _rediscover()}
+        total["rediscovered"] = {"package": FORMER_RELEASE, "defects": rediscover(_SEARCHED_HISTORIES)}
     if total.get("sources") != (sources := _hash_sources()):
         # Seeds before this one that never failed were drawn on earlier sources only.
         total |= {"sources": sources, "first_seed_of_sources": total["next_seed"], "violations": {}}
@@ -101,10 +101,10 @@ def _note_violations(total: dict[str, Any], result: Mapping[str, Any]) -> None:
         print(f"{check}: {' '.join(failed)}", flush=True)
 
 
-def _rediscover() -> Any:
-    """Run today's simulation on the former release's package, CRDs and chart."""
+def rediscover(histories: int) -> Any:
+    """The known defects that today's simulation finds in the former release's package, CRDs and chart."""
     with tempfile.TemporaryDirectory() as folder:
-        command = ["git", "archive", _FORMER_RELEASE, "operator", "crds", "helm"]
+        command = ["git", "archive", FORMER_RELEASE, "operator", "crds", "helm"]
         archive = subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, check=True).stdout
-        subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
-        return _run_module("bench.production.rediscovery", [_SEARCHED_HISTORIES], PYTHONPATH=f"{folder}/operator")
+        subprocess.run(["tar", "--extract", "--no-same-owner", "-C", folder], input=archive, check=True)
+        return _run_module("bench.production.rediscovery", [histories], PYTHONPATH=f"{folder}/operator")

@@ -5,6 +5,7 @@ Run it with that release's package first in ``PYTHONPATH``. It prints the first 
 
 from __future__ import annotations
 
+import gc
 import json
 import re
 import sys
@@ -57,4 +58,6 @@ def search(histories: int) -> dict[str, Any]:
 
 
 if __name__ == "__main__":
+    gc.freeze()
+    gc.set_threshold(50_000)  # as in the simulation's own command
     print(json.dumps(search(int(sys.argv[1]))))

@@ -19,12 +19,14 @@ def choose_machine(server, pod, random):
         if other["spec"].get("nodeName") in machines
     ]
 
-    def count_peers(term):
-        """The pods that a term selects, by the value of its topology key."""
-        return Counter(on.get(term["topologyKey"]) for own, on in peers if matches_labels(term["labelSelector"], own))
+    counts = {}
 
     def count_near(term, machine):
-        return count_peers(term)[_read_labels(machine).get(term["topologyKey"])]
+        """The pods that a term selects on the machines that share its topology key's value with this one."""
+        key = term["topologyKey"]
+        if id(term) not in counts:
+            counts[id(term)] = Counter(on.get(key) for own, on in peers if matches_labels(term["labelSelector"], own))
+        return counts[id(term)][_read_labels(machine).get(key)]
 
     wanted = [affinity.get("nodeAffinity", {}).get(_REQUIRED), {"matchLabels": spec.get("nodeSelector", {})}]
     selected = [one for one in machines.values() if all(_is_selected(one, selector) for selector in wanted)]

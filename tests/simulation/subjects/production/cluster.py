@@ -2,6 +2,7 @@
 
 import inspect
 import random
+from contextvars import Context
 from unittest.mock import patch
 
 from sluice.engine.cluster.reconciler import ClusterReconciler
@@ -104,7 +105,7 @@ class ProductionCluster(Subject):
             self._quiet_jumps = 0
             function()
 
-        handle = self.simulation.loop.call_later(seconds, call)
+        handle = self.simulation.loop.call_later(seconds, call, context=Context())  # not the operator's
         self._timers[handle] = None
         return handle
 

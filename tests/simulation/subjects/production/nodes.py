@@ -141,6 +141,9 @@ class ProductionNodes:
             for listener in self.on_stop:
                 listener(process)
             process.is_stopping = True
+            if is_stopped:
+                # At once: the disruption controller doesn't watch StatefulSets, and counts again only with this event.
+                self._later(0, lambda: self._server.delete("Pod", NAMESPACE, process.name, gracefully=True))
         self.play_soon()
 
     def _play(self):
@@ -163,9 +166,8 @@ class ProductionNodes:
 
     def _remove_pods(self, wanted):
         for process in list(self.processes.values()):
-            if process.is_stopping and process.machine in self.machines.lost and self.machines.exists(process.machine):
-                self._server.delete("Pod", NAMESPACE, process.name, gracefully=True)  # no kubelet confirms the end
-            elif process.is_stopping or not self.machines.exists(process.machine):
+            is_confirmed = process.is_stopping and process.machine not in self.machines.lost  # by its kubelet
+            if is_confirmed or not self.machines.exists(process.machine):
                 self._stop_kafka(process)
                 del self.processes[process.id]
                 self._server.delete("Pod", NAMESPACE, process.name, force=True)
