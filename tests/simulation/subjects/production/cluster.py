@@ -22,6 +22,8 @@ from tests.simulation.subjects.production.shortcuts import cache_comparisons
 _JUMPS = (6, 70, 400, 1800, 7200)
 """Seconds of the clock's jumps while nothing happens. The operator reconciles after each, so time costs little."""
 _MOMENT = 0.15
+_MOST_RECONCILIATIONS = 1500
+"""In one history, which usually has about a hundred."""
 _LONGEST_HEALING = 24 * 3600
 
 
@@ -114,7 +116,9 @@ class ProductionCluster(Subject):
         simulation, loop = self.simulation, self.simulation.loop
         end = loop.time() + seconds
         while loop.time() < end:
-            begun = self.begun
+            if (begun := self.begun) > _MOST_RECONCILIATIONS:
+                simulation.violate("the operator comes to rest", simulation.get_condition(CLUSTER).get("message"))
+                return False
             simulation.wait(_MOMENT)
             if self._is_reconciling or self.begun != begun:
                 continue
