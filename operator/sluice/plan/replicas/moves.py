@@ -11,7 +11,7 @@ few records are spread, too; where nothing is known of sizes, only the number co
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cache, cached_property
 from itertools import islice
@@ -165,6 +165,8 @@ def plan_moves(partitions: Sequence[PlacedPartition], brokers: PlacementBrokers,
         cramped += homeless
         if not owed and not any(name in by_name and by_name[name].moving for name in before):
             restored.add(broker)
+        else:  # it would get back whatever it gave to a new broker, again and again
+            loads.pin(broker, before)
 
     repairs = _plan_rack_repairs(partitions, brokers, loads, begin, most)
     begin |= repairs.begin
@@ -237,7 +239,7 @@ def _returning_replicas(
             continue
         substitute = partition.replicas[place] if partition.replicas[place] in substitutes else substitutes[0]
         replicas = tuple(broker if replica == substitute else replica for replica in partition.replicas)
-        if brokers.count_racks(replicas) >= min(brokers.count_racks(partition.replicas), brokers.count_racks(original)):
+        if brokers.count_racks(replicas) >= brokers.count_racks(partition.replicas):
             yield name, replicas
 
 
@@ -255,6 +257,7 @@ class _BrokerLoads:
         typical = fmean(brokers.disks.capacity.values()) if brokers.disks.capacity else 1.0
         self._capacity = {id_: brokers.disks.capacity.get(id_, typical) / typical for id_ in brokers.staying}
         self._moved: set[TopicPartition] = set()
+        self._pinned: dict[int, Container[TopicPartition]] = {}
         self._movable: dict[tuple[int, str | None], list[PlacedPartition]] = {}
         self._on: dict[int, list[PlacedPartition]] = defaultdict(list)
         stored: dict[int, int] = defaultdict(int)
@@ -278,6 +281,10 @@ class _BrokerLoads:
         for taker in set(replicas) - set(partition.replicas):
             self.room.reserve(taker, partition.name)
         self._moved.add(partition.name)
+
+    def pin(self, broker: int, partitions: Container[TopicPartition]) -> None:
+        """Keep a broker's replicas of these partitions out of the moves that fill other brokers."""
+        self._pinned[broker] = partitions
 
     def lacks_room(self, partition: PlacedPartition) -> bool:
         """Whether only a lack of disk room keeps a partition from moving. The lack is recorded."""
@@ -407,10 +414,12 @@ class _BrokerLoads:
                 for replicas, partition in examples.items()
                 if rack is None or self._keeps_spread(partition, giver, taker)
             }
+            pinned = self._pinned.get(giver, ())
             self._movable[key] = [
                 part
                 for part in self._on[giver]
                 if part.replicas in allowed and part.free and not part.moving and part.name.topic != PROBE_TOPIC
+                if part.name not in pinned
             ]
         return self._movable[key]
 

@@ -133,6 +133,20 @@ def test_brokers_that_return_together_both_get_back_what_they_shared() -> None:
     assert moves.begin == before
 
 
+def test_a_returned_broker_gives_a_new_one_nothing_until_it_has_all_its_replicas_back() -> None:
+    found = partitions(*[(0,)] * 5, (1,))
+    who = brokers(3, returned={0: {one.name: (0,) for one in found}}, new=frozenset({2}))
+    assert plan_moves(found, who, MANY).begin == {found[5].name: (0,)}
+    moves = plan_moves(partitions(*[(0,)] * 6), who, MANY)
+    assert (moves.restored, list(moves.begin.values())) == ({0}, [(2,), (2,)])
+
+
+def test_a_replica_is_not_given_back_if_its_partition_has_gained_a_rack_without_it() -> None:
+    found = partitions((0, 2))
+    moves = plan_moves(found, brokers(3, racks="aab", returned={1: {found[0].name: (0, 1)}}), MANY)
+    assert (moves.begin, moves.restored) == ({}, {1})
+
+
 def test_the_probe_keeps_its_partition_on_a_broker_that_is_down() -> None:
     probe = partitions((3, 0), topic=PROBE_TOPIC)
     assert not plan_moves(probe, brokers(4, 3, gone=frozenset({3})), MANY).begin
