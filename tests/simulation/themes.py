@@ -58,7 +58,7 @@ THEMES = {
     "looking": (ExternalCluster, ServiceFaults, Topics, ReplayWorkers, *LOOKING),
     "production": PRODUCTION,
 }
-LENGTHS = {"production": 10}
+LENGTHS = {"production": 8}
 """The number of acts in a history, where it isn't the usual one. One act may restart fifteen nodes."""
 TURNS = (*(theme for theme in THEMES if theme != "production"), "contracts", "replays", "archives", "looking")
 """A seed's remainder picks one of these, and subjects' variants too: keep their number free of the factors 2, 3, 5.

@@ -30,7 +30,7 @@ class Changes(Subject):
         self._former = None
         """The group and its fields from before the latest change of pods."""
         self._restarts, self._needed = Counter(), Counter()
-        """By node: the restarts by Sluice since the cluster was last settled, and the changes that need one."""
+        """Since the cluster was last settled: Sluice's restarts by node, and the changes that need one by group."""
         self._needed_by_all = 0
         self._phase, self._is_rollback_due = None, False
         self._last_start = 0
@@ -64,8 +64,8 @@ class Changes(Subject):
     @action(0.7, when=lambda changes: changes._former is not None)
     def put_back(self):
         (group, group.fields), self._former = self._former, None
-        self._is_rollback_due = True
         self._apply(restarts=[group])
+        self._is_rollback_due = True
 
     @action(2, restarted=_RESTARTED, when=lambda changes, **_: not changes._cluster.layout.has_racks)
     def add_racks(self, restarted):
@@ -102,8 +102,8 @@ class Changes(Subject):
     def replace_controllers(self):
         """The other nodes restart once to learn of the new controllers, and once to forget the former ones."""
         self._cluster.layout.groups[0].name = "voters"
-        self._needed_by_all += 2
         self._apply()
+        self._needed_by_all += 2
 
     @action(0.5)
     def raise_storage_size(self):
@@ -136,14 +136,10 @@ class Changes(Subject):
 
     def _apply(self, restarts=()):
         """``restarts``: the groups whose nodes the change has to restart."""
-        cluster = self._cluster
-        self._is_rollback_due |= bool(self._list_broken())
-        if not cluster.apply():
+        if not self._cluster.apply():
             self.simulation.violate("a valid change is accepted", self.simulation.notices[-1].text)
-        for stateful_set in self.simulation.kubernetes.peek_all("StatefulSet", CLUSTER.namespace):
-            labels = stateful_set["metadata"]["labels"]
-            if any(labels["sluice.dev/pool"].partition("-")[0] == group.name for group in restarts):
-                self._needed[int(labels["sluice.dev/node-id"])] += 1
+        self._is_rollback_due |= bool(self._list_broken())
+        self._needed.update(group.name for group in restarts)
 
     def _await_restarts(self, count):
         cluster, before = self._cluster, self._restarts.total()
@@ -162,7 +158,8 @@ class Changes(Subject):
             self._cluster.report("a broker that recovers its logs is left alone", f"Sluice deletes {process.name}")
         if process.state is State.SERVING:
             self._restarts[process.id] += 1
-            if (count := self._restarts[process.id]) > (needed := self._needed[process.id] + self._needed_by_all):
+            group = process.pod["metadata"]["labels"]["sluice.dev/pool"].partition("-")[0]
+            if (count := self._restarts[process.id]) > (needed := self._needed[group] + self._needed_by_all):
                 details = f"{process.name} is restarted {count} times for {needed} changes"
                 self._cluster.report("no node restarts more often than the changes need", details)
 
@@ -179,7 +176,7 @@ class Changes(Subject):
             details = "; ".join(upgrade.get("evidence", ()))
             self._cluster.report("an upgrade is rolled back only if the new revision is at fault", details)
         else:
-            self._needed.update(self._cluster.list_nodes())
+            self._needed_by_all += 2  # back, and later forward again for the changes that weren't at fault
 
     def _forget_if_settled(self):
         if self._cluster.is_settled():
@@ -192,7 +189,8 @@ class Changes(Subject):
         cluster, kafka = self._cluster, self.simulation.kafka
         if cluster.finished <= self._last_start or not self.simulation.is_ready(CLUSTER):
             return
-        wanted = {key: int(cluster.config.get(key, default)) for key, default in _DEFAULTS.items()}
+        config = self.simulation.get(CLUSTER)["spec"]["config"]
+        wanted = {key: int(config.get(key, default)) for key, default in _DEFAULTS.items()}
         wanted |= {"log.retention.ms": wanted.pop("log.retention.hours") * 3_600_000, "min.insync.replicas": 2}
         for broker in kafka.list_serving():
             for key, value in wanted.items():

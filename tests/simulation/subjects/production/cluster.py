@@ -22,7 +22,7 @@ from tests.simulation.subjects.production.shortcuts import cache_comparisons
 _JUMPS = (6, 70, 400, 1800, 7200)
 """Seconds of the clock's jumps while nothing happens. The operator reconciles after each, so time costs little."""
 _MOMENT = 0.15
-_MOST_RECONCILIATIONS = 1500
+_MOST_RECONCILIATIONS = 800
 """In one history, which usually has about a hundred."""
 _LONGEST_HEALING = 24 * 3600
 
