@@ -6,6 +6,7 @@ import argparse
 import hashlib
 import json
 import os
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -21,6 +22,7 @@ from bench.production.results import AT_LEAST, PartResult
 ROOT: Final = Path(__file__).parents[2]
 _PART: Final = "histories"
 FORMER_RELEASE: Final = "a59a791f"
+_CODEC: Final = "operator/sluice/kafka/records/libcodec.so"
 _FIRST_SEED: Final = 1_000_001
 """Lower seeds are for tests, and for the work on the simulation."""
 _SEEDS_PER_PROCESS: Final = 50
@@ -107,4 +109,6 @@ def rediscover(histories: int) -> Any:
         command = ["git", "archive", FORMER_RELEASE, "operator", "crds", "helm"]
         archive = subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, check=True).stdout
         subprocess.run(["tar", "--extract", "--no-same-owner", "-C", folder], input=archive, check=True)
+        # The package loads its compiled codec when it is imported. These histories never call it.
+        shutil.copy(ROOT / _CODEC, Path(folder, _CODEC))
         return _run_module("bench.production.rediscovery", [histories], PYTHONPATH=f"{folder}/operator")
