@@ -1,9 +1,20 @@
 """Stories of a cluster in production that drawn histories have found."""
 
 from tests.simulation.history import story
+from tests.simulation.subjects.cluster import CLUSTER
 
 
 def test_moves_end_when_a_replaced_broker_returns_while_new_brokers_are_filled():
     with story("production", 37) as simulation:
         simulation.episodes.lose_broker_for_hours(node=100)
         simulation.changes.scale(by=3)
+
+
+def test_the_status_asks_for_a_rebalance_if_a_broker_was_removed_while_its_zone_was_away():
+    with story("production", 11) as simulation:
+        simulation.outages.lose_zone(zone="c", time="3h", is_deleted=True)
+        simulation.cluster.wait(time="2h")
+        simulation.cluster.wait(time="15m")
+        simulation.changes.scale(by=-1)
+        simulation.cluster.wait(time="2h")
+        assert "kubectl sluice rebalance" in simulation.get_condition(CLUSTER, "PartitionsSpread")["message"]
