@@ -164,6 +164,7 @@ class TestObjects:
             "TopicRecreated",
             "Approved",
             "GlassBroken",
+            "StrayFolders",
             "FactsLost",
             "StartNotSet",
             "NoOffset",

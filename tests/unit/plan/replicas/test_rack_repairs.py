@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections import Counter
-from dataclasses import replace
 from itertools import permutations
 
 from sluice.manifests.names import PROBE_TOPIC
@@ -25,7 +24,7 @@ def test_a_rebalance_repairs_every_partition_with_one_move_each_and_keeps_the_lo
     while not (moves := plan_moves(found, among, 20)).filled:
         assert 0 < len(moves.begin) <= 20
         moved.update(moves.begin.keys())
-        found = [replace(one, replicas=moves.begin.get(one.name, one.replicas)) for one in found]
+        found = [one._replace(replicas=moves.begin.get(one.name, one.replicas)) for one in found]
     assert {among.count_racks(one.replicas) for one in found} == {3}
     assert set(moved.values()) == {1}
     loads, leaders = load(after(found, moves)), Counter(one.replicas[0] for one in found)
