@@ -19,7 +19,7 @@ from sluice.engine.cluster.upgrade.restarts import read_kafka_state
 from sluice.engine.runtime.errors import ClusterNotReadyError
 from sluice.engine.runtime.reconciler import Context
 from sluice.kafka.errors import KafkaError
-from sluice.plan.cluster.evictions import EvictionBudget, plan_budget, tighten_budget
+from sluice.plan.cluster.evictions import NO_EVICTIONS, EvictionBudget, plan_budget, tighten_budget
 from sluice.plan.cluster.restart_gate import KafkaState, NodeState, all_in_sync
 from sluice.plan.kafka_types import QuorumDescription
 
@@ -35,11 +35,25 @@ async def sync_disruption_budget(
     objects: ClusterObjects, nodes: Sequence[NodeState], kafka: KafkaState | None, *, busy: bool = False
 ) -> None:
     """Allow the evictions that are safe now. The arguments are those of `plan_budget`."""
+    if (looser := await restrict_evictions(objects, nodes, kafka, busy=busy)) is not None:
+        await allow_evictions(objects, looser)
+
+
+async def restrict_evictions(
+    objects: ClusterObjects, nodes: Sequence[NodeState], kafka: KafkaState | None, *, busy: bool = False
+) -> EvictionBudget | None:
+    """Refuse the evictions that aren't safe now. If more are safe than before, return them for `allow_evictions`."""
     before = read_budget(objects)
     wanted = plan_budget(before, nodes, kafka, busy=busy)
-    if wanted.allows_more_than(before) and await block_evictions(objects):
-        return  # the change of the pod causes another reconciliation
-    await write_budget(objects, wanted)
+    is_looser = wanted.allows_more_than(before)
+    await write_budget(objects, NO_EVICTIONS if is_looser else wanted)
+    return wanted if is_looser else None
+
+
+async def allow_evictions(objects: ClusterObjects, budget: EvictionBudget) -> None:
+    """Write a looser budget, unless a pod has gone down meanwhile. That causes another reconciliation."""
+    if not await block_evictions(objects):
+        await write_budget(objects, budget)
 
 
 async def needs_restart_gate(objects: ClusterObjects, snapshot: KafkaSnapshot, quorum: QuorumDescription) -> bool:

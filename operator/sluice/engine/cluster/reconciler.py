@@ -9,8 +9,9 @@ from sluice.api.objects import Cluster, Key
 from sluice.api.reasons import Reason
 from sluice.engine.cluster.deletion_policy import ClusterData
 from sluice.engine.cluster.disruption_budget import (
+    allow_evictions,
     protect_existing_nodes,
-    sync_disruption_budget,
+    restrict_evictions,
     tighten_disruption_budget,
 )
 from sluice.engine.cluster.eviction_lock import block_evictions, read_budget
@@ -22,7 +23,7 @@ from sluice.engine.cluster.keys.listener_files import ShakeHands
 from sluice.engine.cluster.keys.rotation import load_keys
 from sluice.engine.cluster.keys.untrusted_brokers import UntrustedBrokers
 from sluice.engine.cluster.log_recovery import ReadRecovery, RecoveryWatches
-from sluice.engine.cluster.nodes import delete_unused_files, keep_running_order
+from sluice.engine.cluster.nodes import delete_unused_files, keep_running_order, stopped_node_ids
 from sluice.engine.cluster.objects import ClusterObjects
 from sluice.engine.cluster.observation import ensure_nodes, observe_cluster
 from sluice.engine.cluster.past_requests import record_past_requests
@@ -198,8 +199,9 @@ class ClusterReconciler:
 
         decided = await decide_upgrade_step(self._context, self._watches, self._probing, cluster, observed, kafka)
         decided, refused = await self._prepare(cluster, objects, observed, decided)
+        looser, stopped = None, stopped_node_ids(objects)
         if not decided.restarts:
-            await sync_disruption_budget(objects, view.nodes, kafka.state, busy=decided.delays_evictions(kafka))
+            looser = await restrict_evictions(objects, view.nodes, kafka.state, busy=decided.delays_evictions(kafka))
 
         await self._carry_out_step(cluster, objects, observed, decided)
         undone = [
@@ -211,6 +213,9 @@ class ClusterReconciler:
         strays = await self._strays.advance(cluster, observed, kafka, decided)
         kafka = replace(kafka, clearing=strays.clearing)
         replicas = await self._reassignments.advance(cluster, objects, observed, kafka, decided)
+        # Only now: stopping a removed node needs a closed budget, and it stays closed until that node's pod is gone.
+        if looser is not None and stopped_node_ids(objects) == stopped:
+            await allow_evictions(objects, looser)
         leaders_misplaced = await self._leaderships.advance(
             cluster, readiness_times(objects, observed.desired.nodes), decided, kafka
         )
