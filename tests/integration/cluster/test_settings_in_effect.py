@@ -14,7 +14,7 @@ from sluice.kafka.broker_settings import read_broker_settings
 from sluice.kafka.errors import KafkaError, KafkaRefusedError
 from sluice.plan.cluster.broker_config import DYNAMIC_KEYS
 from sluice.plan.cluster.thread_counts import KAFKA_DEFAULTS, with_thread_counts
-from sluice.plan.kafka_types import NewTopic
+from sluice.plan.kafka_types import ConfigValue, NewTopic
 from sluice.versions import DEFAULT_KAFKA_VERSION
 from tests.integration.support.waiting import eventually
 from tests.simulation.kafka import Kafka
@@ -134,12 +134,18 @@ async def test_settings_far_from_their_defaults_are_in_effect_on_an_added_broker
         await eventually(serve, f"brokers {brokers} serve", pause=0.2, despite=KafkaError)
 
     async def reconcile(config, *brokers):
+        """Reconcile until these brokers use exactly the values of ``config``, and have no settings of their own."""
         resource = make_cluster(config)
 
         async def settled():
             result = await apply_dynamic_config(context, resource, admin, 3, brokers)
             assert all(problem.waiting for problem in result.problems), result.problems
-            return not (result.problems or result.unverified or result.warnings)
+            if result.problems or result.unverified or result.warnings:
+                return False
+            # Under load, a broker may not even have heard of the last change yet.
+            expected = {key: str(count) for key, count in KAFKA_DEFAULTS.items()} | config
+            found = [await admin.describe_settings_in_effect(broker, list(TUNED)) for broker in brokers]
+            return all(values[key] == ConfigValue(expected[key], False) for values in found for key in TUNED)
 
         await eventually(settled, "the settings are in effect", pause=0.2, despite=KafkaError)
 
@@ -150,7 +156,6 @@ async def test_settings_far_from_their_defaults_are_in_effect_on_an_added_broker
         with pytest.raises(KafkaRefusedError, match=r"Invalid|double"):
             await admin.alter_broker_configs({key: str(2 * KAFKA_DEFAULTS[key] + 1)}, validate_only=True)
     await reconcile(TUNED, 0, 1)
-    assert await read(0) == await read(1) == TUNED
 
     write_thread_counts(cluster.nodes[2], TUNED)
     await start(2)
@@ -170,7 +175,6 @@ async def test_settings_far_from_their_defaults_are_in_effect_on_an_added_broker
 
     processes = [node.broker for node in cluster.nodes.values()]
     await reconcile(TUNED, 0, 1, 2)
-    assert [await read(broker) for broker in cluster.nodes] == [TUNED] * 3
     assert any(event.startswith("broker 1 ignored the cluster's settings") for event in events)
     assert await admin.create_topics([NewTopic("orders", 1, 3)]) == {"orders": None}
 
@@ -181,7 +185,4 @@ async def test_settings_far_from_their_defaults_are_in_effect_on_an_added_broker
     await eventually(inherited, "the repaired broker keeps records for a month", pause=0.2, despite=KafkaError)
 
     await reconcile({key: value for key, value in TUNED.items() if key not in KAFKA_DEFAULTS}, 0, 1, 2)
-    for values in (await read_broker_settings(admin, [0, 1, 2])).brokers.values():
-        assert {key: int(values[key].value) for key in KAFKA_DEFAULTS} == KAFKA_DEFAULTS
-        assert not any(value.overridden for value in values.values())
     assert [node.broker for node in cluster.nodes.values()] == processes, "no node was restarted"

@@ -29,8 +29,8 @@ async def create_topic(admin, name, partitions=1, config=(), replicas=1):
     return await admin.create_topics([NewTopic(name, partitions, replicas, tuple(dict(config).items()))])
 
 
-async def produce(admin, topic, records, transactional_id=None, **header):
-    """Send one batch to partition 0; the error's name and the offset."""
+async def produce(admin, topic, records, transactional_id=None, *, leader=None, **header):
+    """Send one batch to partition 0; the error's name and the offset. With several brokers, name the ``leader``."""
     newest = max(record.timestamp for record in records)
     batch = Batch(records, last=len(records) - 1, max_timestamp=newest, leader_epoch=-1, **header)
     make = producer.ProduceRequest.TopicProduceData
@@ -38,7 +38,7 @@ async def produce(admin, topic, records, transactional_id=None, **header):
     request = producer.ProduceRequest(
         transactional_id=transactional_id, acks=-1, timeout_ms=20_000, topic_data=data, max_version=12
     )
-    written = await _ask_until_final(admin, request, lambda answer: answer.responses[0].partition_responses[0])
+    written = await _ask_until_final(admin, request, lambda answer: answer.responses[0].partition_responses[0], leader)
     return written.error_code and code_name(written.error_code), written.base_offset
 
 
@@ -111,10 +111,12 @@ async def fetch_after_epoch(admin, topic, offset, epoch):
     return answer.error_code and code_name(answer.error_code), (there.epoch, there.end_offset) if there else (-1, -1)
 
 
-async def _ask_until_final(admin, request, pick=lambda answer: answer):
+async def _ask_until_final(admin, request, pick=lambda answer: answer, node=None):
     """The answer once the coordinator has loaded, and has ended the transaction before."""
     waits = ("CONCURRENT_TRANSACTIONS", "COORDINATOR_LOAD_IN_PROGRESS", "NOT_COORDINATOR", "COORDINATOR_NOT_AVAILABLE")
     async with asyncio.timeout(60):
-        while code_name((answer := pick(await admin.write(request, request.name))).error_code) in waits:  # noqa: ASYNC110
+        while True:
+            answer = pick(await admin.write(request, request.name, node=node))
+            if code_name(answer.error_code) not in waits:
+                return answer
             await asyncio.sleep(0.01)
-    return answer

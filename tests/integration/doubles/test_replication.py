@@ -78,7 +78,9 @@ async def test_replicas_leave_and_join_the_isr_move_and_are_elected_alike(tmp_pa
             await pair.read("a voter has stopped", list_caught_up_voters)
             records = [Record(0, None, bytes(100_000), (), double.now_ms(), 0.0)]
             for _ in range(10):
-                await pair.write("produce", lambda c: requests.produce(c.admin, "lagging", records), metadata=False)
+                await pair.write(
+                    "produce", lambda c: requests.produce(c.admin, "lagging", records, leader=0), metadata=False
+                )
             await pair.write("move", lambda c: c.admin.reassign({MOVED: (0, 2)}, resizes=False))
             await pair.read("a move waits for its broker", lambda c: c.admin.list_reassignments())
             await pair.read("its partition has all replicas", describe_partitions)
