@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import argparse
 import importlib
-import pkgutil
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
@@ -22,8 +21,7 @@ PARTS: Final = ("histories", "partitions", "features", "soak")
 
 def main(arguments: Sequence[str] | None = None) -> int:
     """Measure the parts; the file keeps what it has of the others."""
-    present = {module.name for module in pkgutil.iter_modules([str(Path(__file__).parent)])}
-    parts = {name: importlib.import_module(f"bench.production.{name}") for name in PARTS if name in present}
+    parts = {name: importlib.import_module(f"bench.production.{name}") for name in PARTS}
     parser = argparse.ArgumentParser(prog="python -m bench.production", description=__doc__)
     parser.add_argument("--only", action="append", choices=parts, help="this part; can be given several times")
     parser.add_argument("--output", type=Path, default=RESULTS)

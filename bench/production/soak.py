@@ -62,7 +62,7 @@ def measure(options: argparse.Namespace) -> PartResult:
         "load_average": round(os.getloadavg()[2], 1),
         "acts": {act.name: act.describe() for act in acts},
         "errors_in_log": _read_errors(environment),
-        "usage": summarize(samples, seconds / 30),
+        "usage": summarize([one for one in samples if one.seconds < seconds], seconds / 30),
     }
     figures = compute_figures(samples, seconds) | {"soak_restarts": restarts}
     is_trial = (options.soak_minutes, options.soak_scale) != (_MINUTES, 1.0)

@@ -27,6 +27,7 @@ TEXT: Final = (ROOT / "bench" / "README.md").read_text(encoding="utf-8")
         "groups",
         "keys",
         "simulation",
+        "production",
         "times",
         "tests",
     ],
