@@ -292,7 +292,7 @@ SKIPS: Final = {
     ),
     "in a shallow clone": (
         "tests/unit/api/test_released_imports.py",
-        "tests/unit/bench/test_production_histories.py::test_the_simulation_runs_on_the_former_release_and_finds_a_defect_there",
+        "tests/unit/bench/test_production_histories.py",
         "e2e/test_releases.py",
     ),
     "on another Kubernetes than the embedded one": _scenarios(

@@ -5,9 +5,11 @@ import asyncio
 import pytest
 from kafka.protocol.admin import CreateTopicsRequest
 
+from sluice.kafka.errors import KafkaError
 from sluice.plan.kafka_types import TopicPartition
 from tests.integration.doubles import kafka_requests as requests
 from tests.integration.doubles.test_kafka import pair_with
+from tests.integration.support.waiting import eventually
 from tests.simulation.kafka import Record
 from tests.support.kafka import start_cluster
 
@@ -38,8 +40,13 @@ async def describe_partitions(clients):
     return {name: (one.leader, list(one.replicas), sorted(one.isr)) for name, one in partitions.items()}
 
 
-async def list_caught_up_voters(clients):
-    return (await clients.admin.describe_quorum()).caught_up
+async def wait_for_voters(clients, voters):
+    """A voter that has stopped still counts as caught up for two seconds, in the double too."""
+
+    async def have_caught_up():
+        return (await clients.admin.describe_quorum()).caught_up == voters
+
+    return await eventually(have_caught_up, f"only voters {voters} have caught up", despite=KafkaError)
 
 
 async def count_racks(clients):
@@ -75,7 +82,7 @@ async def test_replicas_leave_and_join_the_isr_move_and_are_elected_alike(tmp_pa
 
             await stop_node(cluster, double, 2)
             await pair.read("a follower has stopped", describe_partitions)
-            await pair.read("a voter has stopped", list_caught_up_voters)
+            await pair.read("a voter has stopped", lambda c: wait_for_voters(c, {0, 1}))
             records = [Record(0, None, bytes(100_000), (), double.now_ms(), 0.0)]
             for _ in range(10):
                 await pair.write(
@@ -96,7 +103,7 @@ async def test_replicas_leave_and_join_the_isr_move_and_are_elected_alike(tmp_pa
             await stop_node(cluster, double, 1)
             await start_node(cluster, double, 2, "b")
             await pair.read("only an eligible replica leads, and a follower lags", describe_partitions)
-            await pair.read("the voter is back", list_caught_up_voters)
+            await pair.read("the voter is back", lambda c: wait_for_voters(c, {0, 2}))
             await pair.write("place", lambda c: requests.create_topic(c.admin, "spread", 6, replicas=2))
             await pair.read("new partitions are on both racks", count_racks)
 
