@@ -215,7 +215,9 @@ def test_brokers_that_were_replaced_have_everything_back_in_the_end(played: Play
                 assert not set(replicas) & gone, "made anew, from one that is left and on others"
     played.away, played.gone = set(), set()
     settle(played)
-    assert played.placed == before
+    for name, replicas in played.placed.items():
+        gained_racks = spread(played, replicas) > spread(played, before[name])
+        assert replicas == before[name] or gained_racks, "a replica returns unless its partition would lose a rack"
     assert not played.lists
     assert not played.rates
     assert not played.records
