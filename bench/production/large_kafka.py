@@ -152,6 +152,7 @@ def _varint(value: int) -> bytes:
 
 
 async def _serve() -> None:
+    # The 100,000 partitions live as long as the process. Scanning them would take CPU time from the operator.
     gc.disable()
     kafka = LargeKafka()
     gc.freeze()

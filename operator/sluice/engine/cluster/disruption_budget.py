@@ -31,14 +31,6 @@ async def tighten_disruption_budget(objects: ClusterObjects, nodes: Sequence[Nod
     await write_budget(objects, tighten_budget(read_budget(objects), nodes))
 
 
-async def sync_disruption_budget(
-    objects: ClusterObjects, nodes: Sequence[NodeState], kafka: KafkaState | None, *, busy: bool = False
-) -> None:
-    """Allow the evictions that are safe now. The arguments are those of `plan_budget`."""
-    if (looser := await restrict_evictions(objects, nodes, kafka, busy=busy)) is not None:
-        await allow_evictions(objects, looser)
-
-
 async def restrict_evictions(
     objects: ClusterObjects, nodes: Sequence[NodeState], kafka: KafkaState | None, *, busy: bool = False
 ) -> EvictionBudget | None:
@@ -76,4 +68,6 @@ async def protect_existing_nodes(context: Context, objects: ClusterObjects) -> N
     except (KafkaError, ClusterNotReadyError) as error:
         _LOG.info("%s: the PodDisruptionBudget isn't opened, since Sluice can't ask Kafka: %s", cluster.key, error)
     away = {node.id: node.away_since for node in cluster.status.nodes if node.away_since is not None}
-    await sync_disruption_budget(objects, mark_idle_nodes(objects, view, state, away, now).nodes, state)
+    nodes = mark_idle_nodes(objects, view, state, away, now).nodes
+    if (looser := await restrict_evictions(objects, nodes, state)) is not None:
+        await allow_evictions(objects, looser)
