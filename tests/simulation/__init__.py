@@ -15,6 +15,7 @@ and printed as a story that runs as a test::
 ``subjects/``      acts and checks, by subject; checks come from the manual, and import nothing of ``plan``
 ``themes.py``      the subjects that run together
 ``history.py``     drawing, repeating and shrinking
+``coverage/``      the fields and the pairs of features that histories leave out
 ``clock.py``       virtual time and seeded chance
 ``processes.py``   groups of tasks that can be killed; the operator is one
 ``jobs.py``        the Job controller, whose pods run the product's workers

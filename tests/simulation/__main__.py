@@ -1,15 +1,14 @@
 """Run drawn histories, and print the first that breaks each promise as a story. The exit code is 1 if any does."""
 
 import argparse
-import gc
 import json
-import os
 import sys
 import time
 from collections import defaultdict
 
 from tests.simulation.clock import BEGINNING
 from tests.simulation.history import ACTS, draw, shrink
+from tests.simulation.launch import prepare_process
 from tests.simulation.themes import THEMES, TURNS
 
 
@@ -38,8 +37,6 @@ def main():
     options, begun = parse_arguments(), time.monotonic()
     themes = options.theme or TURNS
     failures, count = defaultdict(list), 0
-    gc.freeze()  # what was imported stays, and needn't be searched for garbage again and again
-    gc.set_threshold(50_000)
     for seed in (first + step for first in options.seed for step in range(options.histories)):
         if time.monotonic() - begun >= options.seconds:
             break
@@ -62,6 +59,5 @@ def main():
 
 
 if __name__ == "__main__":
-    if os.environ.get("PYTHONHASHSEED") != "0":  # the order of sets is part of a history
-        os.execve(sys.executable, sys.orig_argv, os.environ | {"PYTHONHASHSEED": "0"})  # noqa: S606
+    prepare_process()
     sys.exit(main())

@@ -37,6 +37,8 @@ class History:
     acts: list = field(default_factory=list)
     violation: ViolationError | None = None
     notices: list = field(default_factory=list)
+    recorders: dict = field(default_factory=dict)
+    """By name, the subjects that were added to the theme only to watch the history."""
 
     def write_story(self):
         """The lines of a test that does the same."""
@@ -44,16 +46,16 @@ class History:
 
 
 @contextmanager
-def story(theme, seed):
+def story(theme, seed, recorders=()):
     """A simulation in which a test acts; at its end, the faults heal and the last checks run."""
-    with Simulation(THEMES[theme], seed) as simulation:
+    with Simulation((*recorders, *THEMES[theme]), seed) as simulation:
         yield simulation
         simulation.finish()
 
 
-def draw(theme, seed, length=None):
-    """Run the history of a seed, up to its first violation."""
-    return _run(theme, seed, lambda simulation: _draw_acts(simulation, length or LENGTHS.get(theme, ACTS)))
+def draw(theme, seed, length=None, recorders=()):
+    """Run the history of a seed, up to its first violation. ``recorders`` are further subjects, without acts."""
+    return _run(theme, seed, lambda simulation: _draw_acts(simulation, length or LENGTHS.get(theme, ACTS)), recorders)
 
 
 def repeat(theme, seed, acts):
@@ -82,11 +84,12 @@ def shrink(history):
     return history
 
 
-def _run(theme, seed, list_acts):
+def _run(theme, seed, list_acts, recorders=()):
     history = History(theme, seed)
     try:
-        with story(theme, seed) as simulation:
+        with story(theme, seed, recorders) as simulation:
             history.notices = simulation.notices
+            history.recorders = {recorder.name: getattr(simulation, recorder.name) for recorder in recorders}
             for act in list_acts(simulation):
                 history.acts.append(act)
                 act.perform(simulation)
