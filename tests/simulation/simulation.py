@@ -21,6 +21,7 @@ from tests.simulation.clock import VirtualLoop, use_virtual_clock
 from tests.simulation.kafka import Kafka, Network
 from tests.simulation.kubernetes import OPERATOR, ApiServer, KubectlError
 from tests.simulation.kubernetes.values import copy_value, merge_patch
+from tests.simulation.reasons import contradict_reason
 
 OPERATOR_PRINCIPAL = "User:sluice"
 INTERRUPTED = 130
@@ -300,6 +301,13 @@ class Simulation:
     def violate(self, check, details):
         raise ViolationError(check, details)
 
+    def expect_ready(self, *keys):
+        """Check that these valid objects are ready. Call it when the operator has had its time, without a fault."""
+        for key in keys:
+            if not self.is_ready(key):
+                last = [notice.text for notice in self.find_notices(key)[-3:]]
+                self.violate("a valid object becomes ready", f"{key}: {self.get_condition(key) or last}")
+
     def finish(self):
         """End the faults. Then everything becomes ready or says why, and nothing more is written."""
         for subject in self.subjects:
@@ -317,6 +325,8 @@ class Simulation:
                 says_why = ready.get("message") and ready["reason"] not in ("InternalError", "KafkaUnreachable")
                 if ready.get("status") != "True" and not says_why:
                     self.violate("in the end everything is ready, or says why", f"{key}: {ready}")
+                if fact := contradict_reason(self, body, ready):
+                    self.violate("the reason that an object gives is true", f"{key}: {fact}, but it says {ready}")
         for subject in self.subjects:
             subject.check_calm()
 

@@ -38,7 +38,7 @@ class ExternalCluster(Subject):
         simulation = self.simulation
         simulation.apply(*CLUSTER, self.spec)
         simulation.wait(2)
-        assert simulation.is_ready(CLUSTER), simulation.notices
+        simulation.expect_ready(CLUSTER)
 
     @action(0.5, when=lambda cluster: not cluster.simulation.kafka.hidden_topics)
     def restrict_as_a_service(self):

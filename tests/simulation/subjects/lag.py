@@ -74,7 +74,7 @@ class Lag(Subject):
         acls = [{"resource": "Topic", "name": CLICKS, "operations": ["Write"]}]
         self.simulation.apply(*TRACKER, {"clusterRef": CLUSTER_REF, "authentication": "SCRAM-SHA-512", "acls": acls})
         self.simulation.wait(5)
-        assert self.simulation.is_ready(TRACKER), self.simulation.notices
+        self.simulation.expect_ready(TRACKER)
 
     # Acts
 

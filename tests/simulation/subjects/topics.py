@@ -33,7 +33,7 @@ class Topics(Subject):
             spec = {"clusterRef": CLUSTER_REF, "partitions": 2, "replicas": 3, "config": config}
             self.simulation.apply(*to_topic_key(name), spec)
         self.simulation.wait(2)
-        assert all(self.simulation.is_ready(to_topic_key(name)) for name in NAMES), self.simulation.notices
+        self.simulation.expect_ready(*map(to_topic_key, NAMES))
 
     def write(self, name, partition, key, age="now", transaction=None):
         """Write a record as a producer without special rights does; returns it, or None if Kafka refuses."""

@@ -134,7 +134,7 @@ class ArchiveStorage(Subject):
         self.put_secrets()
         simulation.apply(*ARCHIVE, spec | ({"lock": "Compliance"} if self.is_locked else {}))
         simulation.wait(12)
-        assert simulation.is_ready(ARCHIVE), simulation.notices
+        simulation.expect_ready(ARCHIVE)
 
     @property
     def _named(self):

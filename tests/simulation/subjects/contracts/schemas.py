@@ -120,7 +120,7 @@ class ChangingSchemas(Subject):
             *ORDERS, {"clusterRef": CLUSTER_REF, "partitions": PARTITIONS, "config": config, "schema": schema}
         )
         simulation.wait(2)
-        assert simulation.is_ready(ORDERS), simulation.notices
+        simulation.expect_ready(ORDERS)
         self.produce(version=0, place="front", then=0)
 
     # Git

@@ -74,7 +74,7 @@ class Person(Subject):
         ]
         simulation.apply(*USER, {"clusterRef": CLUSTER_REF, "authentication": "SCRAM-SHA-512", "acls": acls})
         simulation.wait(4)
-        assert simulation.is_ready(USER), simulation.notices
+        simulation.expect_ready(USER)
         secret = simulation.get(Key("Secret", USER.namespace, simulation.get_status(USER)["secretName"]))
         self.principal = f"User:{base64.b64decode(secret['data']['username']).decode()}"
 

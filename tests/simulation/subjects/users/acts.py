@@ -58,7 +58,7 @@ class Users(AccessPromises):
             self.simulation.apply(*user, spec | {"acls": _write_acls("*"), "quotas": {"consumerByteRate": 1_000_000}})
         self.simulation.wait(4)
         for user in USERS.values():
-            assert self.simulation.is_ready(user), self.simulation.notices
+            self.simulation.expect_ready(user)
             self.start_client(user)
 
     # The cluster's owner
