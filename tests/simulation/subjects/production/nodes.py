@@ -118,7 +118,9 @@ class ProductionNodes:
         if name in self.machines.lost:
             self.machines.start(name)
             for process in self._list_on(name):
-                if not process.is_stopping:
+                if process.is_stopping:
+                    self.play_soon()  # its kubelet confirms the deletion, even if the Node has never changed
+                else:
                     self._run(process)
 
     def fill_disk(self, node):
