@@ -9,6 +9,7 @@ from tests.simulation.subjects.faults import Faults
 from tests.simulation.subjects.gitops import GitOps
 from tests.simulation.subjects.kept_records import KeptRecords
 from tests.simulation.subjects.lag import Lag
+from tests.simulation.subjects.lifetimes import LIFETIMES
 from tests.simulation.subjects.looking import LOOKING
 from tests.simulation.subjects.own_cluster import Authorities, OwnCluster
 from tests.simulation.subjects.positions import Positions
@@ -44,6 +45,7 @@ THEMES = {
     "topics": COMMON,
     "positions": (*COMMON, Consumers, Positions),
     "retention": (*COMMON, Retention, RetentionEpisodes, KeptRecords),
+    "lifetimes": (ExternalCluster, *LIFETIMES),
     "lag": (ExternalCluster, ServiceFaults, GitOps, Consumers, Lag),
     "erasures": (*COMMON, Retention, Erasures),
     "replays": (ExternalCluster, ServiceFaults, ReplayWorkers, Copies, Traces),
@@ -58,7 +60,7 @@ THEMES = {
     "looking": (ExternalCluster, ServiceFaults, Topics, ReplayWorkers, *LOOKING),
     "production": PRODUCTION,
 }
-LENGTHS = {"production": 8}
+LENGTHS = {"lifetimes": 5, "production": 8}
 """The number of acts in a history, where it isn't the usual one. One act may restart fifteen nodes."""
 TURNS = (*(theme for theme in THEMES if theme != "production"), "contracts", "replays", "archives", "looking")
 """A seed's remainder picks one of these, and subjects' variants too: keep their number free of the factors 2, 3, 5.

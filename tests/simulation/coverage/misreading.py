@@ -13,7 +13,12 @@ from tests.simulation.coverage.fields import find_spec_schema, list_fields
 from tests.simulation.history import draw
 from tests.simulation.kubernetes import schema
 
-_CRASHES = ("the history runs to its end", "the operator meets no error that it didn't foresee")
+_UNSPECIFIC = (
+    "the history runs to its end",
+    "the operator meets no error that it didn't foresee",
+    "in the end nothing more is written",
+    "in the end everything is ready, or says why",
+)
 """These show only that a field is read, and not that its meaning is checked."""
 
 
@@ -28,7 +33,7 @@ def find_dependent_check(field, theme, seed):
 
     with patch.object(objects, "_spec", misread_spec):
         violation = draw(theme, seed).violation
-    return violation.check if violation and violation.check not in _CRASHES else None
+    return violation.check if violation and violation.check not in _UNSPECIFIC else None
 
 
 @cache

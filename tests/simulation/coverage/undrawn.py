@@ -1,4 +1,11 @@
 """The fields on which no check of the simulation depends, each with the reason, and with the tests that have it."""
 
-UNDRAWN = {}
+UNDRAWN = {
+    "DeletedTopic.floors.earlierConsent": "It matters only if a class is lowered twice to the same `keep`, the second"
+    " time after the Topic's deletion. tests/unit/simulation/test_floors.py has that for a Topic's own floors.",
+    "DeletedTopic.former.retention.lateRecords": "It is read only to repair drift while a restored Topic waits for a"
+    " consent, which no history draws.",
+    "DeletedTopic.former.retention.untilConsumedBy.atMost": "Kafka's `retention.ms` decides on the consent. This copy"
+    " only words the advice, and repairs drift while a restored Topic waits for that consent.",
+}
 """By the field's path. A path names one field, so that a new field beside it can't be forgotten."""
