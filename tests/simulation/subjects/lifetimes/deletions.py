@@ -86,7 +86,7 @@ class TopicDeletions(Subject):
 
     @action(1.5, always=True, is_lowered=(False, True), death=DEATHS)
     def take_over_retained(self, is_lowered, death):
-        """The next Topic inherits the floor. It may go down to the class's ``keep``, and lower if the floor has ended."""
+        """The next Topic inherits the floor. It may keep less than the class only once the floor has ended."""
         life = TopicLife(self.simulation, death)
         life.set_class(keep="20d", atLeast="16d")
         life.create(retention={"class": life.class_name})
@@ -146,7 +146,7 @@ class TopicDeletions(Subject):
 
     @action(1.5, always=True, change=("ends compaction", "keeps less"), is_adopted=(False, True), death=DEATHS)
     def restore_with_harmful_change(self, change, is_adopted, death):
-        """Neither the window nor a consent that was left in the manifest lets a change through that would have waited."""
+        """A change that would have waited for consent still waits, even if the manifest has an old consent."""
         simulation, life = self.simulation, TopicLife(self.simulation, death)
         life.set_class(keep="8d", atLeast="1d", lateRecords="Accept" if is_adopted else "Refuse")
         if is_adopted:
